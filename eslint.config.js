@@ -55,7 +55,7 @@ export default tseslint.config(
     },
   },
   {
-    files: ['src/core/**/*.ts', 'src/locks/**/*.ts'],
+    files: ['src/core/**/*.ts'],
     rules: {
       'max-lines': ['error', { max: 400, skipBlankLines: true, skipComments: true }],
       'no-restricted-globals': [
@@ -83,11 +83,11 @@ export default tseslint.config(
   {
     // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
     files: [
-      'src/{api-server,cel,certificates,diagnosis,failover,fence,judge,metrics,policy,records,serve,stand-in}/**/*.ts',
+      'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/serve}/**/*.ts',
     ],
     ignores: [
       'src/api-server/{client,deadline,exec-plugin,oidc,ports,stored-login,until}.ts',
-      'src/records/sink.ts',
+      'src/reports/records/sink.ts',
     ],
     rules: {
       'no-restricted-globals': [

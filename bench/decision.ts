@@ -9,16 +9,16 @@
  * Calls are timed in batches of 100, because one is too short for the clock. Batches run in random order, so noise affects all steps
  * alike. The last line shows the size and duration of a Prometheus scrape.
  */
-import { createHandler } from '../src/judge/handler.ts';
-import { Judge, answered } from '../src/judge/judge.ts';
-import { LockMemories } from '../src/judge/lock-memories.ts';
-import { parseReview, type AdmissionRequest } from '../src/judge/review.ts';
-import { systemClock } from '../src/clock.ts';
+import { createHandler } from '../src/enforcement/judge/handler.ts';
+import { Judge, answered } from '../src/enforcement/judge/judge.ts';
+import { LockMemories } from '../src/enforcement/judge/lock-memories.ts';
+import { parseReview, type AdmissionRequest } from '../src/enforcement/judge/review.ts';
+import { systemClock } from '../src/runtime/clock.ts';
 import { decide } from '../src/core/decide.ts';
 import type { LockWrite } from '../src/core/lock.ts';
-import { toLockWrite } from '../src/locks/write.ts';
+import { toLockWrite } from '../src/core/locks/write.ts';
 import { builtInSettings } from '../src/policy/built-in.ts';
-import { createMetrics } from '../src/metrics/metrics.ts';
+import { createMetrics } from '../src/replica/metrics/metrics.ts';
 import { bodies, type Body } from './support/bodies.ts';
 import { median, quantile, shuffled } from './support/statistics.ts';
 import { writeResult } from './support/result.ts';

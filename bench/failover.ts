@@ -7,11 +7,11 @@ import type { KubeClient } from '../src/api-server/client.ts';
 import { timerSleep } from '../src/api-server/ports.ts';
 import type { LockRef } from '../src/core/lock.ts';
 import { monotonicMs } from '../src/core/time.ts';
-import { Failover } from '../src/failover/failover.ts';
-import { readLock } from '../src/locks/registry.ts';
+import { Failover } from '../src/enforcement/failover/failover.ts';
+import { readLock } from '../src/core/locks/registry.ts';
 import { waiting, type DeadHolder } from '../src/policy/policy.ts';
-import { LockMemories } from '../src/judge/lock-memories.ts';
-import type { TrackedLock } from '../src/serve/tracked-lock.ts';
+import { LockMemories } from '../src/enforcement/judge/lock-memories.ts';
+import type { TrackedLock } from '../src/replica/serve/tracked-lock.ts';
 import { writeResult } from './support/result.ts';
 import { trackerOf } from '../test/support/renewals.ts';
 

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util';
 
 import { createKubeClient } from '../src/api-server/client.ts';
-import { fenceObjects, policyNameOf } from '../src/fence/objects.ts';
+import { fenceObjects, policyNameOf } from '../src/enforcement/fence/objects.ts';
 import { Namespace } from '../test/api-server/support/cluster.ts';
 import { createFencedTeam, install, podNames } from '../test/conformance/support/fenced-team.ts';
 import { allRights, createTestNamespace } from '../test/support/identities.ts';

@@ -11,8 +11,8 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { ensureGoProgram } from '../src/sandbox/go-program.ts';
-import { formatKubeconfig } from '../src/sandbox/kubeconfig.ts';
+import { ensureGoProgram } from '../src/commands/sandbox/go-program.ts';
+import { formatKubeconfig } from '../src/commands/sandbox/kubeconfig.ts';
 import { Namespace } from '../test/api-server/support/cluster.ts';
 import { ownNamespace } from '../test/conformance/support/switch.ts';
 import { buildProgram } from '../tools/image/program.ts';

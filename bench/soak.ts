@@ -7,10 +7,10 @@ import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { collectionOf } from '../src/cel/admission-paths.ts';
-import { listAt, textAt } from '../src/locks/json.ts';
-import { freePorts, loopback } from '../src/sandbox/free-port.ts';
-import { inertObjects } from '../src/stand-in/policies.ts';
+import { collectionOf } from '../src/enforcement/cel/admission-paths.ts';
+import { listAt, textAt } from '../src/core/locks/json.ts';
+import { freePorts, loopback } from '../src/commands/sandbox/free-port.ts';
+import { inertObjects } from '../src/enforcement/stand-in/policies.ts';
 import { Balancer } from '../test/conformance/support/balancer.ts';
 import { collectedHeapMiB, inspectable } from '../test/conformance/support/heap.ts';
 import { createOwnNamespace, createPolicy, ownNamespace } from '../test/conformance/support/requests.ts';

@@ -2,10 +2,10 @@
  * Measures offline policy tests: `node bench/suite.ts [steps]`. Default: 1,000 steps. Like the shipped suites, each test has ten steps,
  * with renewals, refused and allowed takeovers, releases and deletions.
  */
-import { systemClock } from '../src/clock.ts';
-import { runOffline } from '../src/policy-tests/offline/run.ts';
-import { countOf } from '../src/policy-tests/result.ts';
-import { readSuite } from '../src/policy-tests/suite.ts';
+import { systemClock } from '../src/runtime/clock.ts';
+import { runOffline } from '../src/commands/policy-tests/offline/run.ts';
+import { countOf } from '../src/commands/policy-tests/result.ts';
+import { readSuite } from '../src/commands/policy-tests/suite.ts';
 import { writeResult } from './support/result.ts';
 
 const [steps = 1_000] = process.argv.slice(2).map(Number);

@@ -15,14 +15,14 @@ import { parseArgs } from 'node:util';
 
 import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
 import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
-import { heartbeatLeaseName } from '../src/stand-in/policies.ts';
+import { heartbeatLeaseName } from '../src/enforcement/stand-in/policies.ts';
 import {
   changeSwitch,
   installSwitch,
   ownNamespace,
   scopeOfTenants,
 } from '../test/conformance/support/switch.ts';
-import { standInObjects } from '../src/stand-in/policies.ts';
+import { standInObjects } from '../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../test/api-server/support/cluster.ts';
 import { startPlane } from './support/control-plane.ts';
 import { auditOnly, untilSwitchSkips } from './support/audit-only.ts';

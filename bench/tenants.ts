@@ -12,17 +12,17 @@
 import type { KubeClient } from '../src/api-server/client.ts';
 import { emptyRecord } from '../src/core/lock.ts';
 import { reasons } from '../src/core/reasons.ts';
-import { FenceAllowance } from '../src/fence/limits.ts';
-import { listFences } from '../src/fence/listed.ts';
-import { fenceObjects } from '../src/fence/objects.ts';
-import { alwaysServed } from '../src/fence/resources.ts';
-import { PolicyReviewer } from '../src/judge/policy-review.ts';
-import type { AdmissionRequest } from '../src/judge/review.ts';
-import { reelectionOf } from '../src/lint/lock-out.ts';
+import { FenceAllowance } from '../src/enforcement/fence/limits.ts';
+import { listFences } from '../src/enforcement/fence/listed.ts';
+import { fenceObjects } from '../src/enforcement/fence/objects.ts';
+import { alwaysServed } from '../src/enforcement/fence/resources.ts';
+import { PolicyReviewer } from '../src/enforcement/judge/policy-review.ts';
+import type { AdmissionRequest } from '../src/enforcement/judge/review.ts';
+import { reelectionOf } from '../src/policy/lint/lock-out.ts';
 import { callClasses } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
-import { standInScope } from '../src/stand-in/scope-of-policies.ts';
+import { standInScope } from '../src/enforcement/stand-in/scope-of-policies.ts';
 import { collectedHeapBytes } from '../test/support/heap.ts';
 import { writeResult } from './support/result.ts';
 

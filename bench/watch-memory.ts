@@ -6,9 +6,9 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 import { timerSleep } from '../src/api-server/ports.ts';
-import { systemClock } from '../src/clock.ts';
+import { systemClock } from '../src/runtime/clock.ts';
 import { type KubeClient } from '../src/api-server/client.ts';
-import { objectAt } from '../src/locks/json.ts';
+import { objectAt } from '../src/core/locks/json.ts';
 import type { WatchSink } from '../src/api-server/watch.ts';
 import { Watch } from '../src/api-server/watch.ts';
 import { startPlane } from './support/control-plane.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { serveConfigOf, type ServeOptions } from '../src/config.ts';
-import { LockwardenError } from '../src/errors.ts';
+import { serveConfigOf, type ServeOptions } from '../src/replica/config.ts';
+import { LockwardenError } from '../src/runtime/errors.ts';
 
 const given: ServeOptions = {
   namespace: 'lockwarden-system',

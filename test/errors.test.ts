@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LockwardenError, exitCodeOf, systemCodeOf } from '../src/errors.ts';
+import { LockwardenError, exitCodeOf, systemCodeOf } from '../src/runtime/errors.ts';
 
 describe('an error', () => {
   it('keeps its code, its message and its cause', () => {

@@ -8,28 +8,28 @@ import { fileURLToPath } from 'node:url';
 import { format } from 'prettier';
 import { parse, stringify } from 'yaml';
 import { apiGroup, clusterLockPolicy, lockPolicy } from '../src/policy/api.ts';
-import { fenceColumns, lockFence } from '../src/fence/api.ts';
+import { fenceColumns, lockFence } from '../src/enforcement/fence/api.ts';
 import { crdOf, type CustomResourceDefinition } from '../src/policy/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
-import { recordJsonSchema } from '../src/records/json-schema.ts';
-import { suiteJsonSchema } from '../src/policy-tests/format.ts';
-import type { JsonObject } from '../src/locks/json.ts';
-import { anchorObjects } from '../src/cel/anchors.ts';
-import { inertObjects } from '../src/stand-in/policies.ts';
+import { recordJsonSchema } from '../src/reports/records/json-schema.ts';
+import { suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
+import type { JsonObject } from '../src/core/locks/json.ts';
+import { anchorObjects } from '../src/enforcement/cel/anchors.ts';
+import { inertObjects } from '../src/enforcement/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
 import { commandReference, fieldReference } from './reference.ts';
 import { suiteReference } from './suite-reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const header = '# Generated from src/policy/api.ts or src/fence/api.ts by `npm run generate`. Do not edit.\n';
+const header = '# Generated from src/policy/api.ts or src/enforcement/fence/api.ts by `npm run generate`. Do not edit.\n';
 
 const switchHeader = `# Admission policies that protect Leases while lockwarden is down. They refuse nothing until the leader fills them in.
 # INVARIANT: this file has no field that the leader changes, so \`kubectl apply\` never reverts the leader's writes.
-# Generated from src/stand-in/policies.ts by \`npm run generate\`. Do not edit.
+# Generated from src/enforcement/stand-in/policies.ts by \`npm run generate\`. Do not edit.
 `;
 const anchorHeader = `# This policy matches nothing. It keeps API servers watching Leases when other policies are deleted.
-# Generated from src/cel/anchors.ts by \`npm run generate\`. Do not edit.
+# Generated from src/enforcement/cel/anchors.ts by \`npm run generate\`. Do not edit.
 `;
 
 function formatYaml(text: string): Promise<string> {

@@ -1,5 +1,5 @@
 /** The one place that says where a release is published. A checkout has no such place, because the project owns no name by itself. */
-import { usageError } from '../src/errors.ts';
+import { usageError } from '../src/runtime/errors.ts';
 
 export interface Home {
   /** On GitHub, as `OWNER/NAME`. */

@@ -1,6 +1,6 @@
 /** Finds a program for tests and tools in `PATH`, or builds a pinned version from its Go module, which takes minutes. */
 import { spawnSync } from 'node:child_process';
-import { ensureGoProgram, type GoProgram, type BuildOptions } from '../src/sandbox/go-program.ts';
+import { ensureGoProgram, type GoProgram, type BuildOptions } from '../src/commands/sandbox/go-program.ts';
 
 /** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function installedProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {

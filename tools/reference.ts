@@ -1,8 +1,8 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
 import type { Command, Option } from 'commander';
-import { buildProgram } from '../src/cli/program.ts';
-import { lockFence } from '../src/fence/api.ts';
-import type { JsonSchema } from '../src/input/json-schema.ts';
+import { buildProgram } from '../src/commands/cli/program.ts';
+import { lockFence } from '../src/enforcement/fence/api.ts';
+import type { JsonSchema } from '../src/text/input/json-schema.ts';
 import { clusterLockPolicy, lockPolicy, type ApiKind } from '../src/policy/api.ts';
 import { objectSchemaOf } from '../src/policy/json-schema.ts';
 
@@ -52,7 +52,7 @@ export function fieldReference(): string {
     `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
   return `${[
     '# Fields of policies and fences',
-    generatedBy('src/policy/api.ts and src/fence/api.ts'),
+    generatedBy('src/policy/api.ts and src/enforcement/fence/api.ts'),
     'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
     section(lockPolicy, rowsOf(lockPolicy)),
     section(
@@ -126,7 +126,7 @@ export function commandReference(): string {
   ]);
   return `${[
     '# Commands',
-    generatedBy('src/cli'),
+    generatedBy('src/commands/cli'),
     'In a checkout, run them with `npm run -s lockwarden -- COMMAND`, or [install the command](install.md#on-your-own-machine).',
     table(['command', 'what it does'], index),
     ...commands.map(commandSection),

@@ -9,9 +9,9 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
-import type { JsonObject } from '../src/locks/json.ts';
-import { ensureGoProgram } from '../src/sandbox/go-program.ts';
-import { version } from '../src/version.ts';
+import type { JsonObject } from '../src/core/locks/json.ts';
+import { ensureGoProgram } from '../src/commands/sandbox/go-program.ts';
+import { version } from '../src/runtime/version.ts';
 
 /** The checkout. */
 export const root = fileURLToPath(new URL('..', import.meta.url));

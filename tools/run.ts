@@ -1,6 +1,6 @@
 /** Runs the programs that tools are made of. */
 import { spawnSync } from 'node:child_process';
-import { LockwardenError } from '../src/errors.ts';
+import { LockwardenError } from '../src/runtime/errors.ts';
 
 interface RunOptions {
   readonly input?: string;

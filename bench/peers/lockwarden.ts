@@ -2,22 +2,22 @@
  * Runs lockwarden's webhook server without a cluster: `node bench/peers/lockwarden.ts --port PORT --cert-dir FOLDER [--stage STAGE]`. It
  * logs to standard output, as in a cluster. With `--stage`, a review ends after that stage of bench/stages.ts.
  */
-import { systemClock } from '../../src/clock.ts';
-import { createWebhookServer } from '../../src/serve/webhook-server.ts';
-import { DecisionReporter } from '../../src/records/decision-reporter.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { createWebhookServer } from '../../src/replica/serve/webhook-server.ts';
+import { DecisionReporter } from '../../src/reports/records/decision-reporter.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { RecentRejections } from '../../src/records/recent-rejections.ts';
+import { RecentRejections } from '../../src/reports/records/recent-rejections.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { createLogging } from '../../src/records/logger.ts';
-import { createMetrics } from '../../src/metrics/metrics.ts';
-import { createContext } from '../../src/serve/context.ts';
+import { createLogging } from '../../src/reports/records/logger.ts';
+import { createMetrics } from '../../src/replica/metrics/metrics.ts';
+import { createContext } from '../../src/replica/serve/context.ts';
 import { testConfig } from '../../test/serve/context.ts';
-import { allowed } from '../../src/judge/response.ts';
-import { toLockWrite } from '../../src/locks/write.ts';
-import { createHttpsListener, type WebhookListener } from '../../src/serve/platform.ts';
-import type { ReviewHandler } from '../../src/judge/handler.ts';
-import { HttpsListener } from '../../src/webhook/https.ts';
-import { connectionLimits } from '../../src/webhook/limits.ts';
+import { allowed } from '../../src/enforcement/judge/response.ts';
+import { toLockWrite } from '../../src/core/locks/write.ts';
+import { createHttpsListener, type WebhookListener } from '../../src/replica/serve/platform.ts';
+import type { ReviewHandler } from '../../src/enforcement/judge/handler.ts';
+import { HttpsListener } from '../../src/replica/webhook/https.ts';
+import { connectionLimits } from '../../src/replica/webhook/limits.ts';
 import { allowAll, endpoint, stage } from './parts.ts';
 
 const namespace = 'lockwarden-system';

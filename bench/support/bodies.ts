@@ -1,5 +1,5 @@
 /** AdmissionReviews as API servers send them, with realistic sizes. */
-import type { JsonObject } from '../../src/locks/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { leaderAnnotation, microTime } from '../../test/api-server/support/cluster.ts';
 
 /** A review, and the decision that lockwarden must make. */

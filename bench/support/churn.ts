@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
 import { failureOf, withSpec } from '../../test/api-server/support/cluster.ts';
 import { createCandidate, type Candidate } from '../../test/conformance/support/candidate.ts';
 import type { TestNamespace } from '../../test/support/identities.ts';

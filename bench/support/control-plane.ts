@@ -1,11 +1,11 @@
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
+import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import {
   startControlPlane,
   type ControlPlane,
   type StartControlPlaneOptions,
-} from '../../src/sandbox/control-plane.ts';
+} from '../../src/commands/sandbox/control-plane.ts';
 
 export interface ConnectedPlane extends ControlPlane {
   /** The administrator's client. `stop` closes it. */

@@ -3,8 +3,8 @@
  * clock. They miss clock skew, stamps, releases and deletions, which does not matter for the comparison.
  */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { any, literal } from '../../src/cel/cel.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
+import { any, literal } from '../../src/enforcement/cel/cel.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { leaderAnnotation, withRecord, type Namespace } from '../../test/api-server/support/cluster.ts';
 import { enforceIn } from './policy.ts';
 import { untilRefused } from './refusal.ts';

@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto';
 import { copyFile, mkdir, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
-import { withElapsed, type Progress } from '../../src/print/progress.ts';
-import { runCommand } from '../../src/sandbox/run-command.ts';
+import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
+import { withElapsed, type Progress } from '../../src/text/print/progress.ts';
+import { runCommand } from '../../src/commands/sandbox/run-command.ts';
 
 /** npm writes this file after a complete installation. */
 const installed = 'node_modules/.package-lock.json';

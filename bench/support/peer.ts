@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
+import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 import { issueServingCertificate } from '../../test/support/serving-certificate.ts';
 import type { Vitals } from '../peers/vitals.ts';
 import { productionFlags, productionVariables } from './production.ts';

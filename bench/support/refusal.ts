@@ -1,6 +1,6 @@
 /** Uses dry runs to wait until a rule is in force. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { until } from '../../src/api-server/until.ts';
 import { failureOf, type Namespace, type Plural } from '../../test/api-server/support/cluster.ts';
 

@@ -1,7 +1,7 @@
 /** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { configurationPath, configurationsPath } from '../../src/cel/webhook-configuration.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { configurationPath, configurationsPath } from '../../src/enforcement/cel/webhook-configuration.ts';
 import type { Peer } from './peer.ts';
 
 /** lockwarden's own entry for Leases. */

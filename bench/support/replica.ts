@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
-import { endWithParent } from '../../src/sandbox/parent-watch.ts';
+import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
+import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../../tools/image/bundle.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { programFolder } from '../../tools/image/program.ts';

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { startServe, untilCalled } from '../../test/conformance/support/serve-process.ts';
 import { ownNamespace } from '../../test/conformance/support/switch.ts';
 import { Namespace, withSpec } from '../../test/api-server/support/cluster.ts';

@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
+import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 
 export interface Target {
   readonly method: 'POST' | 'PUT';

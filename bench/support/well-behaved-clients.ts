@@ -1,7 +1,7 @@
 /** Well-behaved clients: they renew their Leases, and take over expired ones. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { microTime, withSpec, type Namespace } from '../../test/api-server/support/cluster.ts';
 import { StoredObject, recordOf } from './writes.ts';
 

@@ -1,7 +1,7 @@
 /** Repeatable writes, in the form that real clients send them. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import {
   microTime,
   withRecord,

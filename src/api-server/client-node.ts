@@ -5,11 +5,11 @@ import type { RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import { getCACertificates } from 'node:tls';
 import { KubeConfig } from '@kubernetes/client-node';
-import { LockwardenError } from '../errors.ts';
-import { whyUnreadable } from '../input/files.ts';
+import { LockwardenError } from '../runtime/errors.ts';
+import { whyUnreadable } from '../text/input/files.ts';
 import { impersonationHeaders, trimmed } from './client.ts';
 import { credentialOf, loginMs, renewCredential, type ExecPlugin } from './exec-plugin.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { idTokenOf, type OidcLogin } from './oidc.ts';
 import { addressOf, proxyOf, type Environment } from './proxy.ts';
 

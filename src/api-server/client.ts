@@ -9,12 +9,12 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../core/time.ts';
-import { messageOf, systemCodeOf } from '../errors.ts';
+import { messageOf, systemCodeOf } from '../runtime/errors.ts';
 import { Connections } from './connections.ts';
 import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from './ports.ts';
-import { parseJson } from '../locks/json.ts';
+import { parseJson } from '../core/locks/json.ts';
 import { addressOf } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 

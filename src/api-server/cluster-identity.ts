@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from './client.ts';
 import { nullIf } from './errors.ts';
-import { listAt, textAt } from '../locks/json.ts';
+import { listAt, textAt } from '../core/locks/json.ts';
 
 /** Null if the namespace does not exist yet, or listing it is forbidden. @throws KubeError */
 export async function clusterIdentity(client: KubeClient, signal: AbortSignal): Promise<string | null> {

@@ -1,6 +1,6 @@
 /** The errors of requests to the API server, each with a one-line message. */
-import { LockwardenError, messageOf, systemCodeOf } from '../errors.ts';
-import { objectAt, textAt } from '../locks/json.ts';
+import { LockwardenError, messageOf, systemCodeOf } from '../runtime/errors.ts';
+import { objectAt, textAt } from '../core/locks/json.ts';
 
 /**
  * How a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the answer is not

@@ -2,8 +2,8 @@
  * Builds Kubernetes Event objects. Pure.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
-import type { JsonObject } from '../locks/json.ts';
-import { microTime } from '../locks/recorded-time.ts';
+import type { JsonObject } from '../core/locks/json.ts';
+import { microTime } from '../core/locks/recorded-time.ts';
 
 /** The content of an Event. Callers must escape untrusted text first. */
 export interface EventContent {

@@ -1,5 +1,5 @@
 /** Asks which API server is at the end of a connection, and what its clock shows. */
-import { listAt, textAt } from '../locks/json.ts';
+import { listAt, textAt } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import type { MonotonicClock } from './ports.ts';

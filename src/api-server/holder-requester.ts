@@ -1,7 +1,7 @@
 /** Finds out as whom the holder of a lock writes, from its pod. */
 import type { PodRef } from '../core/facts.ts';
 import type { Requester } from '../core/lock.ts';
-import { textAt } from '../locks/json.ts';
+import { textAt } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { readPodNamed } from './pod-reports.ts';
 

@@ -5,7 +5,7 @@
 import { KubeConfig } from '@kubernetes/client-node';
 import type { KubeClient } from './client.ts';
 import { nullIf } from './errors.ts';
-import { objectAt, textAt } from '../locks/json.ts';
+import { objectAt, textAt } from '../core/locks/json.ts';
 import { ownUser } from './own-user.ts';
 import { until } from './until.ts';
 

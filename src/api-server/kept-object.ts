@@ -7,7 +7,7 @@
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { timeoutMsDefault, type KubeClient } from './client.ts';
 import { isKind, isMissing, KubeError } from './errors.ts';
-import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from './ports.ts';
 

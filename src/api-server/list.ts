@@ -1,7 +1,7 @@
 /** Listing a collection page by page, so that no more than a page of it is ever in memory. */
 import { timeoutMsDefault, type KubeClient } from './client.ts';
 import { KubeError, nullIf } from './errors.ts';
-import { listAt, textAt } from '../locks/json.ts';
+import { listAt, textAt } from '../core/locks/json.ts';
 import {
   acceptFor,
   selectorsOf,

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { KubeConfig } from '@kubernetes/client-node';
-import { usageError } from '../errors.ts';
+import { usageError } from '../runtime/errors.ts';
 import { errorOfTransport, KubeError, withoutCredentials } from './errors.ts';
 import { addressOf } from './proxy.ts';
 

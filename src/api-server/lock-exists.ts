@@ -1,6 +1,6 @@
 /** Asks the API server whether the object of a lock exists, for a review that cannot rely on the watch. */
 import type { LockRef } from '../core/lock.ts';
-import { listAt } from '../locks/json.ts';
+import { listAt } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { lookupDeadlineMs } from './holder-processes.ts';
 import { collectionOfLocks, lockResources, pathOfLock } from './lock-resources.ts';

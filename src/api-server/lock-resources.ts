@@ -1,6 +1,6 @@
 /** Where the API server lists each kind of lock. */
 import type { LockKind, LockRef } from '../core/lock.ts';
-import { carriesRecord } from '../locks/annotation.ts';
+import { carriesRecord } from '../core/locks/annotation.ts';
 import { scopedToNamespace, type WatchedResource } from './resource.ts';
 
 export const lockResources: Readonly<Record<LockKind, WatchedResource>> = {

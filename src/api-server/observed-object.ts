@@ -1,7 +1,7 @@
 /** The latest state of one object of the cluster, by a watch. */
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
 import { nullIf, type KubeError } from './errors.ts';
-import { listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from './ports.ts';
 import { isOlder, selectorsOf, watchedObject, type WatchedObject, type WatchedResource } from './resource.ts';
 import { Watch, type WatchSink } from './watch.ts';

@@ -1,7 +1,7 @@
 /** Asks the API server which user this process is authenticated as. */
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
-import { listAt, objectAt, textAt } from '../locks/json.ts';
+import { listAt, objectAt, textAt } from '../core/locks/json.ts';
 
 export interface User {
   readonly name: string;

@@ -1,5 +1,5 @@
 /** Changes single keys of a ConfigMap that several replicas write. */
-import { objectAt, type JsonObject } from '../locks/json.ts';
+import { objectAt, type JsonObject } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { isKind } from './errors.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';

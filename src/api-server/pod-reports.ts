@@ -5,7 +5,7 @@ import { isHolderPod, type ContainerReport, type PodReport } from '../core/proce
 import { answerBytesMax, type KubeClient } from './client.ts';
 import { errorOfEvent, nullIf } from './errors.ts';
 import { jsonLines } from './json-lines.ts';
-import { at, listAt, objectAt, textAt, timeAt, type JsonObject } from '../locks/json.ts';
+import { at, listAt, objectAt, textAt, timeAt, type JsonObject } from '../core/locks/json.ts';
 
 /**
  * Watches the holder's pod from `version`, even if it has been deleted since. Null starts with its current state. Ends with the watch, or when the pod

@@ -2,10 +2,10 @@
 import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { ReadableWritablePair } from 'node:stream/web';
 import { PortForward, type KubeConfig } from '@kubernetes/client-node';
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../runtime/errors.ts';
 import { Deadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
-import { objectAt } from '../locks/json.ts';
+import { objectAt } from '../core/locks/json.ts';
 
 export interface ForwardTarget {
   readonly namespace: string;

@@ -1,6 +1,6 @@
 /** Collections that can be listed and watched, and the fields that identify their objects. */
 import { parseVersion } from '../core/resource-version.ts';
-import { asText, fieldsOf, isObject, objectAt, type JsonObject } from '../locks/json.ts';
+import { asText, fieldsOf, isObject, objectAt, type JsonObject } from '../core/locks/json.ts';
 
 /** A collection of the API, as this layer reads it. */
 export interface WatchedResource {

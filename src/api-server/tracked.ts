@@ -1,5 +1,5 @@
 /** Which objects of a collection are of interest, by key and uid alone. */
-import type { JsonObject } from '../locks/json.ts';
+import type { JsonObject } from '../core/locks/json.ts';
 import type { VanishedObject, WatchedObject } from './resource.ts';
 
 /** The objects that passed the filter, so that one that stops passing, or is missing from a list, is noticed. */

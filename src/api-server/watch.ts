@@ -11,7 +11,7 @@ import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from './backoff.ts';
 import { answerBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { errorOfEvent, KubeError } from './errors.ts';
-import { asText, fieldsOf, objectAt, textAt } from '../locks/json.ts';
+import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
 import { JsonLines } from './json-lines.ts';
 import { listPages, presentVersion } from './list.ts';
 import { Pacer, urgently } from './pacer.ts';

@@ -3,12 +3,12 @@
  * CA, since that removes nothing. Otherwise every call would fail until the next leader is elected.
  */
 import { splitBundle, widened } from './bundle.ts';
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../runtime/errors.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import { isKind } from '../api-server/errors.ts';
-import { listAt, objectAt, type JsonObject } from '../locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../core/locks/json.ts';
 import type { Logger, MonotonicClock } from '../api-server/ports.ts';
-import { configurationPath } from '../cel/webhook-configuration.ts';
+import { configurationPath } from '../enforcement/cel/webhook-configuration.ts';
 import { bundleOf } from './observed-bundle.ts';
 
 interface CaBundleRepairOptions {

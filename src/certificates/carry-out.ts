@@ -1,6 +1,6 @@
 /** Carries out one step of a rotation: creates keys, signs certificates, and returns the state to store. */
 import { randomBytes } from 'node:crypto';
-import { LockwardenError } from '../errors.ts';
+import { LockwardenError } from '../runtime/errors.ts';
 import type { AuthorityState, NextAuthority } from './authority-state.ts';
 import { createAuthority, crossSign } from './authority.ts';
 import type { KeyPair } from './certificate.ts';

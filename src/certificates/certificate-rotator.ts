@@ -4,7 +4,7 @@ import { Loop } from '../api-server/loop.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import { NotLeading, type Term } from '../election/term.ts';
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../runtime/errors.ts';
 import type { Issuer } from './issuer.ts';
 import type { ClusterView } from './observed-bundle.ts';
 import { plan, type Plan, type SecretAction } from './plan.ts';

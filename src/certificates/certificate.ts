@@ -4,7 +4,7 @@ import 'reflect-metadata';
 import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { BasicConstraintsExtension, X509Certificate as ParsedCertificate } from '@peculiar/x509';
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../runtime/errors.ts';
 import { namesOf, type CertificateNames } from './name-constraints.ts';
 
 /** LIMIT: a certificate with an RSA key of 8192 bits takes 3 KB; anything much larger is not a certificate. */

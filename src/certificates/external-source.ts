@@ -5,10 +5,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { textAt } from '../locks/json.ts';
+import { textAt } from '../core/locks/json.ts';
 import { Loop } from '../api-server/loop.ts';
 import type { Logger } from '../api-server/ports.ts';
-import { messageOf, systemCodeOf } from '../errors.ts';
+import { messageOf, systemCodeOf } from '../runtime/errors.ts';
 import { externalNames, readExternal, textMax, type ExternalFiles } from './read-external.ts';
 import { observeSecret, type SourceOptions } from './secret-store.ts';
 import { noOffer, type Source } from './source.ts';

@@ -4,7 +4,7 @@
  */
 import type { MonotonicClock } from '../api-server/ports.ts';
 import { stampResolutionMs } from '../core/time.ts';
-import { listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
 
 /** LIMIT: an API server usually loads a configuration within a second. The dwell of a rotation is too long, because no other replica may run. */
 const loadsMs = 3_000;

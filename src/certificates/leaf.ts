@@ -2,7 +2,7 @@
 import 'reflect-metadata';
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
-import { LockwardenError } from '../errors.ts';
+import { LockwardenError } from '../runtime/errors.ts';
 import { generateIdentity, loadAuthority, overlap, sign, type Identity, type Validity } from './authority.ts';
 import { readCertificate, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
 import { validityFrom } from './lifetimes.ts';

@@ -3,7 +3,7 @@
  * it uses, so a rotation waits for some time after each change.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { listAt, textAt, type JsonObject } from '../locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import type { MonotonicClock } from '../api-server/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 

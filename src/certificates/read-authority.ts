@@ -3,7 +3,7 @@
  * wrong, the leader reports it and creates a new CA.
  */
 import { createPrivateKey } from 'node:crypto';
-import { isObject, parseJson, textAt, type JsonObject } from '../locks/json.ts';
+import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
 import {
   retiredMax,
   secretKeys,

@@ -1,7 +1,7 @@
 /** Parses and validates the files of an externally issued certificate, and explains what is wrong with them. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { systemCodeOf } from '../errors.ts';
-import { textOf } from '../input/decode.ts';
+import { systemCodeOf } from '../runtime/errors.ts';
+import { textOf } from '../text/input/decode.ts';
 import { splitBundle } from './bundle.ts';
 import { pemOf, readChain } from './certificate.ts';
 import { noOffer, type Offer } from './source.ts';

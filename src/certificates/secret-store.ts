@@ -1,6 +1,6 @@
 /** Stores lockwarden's own CA in one Secret. Each write is a compare-and-swap, so a paused leader cannot undo its successor's writes. */
 import { timeoutMsDefault } from '../api-server/client.ts';
-import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { ObservedObject, type ObservedObjectOptions } from '../api-server/observed-object.ts';
 import type { Term } from '../election/term.ts';
 import { offerOf, secretData, type AuthorityReading, type AuthorityState } from './authority-state.ts';

@@ -4,7 +4,7 @@
  */
 import { Loop } from '../api-server/loop.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
-import { messageOf } from '../errors.ts';
+import { messageOf } from '../runtime/errors.ts';
 import { bundleToPublish } from './bundle.ts';
 import { chainOf, type Certificate, type Leaf } from './certificate.ts';
 import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';

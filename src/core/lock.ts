@@ -1,6 +1,6 @@
 /**
  * The model of a lock, independent of its Kubernetes object: the record that clients write, the API server's stamps, and a write that would
- * change them. `src/locks` translates objects into these types.
+ * change them. `src/core/locks` translates objects into these types.
  */
 import type { ResourceVersion } from './resource-version.ts';
 import type { ServerMs } from './time.ts';

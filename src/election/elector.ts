@@ -10,9 +10,9 @@
  * precondition (a resource version, or `term.token`) that fails if it arrives late.
  */
 import { inspect } from 'node:util';
-import { systemClock, type Clock } from '../clock.ts';
-import { messageOf } from '../errors.ts';
-import { objectAt, textAt } from '../locks/json.ts';
+import { systemClock, type Clock } from '../runtime/clock.ts';
+import { messageOf } from '../runtime/errors.ts';
+import { objectAt, textAt } from '../core/locks/json.ts';
 import type { Logger } from '../api-server/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
 import { isEndOfTerm, liveTerm } from './live-term.ts';

@@ -1,7 +1,7 @@
 /** Events on the Lease of an election, which `kubectl describe lease` shows. */
 import { hostname } from 'node:os';
 import type { ApiConfig } from '../api-server/client.ts';
-import { microTime } from '../locks/recorded-time.ts';
+import { microTime } from '../core/locks/recorded-time.ts';
 import { bodyOf, connect, type LeaseClient } from './lease-lock.ts';
 import type { ElectionEvent } from './options.ts';
 

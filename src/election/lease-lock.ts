@@ -6,8 +6,8 @@
  */
 import { createKubeClient, type ApiConfig, type KubeRequest } from '../api-server/client.ts';
 import { errorOfStatus, KubeError } from '../api-server/errors.ts';
-import { messageOf } from '../errors.ts';
-import { at, isObject, objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { messageOf } from '../runtime/errors.ts';
+import { at, isObject, objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { podDefaults } from './pod.ts';
 import { recordOf, specOf, type LeaseRecord, type StoredLease } from './record.ts';
 import { check } from './timing.ts';

@@ -5,8 +5,8 @@
  * in a table, and simulate thousands of elections in a second.
  */
 import type { MonotonicMs } from '../core/time.ts';
-import { objectAt, textAt } from '../locks/json.ts';
-import { microTime } from '../locks/recorded-time.ts';
+import { objectAt, textAt } from '../core/locks/json.ts';
+import { microTime } from '../core/locks/recorded-time.ts';
 import { isSame, type LeaseRecord, type StoredLease } from './record.ts';
 import {
   certainForMs,

@@ -1,8 +1,8 @@
 /** The elector's options, callbacks and defaults. */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Clock } from '../clock.ts';
+import type { Clock } from '../runtime/clock.ts';
 import type { Logger, Sleep } from '../api-server/ports.ts';
-import { nearest } from '../input/nearest.ts';
+import { nearest } from '../text/input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import type { LiveTerm } from './term.ts';
 import type { Timing } from './timing.ts';

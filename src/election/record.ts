@@ -4,7 +4,7 @@
  * Times are kept as text, which preserves the digits that a Date would lose. A waiting candidate only compares records and never parses a
  * time, so a wrong clock on another machine has no effect.
  */
-import { isObject, textAt, type JsonObject } from '../locks/json.ts';
+import { isObject, textAt, type JsonObject } from '../core/locks/json.ts';
 
 /** The part of a Lease's `spec` that an election is about. */
 export interface LeaseRecord {

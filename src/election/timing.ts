@@ -4,7 +4,7 @@
  * A leader counts its lease from when it *sent* a renewal. Other candidates count from when they saw it, which is later. So the leader is
  * safe if it stops within the lease duration, minus a margin, of sending, however late the answer arrives.
  */
-import { LockwardenError } from '../errors.ts';
+import { LockwardenError } from '../runtime/errors.ts';
 
 /** The three durations of client-go, in milliseconds. */
 export interface Timing {

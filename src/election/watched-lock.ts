@@ -1,6 +1,6 @@
 /** Lets a standby learn of the leader's renewals from a watch, so that it makes no requests while the leader is well. */
 import { isOlder } from '../api-server/resource.ts';
-import { textAt, type JsonObject } from '../locks/json.ts';
+import { textAt, type JsonObject } from '../core/locks/json.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import { recordOf } from './record.ts';
 

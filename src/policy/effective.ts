@@ -9,7 +9,7 @@ import {
   type Reason,
 } from '../core/reasons.ts';
 import type { FloorCheck, Settings } from '../core/settings.ts';
-import { isObject } from '../locks/json.ts';
+import { isObject } from '../core/locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
 import {

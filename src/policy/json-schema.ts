@@ -3,7 +3,7 @@
  * fields and to mark unknown ones.
  */
 import { z } from 'zod';
-import type { JsonSchema } from '../input/json-schema.ts';
+import type { JsonSchema } from '../text/input/json-schema.ts';
 import { apiVersion, type ApiKind } from './api.ts';
 
 /** The JSON Schema of a part of the API, including all its metadata. */

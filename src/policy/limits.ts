@@ -1,5 +1,5 @@
 /** Limits the LockPolicies of one namespace, because all tenants share the memory and the one thread of each replica. Pure. */
-import { at, listAt, textAt } from '../locks/json.ts';
+import { at, listAt, textAt } from '../core/locks/json.ts';
 
 export interface Weight {
   readonly policies: number;

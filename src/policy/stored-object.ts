@@ -1,5 +1,5 @@
 /** Reads a policy as the API server has stored it. Replicas and commands both use this, so that they put the same version in force. */
-import { at, isObject, parseJson, textAt } from '../locks/json.ts';
+import { at, isObject, parseJson, textAt } from '../core/locks/json.ts';
 import type { PolicyObject } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 

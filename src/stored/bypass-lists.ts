@@ -4,8 +4,8 @@
  * INVARIANT: a silent replica neither hides a theft nor turns a handover into an alarm. Without its word, a write is reported only if the
  * stored versions show a theft, and the report names that replica.
  */
-import type { Bypass } from '../records/bypass.ts';
-import { setNewest } from '../records/lru.ts';
+import type { Bypass } from '../reports/records/bypass.ts';
+import { setNewest } from '../reports/records/lru.ts';
 import { bypassShownMs, type BypassEntry } from './bypasses.ts';
 
 /** A stored write that ended a live lease. */

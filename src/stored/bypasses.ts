@@ -6,8 +6,8 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
 import { recordOf } from '../core/stamps.ts';
-import { objectAt, parseJson, textAt, type JsonObject } from '../locks/json.ts';
-import { bypassSchema, type Bypass } from '../records/bypass.ts';
+import { objectAt, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import { bypassSchema, type Bypass } from '../reports/records/bypass.ts';
 
 export const bypassesName = 'lockwarden-bypasses';
 

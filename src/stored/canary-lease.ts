@@ -9,9 +9,9 @@ import { renewStamp } from '../core/stamps.ts';
 import { secondOf } from '../core/time.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from '../api-server/client.ts';
 import { KubeError, nullIf } from '../api-server/errors.ts';
-import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
-import { readLock } from '../locks/registry.ts';
-import { microTime } from '../locks/recorded-time.ts';
+import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
+import { readLock } from '../core/locks/registry.ts';
+import { microTime } from '../core/locks/recorded-time.ts';
 import {
   failureOfCall,
   failureOfError,

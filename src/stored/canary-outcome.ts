@@ -5,7 +5,7 @@
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
 import { KubeError } from '../api-server/errors.ts';
-import { canaryEntryName, causeEntryName } from '../cel/webhook-configuration.ts';
+import { canaryEntryName, causeEntryName } from '../enforcement/cel/webhook-configuration.ts';
 import { probeWarning } from '../core/canary.ts';
 
 /** What each cause means, and what to do about it: the sentence that goes into the log. */

@@ -7,7 +7,7 @@ import { offsetOf, type ServerTimeSample } from '../api-server/server-time.ts';
 import { parseVersion, type ResourceVersion } from '../core/resource-version.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
-import { textAt } from '../locks/json.ts';
+import { textAt } from '../core/locks/json.ts';
 import { CanaryLease, type Attempted } from './canary-lease.ts';
 import { failureOfError, isConclusive } from './canary-outcome.ts';
 

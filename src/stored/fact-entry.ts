@@ -6,11 +6,11 @@ import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../core/resource-version.ts';
 import { holderLengthMax } from '../core/holder-pod.ts';
 import { seenPod } from '../core/stored.ts';
-import { parseJson } from '../locks/json.ts';
+import { parseJson } from '../core/locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../core/lock.ts';
 import type { Assertion, Deletion, LockFacts } from '../core/shared-facts.ts';
 import { serverMs } from '../core/time.ts';
-import { readRecordedTime } from '../locks/recorded-time.ts';
+import { readRecordedTime } from '../core/locks/recorded-time.ts';
 
 /** LIMIT: room for four assertions and a deletion, with the longest values that occur together in practice. */
 const lineMax = 4_096;

@@ -6,7 +6,7 @@
 import { describedLock, describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { objectAt, textAt, type JsonObject } from '../locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { storedAssertionsMax, lineOf, readLine } from './fact-entry.ts';
 
 /** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */

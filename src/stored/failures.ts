@@ -3,8 +3,8 @@
  * also works if it cannot store anything. Pure.
  */
 import { z } from 'zod';
-import type { Failure } from '../judge/failures.ts';
-import { parseJson } from '../locks/json.ts';
+import type { Failure } from '../enforcement/judge/failures.ts';
+import { parseJson } from '../core/locks/json.ts';
 
 /** The keys are stored, so they must keep their names. */
 export const failureSchema = z.object({ replica: z.string(), task: z.string(), reason: z.string() });

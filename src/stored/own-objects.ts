@@ -1,12 +1,12 @@
 /** The objects that replicas keep, and what the outcome of a request says about keeping one. Pure. */
 import type { KubeRequest } from '../api-server/client.ts';
 import { isRefusal, type KubeError } from '../api-server/errors.ts';
-import { configurationName } from '../cel/webhook-configuration.ts';
+import { configurationName } from '../enforcement/cel/webhook-configuration.ts';
 import { canaryName } from '../core/canary.ts';
-import type { Task } from '../judge/failures.ts';
-import { lockoutsName } from '../judge/lockout.ts';
-import { textAt } from '../locks/json.ts';
-import { heartbeatLeaseName, standInNames } from '../stand-in/policies.ts';
+import type { Task } from '../enforcement/judge/failures.ts';
+import { lockoutsName } from '../enforcement/judge/lockout.ts';
+import { textAt } from '../core/locks/json.ts';
+import { heartbeatLeaseName, standInNames } from '../enforcement/stand-in/policies.ts';
 import { bypassesName } from './bypasses.ts';
 import { electionName } from './names.ts';
 import { presenceName } from './presence.ts';

@@ -6,7 +6,7 @@
  */
 import { z } from 'zod';
 import type { Plan } from '../certificates/plan.ts';
-import { objectAt, parseJson, type JsonObject } from '../locks/json.ts';
+import { objectAt, parseJson, type JsonObject } from '../core/locks/json.ts';
 import { failureSchema } from './failures.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */

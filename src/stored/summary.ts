@@ -5,8 +5,8 @@
  * The keys are stored, so they must keep their names. Unknown keys are kept, because releases run side by side.
  */
 import { z } from 'zod';
-import { parseJson, textAt, type JsonObject } from '../locks/json.ts';
-import type { Period } from '../records/coverage.ts';
+import { parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import type { Period } from '../reports/records/coverage.ts';
 
 export const summaryName = 'lockwarden-summary';
 export const summaryKey = 'summary.json';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
-import { textAt } from '../../src/locks/json.ts';
+import { textAt } from '../../src/core/locks/json.ts';
 import { failure, startFakeApiServer, type Asked, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { RecordingLogger } from './support/recorder.ts';

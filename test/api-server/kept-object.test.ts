@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { JsonObject } from '../../src/locks/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { KeptObject, type KeepResult, type WriteConditions } from '../../src/api-server/kept-object.ts';
-import { configurationsPath } from '../../src/cel/webhook-configuration.ts';
-import { specDrift } from '../../src/cel/webhook-drift.ts';
+import { configurationsPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { specDrift } from '../../src/enforcement/cel/webhook-drift.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { Store } from './support/store.ts';

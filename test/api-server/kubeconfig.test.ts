@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { podConfig } from '../../src/api-server/client-node.ts';
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { LockwardenError } from '../../src/errors.ts';
+import { LockwardenError } from '../../src/runtime/errors.ts';
 import { startFakeApiServer, type Asked } from './support/fake-api-server.ts';
 import { loadKubeconfig, type KubeconfigSource } from '../../src/api-server/kubeconfig.ts';
 

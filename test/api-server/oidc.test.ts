@@ -20,7 +20,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { textAt } from '../../src/locks/json.ts';
+import { textAt } from '../../src/core/locks/json.ts';
 
 function idToken(name: string, secondsLeft: number): string {
   const claims = JSON.stringify({ sub: name, exp: Math.floor(Date.now() / 1000) + secondsLeft });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { isObject, objectAt } from '../../src/locks/json.ts';
+import { isObject, objectAt } from '../../src/core/locks/json.ts';
 import type { WatchedResource } from '../../src/api-server/resource.ts';
 import { Watch } from '../../src/api-server/watch.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';

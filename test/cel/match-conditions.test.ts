@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
-import { all, any, literal, not } from '../../src/cel/cel.ts';
-import { lockConditions } from '../../src/cel/match-conditions.ts';
+import { all, any, literal, not } from '../../src/enforcement/cel/cel.ts';
+import { lockConditions } from '../../src/enforcement/cel/match-conditions.ts';
 
 const notLocks = [
   { namespace: 'kyverno', name: 'kyverno-health' },

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { desiredConfiguration, type ConfigurationOptions } from '../../src/cel/webhook-configuration.ts';
-import { drift } from '../../src/cel/webhook-drift.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { desiredConfiguration, type ConfigurationOptions } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { drift } from '../../src/enforcement/cel/webhook-drift.ts';
 
 const options: ConfigurationOptions = {
   address: { kind: 'url', url: 'https://127.0.0.1:9443/admit' },

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { CaBundleRepair } from '../../src/certificates/ca-bundle-repair.ts';
-import { isObject } from '../../src/locks/json.ts';
+import { isObject } from '../../src/core/locks/json.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-import { lockAndConfig, lockOrName } from '../../src/cli/lock-name.ts';
+import { lockAndConfig, lockOrName } from '../../src/commands/cli/lock-name.ts';
 import { kubeconfigText } from '../api-server/support/fake-api-server.ts';
 
 let folder: string;

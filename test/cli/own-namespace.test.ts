@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { bindingPath } from '../../src/inspect/cluster/own-namespace.ts';
-import { CliCommand } from '../../src/cli/command.ts';
-import { buildProgram } from '../../src/cli/program.ts';
+import { bindingPath } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import { CliCommand } from '../../src/commands/cli/command.ts';
+import { buildProgram } from '../../src/commands/cli/program.ts';
 import { clusterPerTest, type Cluster } from '../inspect/support/cluster.ts';
 
 let cluster: Cluster;

@@ -1,10 +1,10 @@
 /** How command lines are parsed. test/compatibility checks which flags exist. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-import { CliCommand } from '../../src/cli/command.ts';
-import { buildProgram } from '../../src/cli/program.ts';
-import { findingCodes } from '../../src/history/finding-codes.ts';
-import { main } from '../../src/main.ts';
+import { CliCommand } from '../../src/commands/cli/command.ts';
+import { buildProgram } from '../../src/commands/cli/program.ts';
+import { findingCodes } from '../../src/commands/history/finding-codes.ts';
+import { main } from '../../src/commands/main.ts';
 
 /** `given` is what the command's action would receive, or null if none would run. */
 async function parse(...args: string[]): Promise<{ given: object | null; text: string; error: unknown }> {

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 
-const signals = fileURLToPath(new URL('../../src/cli/signals.ts', import.meta.url));
+const signals = fileURLToPath(new URL('../../src/commands/cli/signals.ts', import.meta.url));
 const script = `
   const { untilSignalled } = await import(${JSON.stringify(signals)});
   const { first } = untilSignalled();

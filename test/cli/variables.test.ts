@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { buildProgram } from '../../src/cli/program.ts';
+import { buildProgram } from '../../src/commands/cli/program.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();

@@ -5,10 +5,10 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { isUnserved } from '../../src/api-server/errors.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { anchorObjects } from '../../src/cel/anchors.ts';
-import { collectionOf, pathOf } from '../../src/cel/admission-paths.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { anchorObjects } from '../../src/enforcement/cel/anchors.ts';
+import { collectionOf, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 

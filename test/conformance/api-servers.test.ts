@@ -8,11 +8,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } fr
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { greet } from '../../src/api-server/greeting.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { systemClock } from '../../src/clock.ts';
-import { readStatus } from '../../src/inspect/status/read-status.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
-import { bypassMessage } from '../../src/records/bypass.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { bypassMessage } from '../../src/reports/records/bypass.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { createFencedTeam, podNames, work, type FencedTeam } from './support/fenced-team.ts';
 import { patience } from './support/installation.ts';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount, objectsOf } from './support/manifests.ts';

@@ -5,11 +5,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import type { Server } from '../../src/serve/server.ts';
+import type { Server } from '../../src/replica/serve/server.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { freePorts, loopback } from '../../src/sandbox/free-port.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
 import { CanaryLease } from '../../src/stored/canary-lease.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';

@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
 import { startCluster } from './support/cluster.ts';

@@ -1,8 +1,8 @@
 /** The Helm chart, as Helm renders it: the same objects as the kustomize base and its components. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { version } from '../../src/version.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { version } from '../../src/runtime/version.ts';
 import { renderedChart, switches } from '../../tools/chart.ts';
 import { helm } from '../../tools/helm.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';

@@ -1,7 +1,7 @@
 /** `--client-ca-file`, with an API server that is set up as docs/install.md says. */
 import { dirname } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createCredentials } from '../../src/sandbox/credentials.ts';
+import { createCredentials } from '../../src/commands/sandbox/credentials.ts';
 import { temporaryFiles } from '../cli/support/files.ts';
 import { read } from '../style/tree.ts';
 import { startCluster } from './support/cluster.ts';

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { AuthenticationV1Api, VersionApi } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { Elector } from '../../src/sandbox/demo/elector.ts';
+import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import type { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startElector } from './support/pod-elector.ts';
 

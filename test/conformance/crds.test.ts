@@ -4,12 +4,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { readManifests, type Manifest } from '../../src/input/manifests.ts';
-import type { Finding, LintRule } from '../../src/lint/finding.ts';
-import { lint } from '../../src/lint/lint.ts';
-import { isPolicy } from '../../src/lint/read-policy.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { readManifests, type Manifest } from '../../src/text/input/manifests.ts';
+import type { Finding, LintRule } from '../../src/policy/lint/finding.ts';
+import { lint } from '../../src/policy/lint/lint.ts';
+import { isPolicy } from '../../src/policy/lint/read-policy.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { refusals } from '../policy/refusals.ts';
 import { files, read } from '../style/tree.ts';

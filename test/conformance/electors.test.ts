@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { changeMessage } from '../../src/records/record.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector, type ElectorOptions } from '../../src/sandbox/demo/elector.ts';
+import { changeMessage } from '../../src/reports/records/record.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector, type ElectorOptions } from '../../src/commands/sandbox/demo/elector.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';

@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
 import { timerSleep } from '../../src/api-server/ports.ts';
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';
-import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { clientFor } from './support/requests.ts';

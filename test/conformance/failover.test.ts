@@ -7,10 +7,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { files, read } from '../style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

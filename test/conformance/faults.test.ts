@@ -9,11 +9,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { V1PolicyRule } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { systemClock, type Clock } from '../../src/clock.ts';
+import { systemClock, type Clock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import { rejectionMessage } from '../../src/records/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { rejectionMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';

@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { ownNamespace } from './support/replica-set.ts';
@@ -81,7 +81,7 @@ async function until(predicate: (reading: Reading) => boolean): Promise<number> 
 
 describe('the guard Lease of a standalone process', { timeout: 90_000 }, () => {
   test('is renewed while it runs, in API-server time, whatever its own clock says', async () => {
-    // src/clock.ts reads the wall clock in this way and in no other.
+    // src/runtime/clock.ts reads the wall clock in this way and in no other.
     const ahead = 'const{now}=Date;Date.now=()=>now()+3600000';
     await start([], { NODE_OPTIONS: `--import=data:text/javascript,${ahead}` });
     await until(isHeld);

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { helm } from '../../tools/helm.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
 import { root } from '../style/tree.ts';

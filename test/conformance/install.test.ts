@@ -9,9 +9,9 @@ import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { anchorName } from '../../src/cel/anchors.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { anchorName } from '../../src/enforcement/cel/anchors.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';

@@ -5,12 +5,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { locks, type LocksOptions } from '../../src/cli/locks/locks.ts';
-import { systemClock } from '../../src/clock.ts';
+import { locks, type LocksOptions } from '../../src/commands/cli/locks/locks.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { LockRow } from '../../src/history/lock-rows.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
+import type { LockRow } from '../../src/commands/history/lock-rows.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { withRecord } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

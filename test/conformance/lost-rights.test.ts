@@ -8,11 +8,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { systemClock } from '../../src/clock.ts';
-import { readExplanation } from '../../src/inspect/explain/read-explanation.ts';
-import { readStatus } from '../../src/inspect/status/read-status.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { readExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
+import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, withSpec } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';

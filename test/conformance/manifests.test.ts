@@ -5,12 +5,12 @@ import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { requestToken } from '../../src/api-server/identity.ts';
-import { pathOf } from '../../src/cel/admission-paths.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';
 import { labelledEnforcement } from '../../src/policy/built-in.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
 import { objectsIn, objectsWith, renderedInstall } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../api-server/support/cluster.ts';
 import { files, read } from '../style/tree.ts';

@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { desiredConfiguration } from '../../src/cel/webhook-configuration.ts';
+import { desiredConfiguration } from '../../src/enforcement/cel/webhook-configuration.ts';
 import {
   failureOf,
   leaderAnnotation,

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { factsSelector } from '../../src/stored/fact-shard.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime } from '../api-server/support/cluster.ts';

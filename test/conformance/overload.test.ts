@@ -7,8 +7,8 @@ import { createKubeClient, type KubeClient } from '../../src/api-server/client.t
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { requestToken } from '../../src/api-server/identity.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { textAt } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { textAt } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';

@@ -1,8 +1,8 @@
 /** The rules of managed clusters, as admission policies: each refuses the installation without its component, and admits it with. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn, objectsWith } from '../../tools/render.ts';
 import { read } from '../style/tree.ts';
 import { startCluster } from './support/cluster.ts';

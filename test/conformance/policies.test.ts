@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { explain } from '../../src/cli/explain/explain.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { explain } from '../../src/commands/cli/explain/explain.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
 import type { TestLock } from './cases/support/test-lock.ts';

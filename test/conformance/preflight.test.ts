@@ -3,12 +3,12 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { preflight, type PreflightOptions } from '../../src/cli/preflight/preflight.ts';
-import { systemClock } from '../../src/clock.ts';
+import { preflight, type PreflightOptions } from '../../src/commands/cli/preflight/preflight.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { LockReport } from '../../src/history/lock-report.ts';
-import type { PreflightReport } from '../../src/history/preflight-report.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { LockReport } from '../../src/commands/history/lock-report.ts';
+import type { PreflightReport } from '../../src/commands/history/preflight-report.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { microTime, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { rejectionMessage } from '../../src/records/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { rejectionMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { objectsWith } from '../../tools/render.ts';

@@ -10,12 +10,12 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { changeMessage, rejectionMessage } from '../../src/records/record.ts';
-import { rejectionRecordSchema, type RejectionRecord } from '../../src/records/record-schema.ts';
-import { refusalEvent } from '../../src/records/refusal-event.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { freePorts } from '../../src/sandbox/free-port.ts';
+import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { changeMessage, rejectionMessage } from '../../src/reports/records/record.ts';
+import { rejectionRecordSchema, type RejectionRecord } from '../../src/reports/records/record-schema.ts';
+import { refusalEvent } from '../../src/reports/records/refusal-event.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { freePorts } from '../../src/commands/sandbox/free-port.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

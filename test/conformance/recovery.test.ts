@@ -12,11 +12,11 @@ import { type AuthorityState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { presenceName } from '../../src/stored/presence.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import {
   failureOf,
   leaderAnnotation,

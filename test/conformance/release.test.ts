@@ -1,18 +1,18 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findOlderKind } from '../../src/inspect/cluster/one-lock.ts';
-import { explain } from '../../src/cli/explain/explain.ts';
-import { release, type ReleaseOptions } from '../../src/cli/release/release.ts';
-import { systemClock } from '../../src/clock.ts';
+import { findOlderKind } from '../../src/commands/inspect/cluster/one-lock.ts';
+import { explain } from '../../src/commands/cli/explain/explain.ts';
+import { release, type ReleaseOptions } from '../../src/commands/cli/release/release.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt } from '../../src/locks/json.ts';
-import { readLock } from '../../src/locks/registry.ts';
+import { listAt, objectAt } from '../../src/core/locks/json.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { changeMessage } from '../../src/records/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { Elector } from '../../src/sandbox/demo/elector.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { changeMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';

@@ -3,10 +3,10 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { replay, type ReplayOptions } from '../../src/cli/replay/replay.ts';
-import type { RejectionRecord } from '../../src/records/record-schema.ts';
-import { rejectionRecordSchema } from '../../src/records/record-schema.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { replay, type ReplayOptions } from '../../src/commands/cli/replay/replay.ts';
+import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
+import { rejectionRecordSchema } from '../../src/reports/records/record-schema.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
 import { ElectorGroup } from './support/pod-elector.ts';

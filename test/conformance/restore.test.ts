@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, textAt } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import type { Elector } from '../../src/sandbox/demo/elector.ts';
+import { objectAt, textAt } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import type { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { factsSelector } from '../../src/stored/fact-shard.ts';
 import { Namespace } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { rejectionMessage } from '../../src/records/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { rejectionMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

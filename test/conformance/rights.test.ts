@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { suspensionObject, suspensionPlace } from '../../src/judge/suspension.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { suspensionObject, suspensionPlace } from '../../src/enforcement/judge/suspension.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../api-server/support/cluster.ts';
 import { secretsOf } from '../../src/certificates/secret-store.ts';
 import { createTestNamespace } from '../support/identities.ts';

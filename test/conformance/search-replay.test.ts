@@ -13,9 +13,9 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, inject, test } from
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { recordOf } from '../../src/core/stamps.ts';
-import { parseReview } from '../../src/judge/review.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { readLock } from '../../src/locks/registry.ts';
+import { parseReview } from '../../src/enforcement/judge/review.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
 import { failureOf, Namespace, withMetadata, withRecord } from '../api-server/support/cluster.ts';
 import { usual } from '../search/fixed.ts';
 import { fieldsOf } from '../search/object.ts';

@@ -6,10 +6,10 @@ import { hostname } from 'node:os';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { rejectionMessage } from '../../src/records/record.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { freePorts } from '../../src/sandbox/free-port.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { rejectionMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { freePorts } from '../../src/commands/sandbox/free-port.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

@@ -6,8 +6,8 @@ import { dirname, join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../src/sandbox/kubeconfig.ts';
+import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
 import { configurationPath, clientFor } from './support/requests.ts';
 import { runLockwarden, startServe, sourceProgram } from './support/serve-process.ts';
 

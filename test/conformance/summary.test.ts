@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';

@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { configurationPath } from '../../src/cel/webhook-configuration.ts';
-import type { ClusterStatus } from '../../src/inspect/status/report.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
+import { configurationPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import type { ClusterStatus } from '../../src/commands/inspect/status/report.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
 import { allRights, createTestNamespace } from '../support/identities.ts';
 import { createFencedTeam, createWork, podNames, work } from './support/fenced-team.ts';

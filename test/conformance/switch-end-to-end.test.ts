@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';

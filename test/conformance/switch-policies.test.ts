@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { render } from '../../src/cli/policies/render.ts';
+import { render } from '../../src/commands/cli/policies/render.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { specDrift } from '../../src/cel/webhook-drift.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/cel/admission-paths.ts';
-import { heartbeatLeaseName, inertObjects, standInNames } from '../../src/stand-in/policies.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { specDrift } from '../../src/enforcement/cel/webhook-drift.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { heartbeatLeaseName, inertObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';

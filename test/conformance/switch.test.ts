@@ -7,11 +7,11 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
-import { clockSkewKey } from '../../src/stand-in/server-report.ts';
-import type { StandInScope, NamespaceSettings } from '../../src/stand-in/scope.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
+import { clockSkewKey } from '../../src/enforcement/stand-in/server-report.ts';
+import type { StandInScope, NamespaceSettings } from '../../src/enforcement/stand-in/scope.ts';
 import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';

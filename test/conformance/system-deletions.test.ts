@@ -7,7 +7,7 @@ import { reasons, type Reason } from '../../src/core/reasons.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { ClusterLockPolicySpec } from '../../src/policy/api.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import {
   failureOf,
   leaderAnnotation,

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import type { JsonObject } from '../../src/locks/json.ts';
-import { secondTime } from '../../src/locks/recorded-time.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { secondTime } from '../../src/core/locks/recorded-time.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withRecord, type Plural } from '../api-server/support/cluster.ts';
 import { read } from '../style/tree.ts';

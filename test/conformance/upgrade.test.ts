@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
 import { textOf } from '../api-server/support/cluster.ts';
 import { read, root } from '../style/tree.ts';

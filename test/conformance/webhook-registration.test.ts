@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
-import { systemClock } from '../../src/clock.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { isObject, objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { KeptObject } from '../../src/api-server/kept-object.ts';
 import {
   configurationName,
@@ -10,9 +10,9 @@ import {
   desiredConfiguration,
   type CallClasses,
   type ConfigurationOptions,
-} from '../../src/cel/webhook-configuration.ts';
-import { drift } from '../../src/cel/webhook-drift.ts';
-import type { ControlPlane } from '../../src/sandbox/control-plane.ts';
+} from '../../src/enforcement/cel/webhook-configuration.ts';
+import { drift } from '../../src/enforcement/cel/webhook-drift.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { startCountingWebhook, type CountingWebhook } from '../api-server/support/counting-webhook.ts';
 import { startCluster } from './support/cluster.ts';
 

@@ -1,7 +1,7 @@
 /** A bypass that ends a term is an incident, also if nothing else tells of that loss. */
 import { expect, test } from 'vitest';
-import { lossOf, type FactOf, type Loss } from '../../src/diagnosis/evidence.ts';
-import { incidentsIn } from '../../src/diagnosis/incident.ts';
+import { lossOf, type FactOf, type Loss } from '../../src/reports/diagnosis/evidence.ts';
+import { incidentsIn } from '../../src/reports/diagnosis/incident.ts';
 import { t0 } from '../support/locks.ts';
 
 type Bypass = FactOf<'bypass'>;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { CandidateLog } from '../../src/diagnosis/logs/candidate-log.ts';
-import { noEvidence } from '../../src/diagnosis/evidence.ts';
-import { incidentsIn } from '../../src/diagnosis/incident.ts';
+import { CandidateLog } from '../../src/reports/diagnosis/logs/candidate-log.ts';
+import { noEvidence } from '../../src/reports/diagnosis/evidence.ts';
+import { incidentsIn } from '../../src/reports/diagnosis/incident.ts';
 
 const nowMs = Date.parse('2026-03-02T00:00:00Z');
 const time = (second: number): string => `2026-03-01T03:00:${String(second).padStart(2, '0')}.000Z`;

@@ -1,12 +1,12 @@
 /** The causes that need Events, lockwarden's records or an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditedLocks, type AuditedWrite } from '../../src/diagnosis/audited-locks.ts';
-import { addEvent } from '../../src/diagnosis/event-facts.ts';
-import { lossOf, noEvidence, type Evidence, type FactOf } from '../../src/diagnosis/evidence.ts';
-import { diagnosisOf, incidentsIn } from '../../src/diagnosis/incident.ts';
-import { addChange, addViolation } from '../../src/diagnosis/judged-writes.ts';
+import { AuditedLocks, type AuditedWrite } from '../../src/reports/diagnosis/audited-locks.ts';
+import { addEvent } from '../../src/reports/diagnosis/event-facts.ts';
+import { lossOf, noEvidence, type Evidence, type FactOf } from '../../src/reports/diagnosis/evidence.ts';
+import { diagnosisOf, incidentsIn } from '../../src/reports/diagnosis/incident.ts';
+import { addChange, addViolation } from '../../src/reports/diagnosis/judged-writes.ts';
 import { recordOf } from '../../src/core/stamps.ts';
-import { readLock } from '../../src/locks/registry.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
 import { leaseObject } from './objects.ts';
 import { startMs, time } from './support.ts';
 

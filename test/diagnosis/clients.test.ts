@@ -1,6 +1,6 @@
-/** One log for each client in src/diagnosis/logs/wordings.ts. Each line follows two seconds after the one before. */
+/** One log for each client in src/reports/diagnosis/logs/wordings.ts. Each line follows two seconds after the one before. */
 import { expect, it } from 'vitest';
-import { clients } from '../../src/diagnosis/logs/wordings.ts';
+import { clients } from '../../src/reports/diagnosis/logs/wordings.ts';
 import { diagnosed, time } from './support.ts';
 
 const denied =

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { lossOf, noEvidence, type Loss } from '../../src/diagnosis/evidence.ts';
-import { incidentsIn } from '../../src/diagnosis/incident.ts';
+import { lossOf, noEvidence, type Loss } from '../../src/reports/diagnosis/evidence.ts';
+import { incidentsIn } from '../../src/reports/diagnosis/incident.ts';
 import { t0 } from '../history/support/leases.ts';
 
 const [ofAddOn, ofTeam] = ['lease/kube-system/issuer', 'lease/team/orders'];

@@ -1,6 +1,6 @@
 /** The same incident in the ways that people save it, and the evidence around it in one file. */
 import { describe, expect, it } from 'vitest';
-import { incidentParagraphs } from '../../src/cli/shared/incident-text.ts';
+import { incidentParagraphs } from '../../src/commands/cli/shared/incident-text.ts';
 import { causesIn, diagnosed, klog, startMs, time } from './support.ts';
 
 type Line = readonly [second: number, text: string];

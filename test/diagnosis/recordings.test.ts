@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { diagnose } from '../../src/cli/diagnose/diagnose.ts';
-import type { Incident } from '../../src/diagnosis/incident.ts';
+import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
+import type { Incident } from '../../src/reports/diagnosis/incident.ts';
 import { temporaryFiles } from '../cli/support/files.ts';
 import { resultOf } from '../cli/support/io.ts';
 import { scoreOf, type Truth } from './recording/score.ts';

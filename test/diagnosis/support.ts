@@ -1,7 +1,7 @@
 /** Diagnoses logs that a test writes. Times are seconds after three o'clock. */
-import { noEvidence } from '../../src/diagnosis/evidence.ts';
-import { diagnosisOf, type Diagnosis } from '../../src/diagnosis/incident.ts';
-import { CandidateLog } from '../../src/diagnosis/logs/candidate-log.ts';
+import { noEvidence } from '../../src/reports/diagnosis/evidence.ts';
+import { diagnosisOf, type Diagnosis } from '../../src/reports/diagnosis/incident.ts';
+import { CandidateLog } from '../../src/reports/diagnosis/logs/candidate-log.ts';
 
 export const startMs = Date.parse('2026-03-01T03:00:00Z');
 export const time = (second: number): string => new Date(startMs + second * 1_000).toISOString();

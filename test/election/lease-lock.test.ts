@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { podDefaults } from '../../src/election/pod.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../src/election/lease-lock.ts';
-import { microTime } from '../../src/locks/recorded-time.ts';
+import { microTime } from '../../src/core/locks/recorded-time.ts';
 import { recordOf, specOf, type LeaseRecord } from '../../src/election/record.ts';
-import { objectAt } from '../../src/locks/json.ts';
+import { objectAt } from '../../src/core/locks/json.ts';
 import {
   failure,
   configFor,

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { Elector, type ElectorOptions } from '../../src/election/elector.ts';
 import { riskOf, rulesOf, timingDefault } from '../../src/election/timing.ts';
-import { LockwardenError } from '../../src/errors.ts';
+import { LockwardenError } from '../../src/runtime/errors.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { MemoryLock } from './support/memory-lock.ts';
 

@@ -1,6 +1,6 @@
 /** The recorded writes of real clients, at their recorded times, under each `deadHolder` action. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { readLock } from '../../src/locks/registry.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { recordings, writesOf } from '../support/recordings.ts';
 import { Bench, holder, killed, orders, running, timeAt } from './support/bench.ts';

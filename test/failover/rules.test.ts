@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { PodReport } from '../../src/core/process.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { describeOutlook, outlookOf, type HeldLock } from '../../src/failover/outlook.ts';
-import { ReleaseLimit } from '../../src/failover/release-limit.ts';
-import { isRefuted, type LaterWrite } from '../../src/failover/self-check.ts';
+import { describeOutlook, outlookOf, type HeldLock } from '../../src/enforcement/failover/outlook.ts';
+import { ReleaseLimit } from '../../src/enforcement/failover/release-limit.ts';
+import { isRefuted, type LaterWrite } from '../../src/enforcement/failover/self-check.ts';
 import {
   afterRenewal,
   deadlinesOf,
@@ -12,7 +12,7 @@ import {
   lookAt,
   type Renewal,
   type Rhythm,
-} from '../../src/failover/rhythm.ts';
+} from '../../src/enforcement/failover/rhythm.ts';
 import { record, stored, t0, wholeSecond, type RecordOptions } from '../support/locks.ts';
 
 const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';

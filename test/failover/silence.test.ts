@@ -1,7 +1,7 @@
 /** `ReleaseSilent`: whose silence counts, and when. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { errorOfStatus } from '../../src/api-server/errors.ts';
-import type { LockFence } from '../../src/fence/api.ts';
+import type { LockFence } from '../../src/enforcement/fence/api.ts';
 import { Bench, orders, running, uuid } from './support/bench.ts';
 
 let bench: Bench;

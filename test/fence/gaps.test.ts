@@ -1,11 +1,11 @@
 /** Each way in which a fence lets late writes pass is found, and a fence that works has no gap. */
 import { describe, expect, it } from 'vitest';
-import type { FenceEntry, LockFence } from '../../src/fence/api.ts';
-import { gapsOf, type FenceFacts } from '../../src/fence/gaps.ts';
-import { installedFences, refusesPod } from '../../src/fence/installed.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
-import { alwaysServed } from '../../src/fence/resources.ts';
-import { readyOf } from '../../src/fence/status.ts';
+import type { FenceEntry, LockFence } from '../../src/enforcement/fence/api.ts';
+import { gapsOf, type FenceFacts } from '../../src/enforcement/fence/gaps.ts';
+import { installedFences, refusesPod } from '../../src/enforcement/fence/installed.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { alwaysServed } from '../../src/enforcement/fence/resources.ts';
+import { readyOf } from '../../src/enforcement/fence/status.ts';
 import { fence } from './support/fence.ts';
 
 const pod = 'operator-7d4b9c8f6d-x2x4z';

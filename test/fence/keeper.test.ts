@@ -1,11 +1,11 @@
 /** The leader's work on LockFences, on an API server in memory. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { systemClock } from '../../src/clock.ts';
-import { pathOf } from '../../src/cel/admission-paths.ts';
-import type { LockFence } from '../../src/fence/api.ts';
-import { FenceKeeper } from '../../src/fence/keeper.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import type { LockFence } from '../../src/enforcement/fence/api.ts';
+import { FenceKeeper } from '../../src/enforcement/fence/keeper.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from './support/cluster.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import type { FenceEntry } from '../../src/fence/api.ts';
-import { FenceAllowance } from '../../src/fence/limits.ts';
-import { alwaysServed } from '../../src/fence/resources.ts';
+import type { FenceEntry } from '../../src/enforcement/fence/api.ts';
+import { FenceAllowance } from '../../src/enforcement/fence/limits.ts';
+import { alwaysServed } from '../../src/enforcement/fence/resources.ts';
 import { fence } from './support/fence.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);

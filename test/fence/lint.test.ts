@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { lintFences } from '../../src/fence/lint.ts';
+import { lintFences } from '../../src/enforcement/fence/lint.ts';
 
 const fence = (
   name: string,

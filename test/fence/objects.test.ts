@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import { nameOf, pathOf } from '../../src/cel/admission-paths.ts';
-import { anchorObjects } from '../../src/cel/anchors.ts';
-import type { FenceEntry, LockFence } from '../../src/fence/api.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { nameOf, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { anchorObjects } from '../../src/enforcement/cel/anchors.ts';
+import type { FenceEntry, LockFence } from '../../src/enforcement/fence/api.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
 import { fence } from './support/fence.ts';
 
 const fenceOf = (...writes: FenceEntry[]): LockFence => ({ ...fence, writes });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseFence } from '../../src/fence/parse.ts';
+import { parseFence } from '../../src/enforcement/fence/parse.ts';
 import { fence, manifestWith } from './support/fence.ts';
 
 describe('parseFence', () => {

@@ -1,9 +1,9 @@
 /** The generated expressions, evaluated: who is refused, and that nobody else is. */
 import { describe, expect, it } from 'vitest';
-import type { LockFence } from '../../src/fence/api.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { refusalBy } from '../../src/policy-tests/model/admission-policy.ts';
+import type { LockFence } from '../../src/enforcement/fence/api.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { refusalBy } from '../../src/commands/policy-tests/model/admission-policy.ts';
 import { fence } from './support/fence.ts';
 
 const [leader, other] = ['operator-7d4b9c8f6d-x2x4z', 'operator-7d4b9c8f6d-b5n6m'];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { suggestedEntries, type PodWrite } from '../../src/fence/suggest.ts';
+import { suggestedEntries, type PodWrite } from '../../src/enforcement/fence/suggest.ts';
 
 const write = (pod: string, apiGroup: string, resource: string, namespace = 'team'): PodWrite => ({
   pod,

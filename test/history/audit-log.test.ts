@@ -2,14 +2,14 @@
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { refusalMark } from '../../src/fence/expressions.ts';
-import { eventsOfUser, lockAndPodEvents, type EventFilter } from '../../src/history/audit-filters.ts';
-import { outlineOf } from '../../src/history/audit-line.ts';
-import { readAuditLogs } from '../../src/history/audit-log.ts';
-import type { AuditEntry } from '../../src/history/audit-order.ts';
-import { AuditReader, ReadCounts } from '../../src/history/audit-reader.ts';
-import type { Piece } from '../../src/input/piece.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
+import { refusalMark } from '../../src/enforcement/fence/expressions.ts';
+import { eventsOfUser, lockAndPodEvents, type EventFilter } from '../../src/commands/history/audit-filters.ts';
+import { outlineOf } from '../../src/commands/history/audit-line.ts';
+import { readAuditLogs } from '../../src/commands/history/audit-log.ts';
+import type { AuditEntry } from '../../src/commands/history/audit-order.ts';
+import { AuditReader, ReadCounts } from '../../src/commands/history/audit-reader.ts';
+import type { Piece } from '../../src/text/input/piece.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from './support/audit-events.ts';
 
 afterEach(() => void vi.restoreAllMocks());

@@ -1,7 +1,7 @@
 /** What is read from one line of an audit log. */
 import { describe, expect, it } from 'vitest';
-import { ReadCounts } from '../../src/history/audit-reader.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
+import { ReadCounts } from '../../src/commands/history/audit-reader.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import { eventsOf } from './support/audit-events.ts';
 import { writesInLine } from './support/reports.ts';
 

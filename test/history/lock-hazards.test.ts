@@ -1,14 +1,14 @@
 /** The findings that come from webhooks and pods, each beside the nearest healthy case. */
 import { describe, expect, it } from 'vitest';
-import { webhookHazard, type RenewedLock } from '../../src/history/lock-webhooks.ts';
+import { webhookHazard, type RenewedLock } from '../../src/commands/history/lock-webhooks.ts';
 import {
   idleCandidates,
   stuckRollout,
   Workloads,
   type ReadReplica,
-} from '../../src/history/lock-workloads.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { instant } from '../../src/print/words.ts';
+} from '../../src/commands/history/lock-workloads.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { instant } from '../../src/text/print/words.ts';
 import { lease, orders, t0 } from './support/leases.ts';
 
 describe('a webhook', () => {

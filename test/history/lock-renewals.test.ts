@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { foreseenFindings } from '../../src/history/lock-findings.ts';
-import { LockStore } from '../../src/history/lock-store.ts';
-import { nobody, watchedWrite } from '../../src/history/seen-write.ts';
-import { isObject, textAt } from '../../src/locks/json.ts';
+import { foreseenFindings } from '../../src/commands/history/lock-findings.ts';
+import { LockStore } from '../../src/commands/history/lock-store.ts';
+import { nobody, watchedWrite } from '../../src/commands/history/seen-write.ts';
+import { isObject, textAt } from '../../src/core/locks/json.ts';
 import { recordings, writesOf } from '../support/recordings.ts';
 import { lease, orders, type Written } from './support/leases.ts';
 

@@ -1,14 +1,14 @@
 /** The rows of `lockwarden locks`: their content, findings and order. */
 import { describe, expect, it } from 'vitest';
-import { LocksPrinter, type PrintOptions } from '../../src/cli/locks/table.ts';
+import { LocksPrinter, type PrintOptions } from '../../src/commands/cli/locks/table.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { problemsOf, rowsAt, type LockRow, type RowSources } from '../../src/history/lock-rows.ts';
-import { LockStore } from '../../src/history/lock-store.ts';
-import { PodIndex } from '../../src/history/pods.ts';
-import { watchedWrite } from '../../src/history/seen-write.ts';
-import type { ListedLock } from '../../src/inspect/locks/lock-listing.ts';
-import { leaderAnnotation } from '../../src/locks/annotation.ts';
+import { problemsOf, rowsAt, type LockRow, type RowSources } from '../../src/commands/history/lock-rows.ts';
+import { LockStore } from '../../src/commands/history/lock-store.ts';
+import { PodIndex } from '../../src/commands/history/pods.ts';
+import { watchedWrite } from '../../src/commands/history/seen-write.ts';
+import type { ListedLock } from '../../src/commands/inspect/locks/lock-listing.ts';
+import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
 import { testIo } from '../cli/support/io.ts';
 import { hourMs, lease, orders, t0, type Written } from './support/leases.ts';
 import { clusterPolicy, storeOf } from './support/reports.ts';

@@ -1,11 +1,11 @@
 /** The commands judge with a replica's table, so they see what a replica sees beside a lock. */
 import { expect, it } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
-import { ReadCounts } from '../../src/history/audit-reader.ts';
-import { replayReport } from '../../src/history/replay-report.ts';
-import { watchedWrite } from '../../src/history/seen-write.ts';
-import { leaderAnnotation } from '../../src/locks/annotation.ts';
-import { secondTime } from '../../src/locks/recorded-time.ts';
+import { ReadCounts } from '../../src/commands/history/audit-reader.ts';
+import { replayReport } from '../../src/commands/history/replay-report.ts';
+import { watchedWrite } from '../../src/commands/history/seen-write.ts';
+import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
+import { secondTime } from '../../src/core/locks/recorded-time.ts';
 import { lease, orders, t0 } from './support/leases.ts';
 import { newHistory } from './support/reports.ts';
 

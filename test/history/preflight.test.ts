@@ -1,9 +1,9 @@
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
-import type { LockReport } from '../../src/history/lock-report.ts';
-import type { PreflightReport } from '../../src/history/preflight-report.ts';
-import { lint } from '../../src/lint/lint.ts';
+import type { LockReport } from '../../src/commands/history/lock-report.ts';
+import type { PreflightReport } from '../../src/commands/history/preflight-report.ts';
+import { lint } from '../../src/policy/lint/lint.ts';
 import { recordings, writesOf, type RecordedWrite } from '../support/recordings.ts';
 import {
   eve,

@@ -2,9 +2,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../src/core/lock.ts';
-import { at, objectAt, textAt } from '../../src/locks/json.ts';
-import { leaselessOf, type LeaselessProgram } from '../../src/locks/leaseless.ts';
-import { storedRecordOf } from '../../src/locks/lock-object.ts';
+import { at, objectAt, textAt } from '../../src/core/locks/json.ts';
+import { leaselessOf, type LeaselessProgram } from '../../src/core/locks/leaseless.ts';
+import { storedRecordOf } from '../../src/core/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from './support/audit-events.ts';
 import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';
 

@@ -1,9 +1,9 @@
 /** Replays of audit logs: writes of real clients, thefts among them, and writes that cannot be judged. */
 import { describe, expect, it } from 'vitest';
-import type { ReplayReport } from '../../src/history/replay-report.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { mergePatch } from '../../src/locks/merge-patch.ts';
-import { rejectionRecordSchema } from '../../src/records/record-schema.ts';
+import type { ReplayReport } from '../../src/commands/history/replay-report.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { mergePatch } from '../../src/core/locks/merge-patch.ts';
+import { rejectionRecordSchema } from '../../src/reports/records/record-schema.ts';
 import { recordings } from '../support/recordings.ts';
 import { eve, eventOf, eventsOf, replaced, withTheft, withUpdate } from './support/audit-events.ts';
 import { auditReport, clusterPolicy, newHistory, replayed } from './support/reports.ts';

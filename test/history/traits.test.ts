@@ -1,14 +1,14 @@
 /** Cadence, clock and client of a holder, each by itself. */
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/locks/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { serverMs } from '../../src/core/time.ts';
-import { readLock } from '../../src/locks/registry.ts';
-import { leaderAnnotation } from '../../src/locks/annotation.ts';
-import { Cadence } from '../../src/history/cadence.ts';
-import { clientFormOf, type ClientForm, type ClientTraits } from '../../src/history/client-form.ts';
-import { ClockOffset, offsetSample } from '../../src/history/clock-offset.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
+import { Cadence } from '../../src/commands/history/cadence.ts';
+import { clientFormOf, type ClientForm, type ClientTraits } from '../../src/commands/history/client-form.ts';
+import { ClockOffset, offsetSample } from '../../src/commands/history/clock-offset.ts';
 
 describe('the cadence', () =>
   it('ignores the gap between two holders', () => {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { imagesIn, pushImage, type PushedImage } from '../../tools/image/push.ts';
 import { startRegistry, type Registry } from '../../tools/image/registry.ts';

@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decoded, textBytesMax, textOf } from '../../src/input/decode.ts';
+import { decoded, textBytesMax, textOf } from '../../src/text/input/decode.ts';
 
 const original = '{"a":"é"}\n{"b":2}\n';
 const utf8 = Buffer.from(original);

@@ -1,6 +1,6 @@
 /** The pieces of a log: lines, and objects of several lines. */
 import { describe, expect, it } from 'vitest';
-import { piecesByChunk } from '../../src/input/log-pieces.ts';
+import { piecesByChunk } from '../../src/text/input/log-pieces.ts';
 
 /** Each piece as text; `…` after one without a line end, and `(too long)`. */
 async function piecesIn(chunks: readonly string[], bytesMax?: number): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 /** Records in logs as shells, log shippers and cloud services save them. */
 import { describe, expect, it } from 'vitest';
-import { recordsIn } from '../../src/input/log-records.ts';
+import { recordsIn } from '../../src/text/input/log-records.ts';
 
 const record = { msg: 'said "hi" {', at: '2026-03-01T00:00:00Z', more: { list: [{}, '}'] } };
 const line = JSON.stringify(record);

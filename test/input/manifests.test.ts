@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readManifests, type Manifest } from '../../src/input/manifests.ts';
+import { readManifests, type Manifest } from '../../src/text/input/manifests.ts';
 
 function manifests(text: string): readonly Manifest[] {
   const read = readManifests({ name: 'a.yaml', text });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nearest } from '../../src/input/nearest.ts';
+import { nearest } from '../../src/text/input/nearest.ts';
 
 describe('the nearest name', () => {
   it.each([

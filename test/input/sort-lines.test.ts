@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { sortLines } from '../../src/input/sort-lines.ts';
+import { sortLines } from '../../src/text/input/sort-lines.ts';
 
 async function* sort(batches: readonly (readonly string[])[], runLength: number): AsyncGenerator<string> {
   for await (const lines of sortLines(Readable.from(batches), runLength)) yield* lines;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { faultsMax, readYaml, type Fault, type YamlDocument } from '../../src/input/yaml.ts';
+import { faultsMax, readYaml, type Fault, type YamlDocument } from '../../src/text/input/yaml.ts';
 
 function documents(text: string): readonly YamlDocument[] {
   const yaml = readYaml(text);

@@ -5,10 +5,10 @@ import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
 import type { ProcessState } from '../../src/core/process.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
-import { FactWaits } from '../../src/judge/fact-waits.ts';
-import { answered, Judge } from '../../src/judge/judge.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import { suspendedSettings } from '../../src/judge/suspension.ts';
+import { FactWaits } from '../../src/enforcement/judge/fact-waits.ts';
+import { answered, Judge } from '../../src/enforcement/judge/judge.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { suspendedSettings } from '../../src/enforcement/judge/suspension.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import {
   create,

@@ -1,11 +1,11 @@
 import { Counter } from 'prom-client';
 import { assert, describe, expect, it, vi } from 'vitest';
-import { createHandler } from '../../src/judge/handler.ts';
-import { Judge } from '../../src/judge/judge.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import type { AdmissionRequest } from '../../src/judge/review.ts';
-import { objectAt } from '../../src/locks/json.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
+import { createHandler } from '../../src/enforcement/judge/handler.ts';
+import { Judge } from '../../src/enforcement/judge/judge.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import type { AdmissionRequest } from '../../src/enforcement/judge/review.ts';
+import { objectAt } from '../../src/core/locks/json.ts';
+import { Metrics } from '../../src/replica/metrics/metrics.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
 import { parsedLeaseRequest } from '../support/admission-review.ts';

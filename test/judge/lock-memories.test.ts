@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LockMemories, locksThatFit } from '../../src/judge/lock-memories.ts';
+import { LockMemories, locksThatFit } from '../../src/enforcement/judge/lock-memories.ts';
 import { monotonicMs as ms } from '../../src/core/time.ts';
 import { anyBasis } from '../core/events.ts';
 import { create, lock, pod, record, stored, t0, update } from '../support/locks.ts';

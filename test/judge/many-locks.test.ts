@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import { readLease } from '../../src/locks/lease.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { readLease } from '../../src/core/locks/lease.ts';
 
 const lockOf = (name: string): LockRef => ({ kind: 'Lease', namespace: 'team', name });
 const state = readLease({ metadata: { uid: 'u' }, spec: { holderIdentity: 'a', leaseDurationSeconds: 15 } });

@@ -5,10 +5,10 @@ import { emptyMemory, next, type LockEvent, type LockMemory } from '../../src/co
 import type { LockState } from '../../src/core/lock.ts';
 import { pairOf } from '../../src/core/stored.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { LockEntry } from '../../src/judge/lock-table.ts';
-import { packed } from '../../src/judge/packed-memory.ts';
-import { metadataOf } from '../../src/locks/json.ts';
-import { readLease } from '../../src/locks/lease.ts';
+import { LockEntry } from '../../src/enforcement/judge/lock-table.ts';
+import { packed } from '../../src/enforcement/judge/packed-memory.ts';
+import { metadataOf } from '../../src/core/locks/json.ts';
+import { readLease } from '../../src/core/locks/lease.ts';
 import { anyBasis } from '../core/events.ts';
 import { lease, orders, type Written } from '../history/support/leases.ts';
 

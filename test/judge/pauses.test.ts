@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
-import { Pauses } from '../../src/judge/pauses.ts';
+import { Pauses } from '../../src/enforcement/judge/pauses.ts';
 
 test.each([
   ['when it is read, if the process is not followed', [], 9_000, 9_000],

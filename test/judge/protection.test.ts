@@ -1,20 +1,20 @@
 /** Each claim of protection, made false in turn. test/conformance/claims.test.ts compares the claims with real thefts. */
 import { describe, expect, it } from 'vitest';
-import { selectNamespaces } from '../../src/cel/admission-objects.ts';
+import { selectNamespaces } from '../../src/enforcement/cel/admission-objects.ts';
 import type { LockRecord, LockRef, LockState } from '../../src/core/lock.ts';
 import type { Reason } from '../../src/core/reasons.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { monotonicMs, secondOf, serverMs } from '../../src/core/time.ts';
-import { LockStore } from '../../src/history/lock-store.ts';
-import { verdictOf, type Verdict } from '../../src/inspect/cluster/verdict.ts';
-import { protectionOf, protectionWhileDown, type Guard } from '../../src/judge/protection.ts';
-import { requesterNamed, type Target } from '../../src/judge/thefts.ts';
+import { LockStore } from '../../src/commands/history/lock-store.ts';
+import { verdictOf, type Verdict } from '../../src/commands/inspect/cluster/verdict.ts';
+import { protectionOf, protectionWhileDown, type Guard } from '../../src/enforcement/judge/protection.ts';
+import { requesterNamed, type Target } from '../../src/enforcement/judge/thefts.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import { enforcementLabel } from '../../src/policy/built-in.ts';
 import type { PolicyStore } from '../../src/policy/store.ts';
-import { guardOf, type GuardFacts } from '../../src/stand-in/guard.ts';
-import { neverRenewed } from '../../src/stand-in/heartbeat-record.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { guardOf, type GuardFacts } from '../../src/enforcement/stand-in/guard.ts';
+import { neverRenewed } from '../../src/enforcement/stand-in/heartbeat-record.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import { lease, t0 as listedAt, type Written } from '../history/support/leases.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../policy/policies.ts';
 import { record, stored, t0 } from '../support/locks.ts';

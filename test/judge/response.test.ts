@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { allowed, couldNotJudge, denied, errored } from '../../src/judge/response.ts';
+import { allowed, couldNotJudge, denied, errored } from '../../src/enforcement/judge/response.ts';
 
 const envelope = { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview' };
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { holdsMoreValues, reviewBytesMax, reviewValuesMax } from '../../src/judge/bounds.ts';
-import { findUid, parseReview } from '../../src/judge/review.ts';
+import { holdsMoreValues, reviewBytesMax, reviewValuesMax } from '../../src/enforcement/judge/bounds.ts';
+import { findUid, parseReview } from '../../src/enforcement/judge/review.ts';
 import { leaseReview, leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
 
 describe('a review', () => {

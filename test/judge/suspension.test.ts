@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../src/core/decide.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
-import { lockoutOf, lockoutMs, readLockouts } from '../../src/judge/lockout.ts';
+import { lockoutOf, lockoutMs, readLockouts } from '../../src/enforcement/judge/lockout.ts';
 import {
   describeSuspension,
   readSuspension,
   suspendedSettings,
   suspensionObject,
-} from '../../src/judge/suspension.ts';
+} from '../../src/enforcement/judge/suspension.ts';
 import { at, create, facts, heldByA, record, stored, t0, update } from '../support/locks.ts';
 
 const byB = stored(record({ holder: 'b' }), t0, 'b');

@@ -3,10 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { diagnose } from '../../src/cli/diagnose/diagnose.ts';
-import type { Cause } from '../../src/diagnosis/evidence.ts';
-import type { Incident } from '../../src/diagnosis/incident.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
+import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
+import type { Cause } from '../../src/reports/diagnosis/evidence.ts';
+import type { Incident } from '../../src/reports/diagnosis/incident.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../cli/support/io.ts';
 import { Applier } from '../conformance/support/manifests.ts';

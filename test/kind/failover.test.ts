@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { writeResult } from '../../bench/support/result.ts';
-import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
+import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { collectionOf, nameOf } from '../../src/cel/admission-paths.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
-import { listAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { collectionOf, nameOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../conformance/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { standInNames } from '../../src/stand-in/policies.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { diagnose } from '../../src/cli/diagnose/diagnose.ts';
-import { at, listAt, textAt } from '../../src/locks/json.ts';
+import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
+import { at, listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../cli/support/io.ts';
 import { Applier } from '../conformance/support/manifests.ts';

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lint } from '../../src/cli/policies/lint.ts';
+import { lint } from '../../src/commands/cli/policies/lint.ts';
 import { testIo } from '../cli/support/io.ts';
 
 const clean = `apiVersion: lockwarden.dev/v1alpha1

@@ -1,8 +1,8 @@
 import { basename, dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { lintRules, type Finding } from '../../src/lint/finding.ts';
-import { lint } from '../../src/lint/lint.ts';
+import { lintRules, type Finding } from '../../src/policy/lint/finding.ts';
+import { lint } from '../../src/policy/lint/lint.ts';
 import { files, read } from '../style/tree.ts';
 
 const ownNamespace = 'lockwarden-system';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { haveSamePrefix, isName, isWithin, nameFor } from '../../src/lint/names.ts';
-import { labelsFor } from '../../src/lint/example-locks.ts';
+import { haveSamePrefix, isName, isWithin, nameFor } from '../../src/policy/lint/names.ts';
+import { labelsFor } from '../../src/policy/lint/example-locks.ts';
 import { intersectPatterns, matchesPattern } from '../../src/policy/pattern.ts';
 import { selects, type LabelSelector, type Requirement } from '../../src/policy/selector.ts';
 

@@ -1,7 +1,7 @@
 /** The policies that come with lockwarden. */
 import { describe, expect, it } from 'vitest';
-import { lint, policiesOf } from '../../src/lint/lint.ts';
-import type { SourceFile } from '../../src/input/manifests.ts';
+import { lint, policiesOf } from '../../src/policy/lint/lint.ts';
+import type { SourceFile } from '../../src/text/input/manifests.ts';
 import { files, read } from '../style/tree.ts';
 import { lock, ownNamespace } from '../policy/policies.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { readJsonRecord } from '../../src/locks/json-record.ts';
+import { readJsonRecord } from '../../src/core/locks/json-record.ts';
 
 const t = '2026-08-17T23:11:09Z';
 const at = Date.parse(t);

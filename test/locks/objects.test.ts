@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { carriesRecord, leaderAnnotation, readAnnotated } from '../../src/locks/annotation.ts';
-import { readLease } from '../../src/locks/lease.ts';
-import { instantOf, readRecordedTime } from '../../src/locks/recorded-time.ts';
-import { lockKindOf } from '../../src/locks/registry.ts';
-import { toLockWrite, type LockRequest } from '../../src/locks/write.ts';
+import { carriesRecord, leaderAnnotation, readAnnotated } from '../../src/core/locks/annotation.ts';
+import { readLease } from '../../src/core/locks/lease.ts';
+import { instantOf, readRecordedTime } from '../../src/core/locks/recorded-time.ts';
+import { lockKindOf } from '../../src/core/locks/registry.ts';
+import { toLockWrite, type LockRequest } from '../../src/core/locks/write.ts';
 
 const t = '2026-03-01T12:00:00.123456Z';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import { mergePatch } from '../../src/locks/merge-patch.ts';
-import { readLock } from '../../src/locks/registry.ts';
-import { isPlainRenewal } from '../../src/locks/renewal.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { mergePatch } from '../../src/core/locks/merge-patch.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import { isPlainRenewal } from '../../src/core/locks/renewal.ts';
 import { lease, orders, type Written } from '../history/support/leases.ts';
 
 const first = lease(orders, { renewedAgoMs: 3_000 });

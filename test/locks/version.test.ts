@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { readLock } from '../../src/locks/registry.ts';
-import { readVersion } from '../../src/locks/version.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import { readVersion } from '../../src/core/locks/version.ts';
 
 it.each<[unknown, number | bigint | null]>([
   ['1', 1],

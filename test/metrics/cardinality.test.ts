@@ -1,10 +1,10 @@
 /** Nobody who writes locks, or reaches the port, can make the number of series grow. */
 import { describe, expect, it } from 'vitest';
-import { createHandler } from '../../src/judge/handler.ts';
-import { Judge, answered } from '../../src/judge/judge.ts';
-import { parseReview } from '../../src/judge/review.ts';
-import { LockStatistics } from '../../src/serve/lock-statistics.ts';
-import { readLock } from '../../src/locks/registry.ts';
+import { createHandler } from '../../src/enforcement/judge/handler.ts';
+import { Judge, answered } from '../../src/enforcement/judge/judge.ts';
+import { parseReview } from '../../src/enforcement/judge/review.ts';
+import { LockStatistics } from '../../src/replica/serve/lock-statistics.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
 import { context } from '../serve/fixture.ts';
 

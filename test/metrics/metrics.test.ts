@@ -3,7 +3,7 @@ import { decide } from '../../src/core/decide.ts';
 import { nothingKnown } from '../../src/core/facts.ts';
 import { reasons } from '../../src/core/reasons.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
-import { createMetrics, type Metrics } from '../../src/metrics/metrics.ts';
+import { createMetrics, type Metrics } from '../../src/replica/metrics/metrics.ts';
 import { record, stored, t0, update } from '../support/locks.ts';
 import { context, metric } from '../serve/fixture.ts';
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-import { isObject } from '../../src/locks/json.ts';
+import { isObject } from '../../src/core/locks/json.ts';
 import { bundle } from '../../tools/image/bundle.ts';
 import { eventOf, linesOf, withTheft } from '../history/support/audit-events.ts';
 import { root } from '../style/tree.ts';

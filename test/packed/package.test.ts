@@ -10,9 +10,9 @@ import { publint } from 'publint';
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { listAt, textAt } from '../../src/locks/json.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { endWithParent } from '../../src/sandbox/parent-watch.ts';
+import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../style/tree.ts';
 import { run, type ExitResult } from './support.ts';
 
@@ -73,10 +73,10 @@ describe('the package', () => {
 
   it('contains only the files that users need', () => {
     const places = [
-      ...new Set(packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/).*/, ''))),
+      ...new Set(packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/[^/]*\/).*/, ''))),
     ];
     const others = places.filter((path) => !/^(?:dist|policies|manifests|certs)\//.test(path));
-    expect(others).toEqual(['CHANGELOG.md', 'LICENSE', 'README.md', 'bin/', 'package.json', 'src/sandbox/']);
+    expect(others).toEqual(['CHANGELOG.md', 'LICENSE', 'README.md', 'bin/', 'package.json', 'src/commands/sandbox/']);
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);

@@ -11,8 +11,8 @@ import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { startControlPlane } from '../../src/sandbox/control-plane.ts';
-import { endWithParent } from '../../src/sandbox/parent-watch.ts';
+import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { buildProgram } from '../../tools/image/program.ts';
 import { createOwnNamespace } from '../conformance/support/replica-set.ts';

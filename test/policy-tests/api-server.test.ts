@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { LockKind } from '../../src/core/lock.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { ApiServerModel, type Caller, type Responses } from '../../src/policy-tests/model/api-server.ts';
-import { mergePatch } from '../../src/locks/merge-patch.ts';
-import type { Answer } from '../../src/policy-tests/outcome.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { ApiServerModel, type Caller, type Responses } from '../../src/commands/policy-tests/model/api-server.ts';
+import { mergePatch } from '../../src/core/locks/merge-patch.ts';
+import type { Answer } from '../../src/commands/policy-tests/outcome.ts';
 
 const caller: Caller = { userInfo: { username: 'jane' }, fieldManager: 'kubectl' };
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
-import { test, type TestOptions } from '../../src/cli/policies/test.ts';
+import { test, type TestOptions } from '../../src/commands/cli/policies/test.ts';
 import { root } from '../style/tree.ts';
 import { clock, folder, header, policy, put, timeline } from './suites.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
-import { affects, confined } from '../../src/policy-tests/live/confine.ts';
+import { affects, confined } from '../../src/commands/policy-tests/live/confine.ts';
 import { parsePolicy, type Policy } from '../../src/policy/policy.ts';
 import { nameLabel } from '../../src/policy/selector.ts';
 

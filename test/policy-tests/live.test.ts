@@ -1,12 +1,12 @@
 /** Setup errors, crashes and cleanup of a run on a cluster. test/conformance runs whole suites on a real one. */
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { textAt, type JsonObject } from '../../src/locks/json.ts';
-import type { SuiteResult } from '../../src/policy-tests/result.ts';
+import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import type { SuiteResult } from '../../src/commands/policy-tests/result.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { LiveActors } from '../../src/policy-tests/live/actors.ts';
-import { CreatedObjects } from '../../src/policy-tests/live/created.ts';
-import { LiveRunner } from '../../src/policy-tests/live/run.ts';
-import { Session } from '../../src/policy-tests/live/session.ts';
+import { LiveActors } from '../../src/commands/policy-tests/live/actors.ts';
+import { CreatedObjects } from '../../src/commands/policy-tests/live/created.ts';
+import { LiveRunner } from '../../src/commands/policy-tests/live/run.ts';
+import { Session } from '../../src/commands/policy-tests/live/session.ts';
 import {
   configFor,
   failure,

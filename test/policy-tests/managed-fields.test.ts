@@ -1,7 +1,7 @@
 /** The expectations follow the sources of apimachinery; test/conformance compares the model with a real API server. */
 import { expect, it } from 'vitest';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { managedFieldsFor } from '../../src/policy-tests/model/managed-fields.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { managedFieldsFor } from '../../src/commands/policy-tests/model/managed-fields.ts';
 
 const apiVersion = 'coordination.k8s.io/v1';
 const writer = { manager: 'w', apiVersion, nowMs: Date.parse('2026-01-01T00:00:40.999Z') };

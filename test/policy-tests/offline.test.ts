@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeVerdict } from '../../src/policy-tests/outcome.ts';
+import { describeVerdict } from '../../src/commands/policy-tests/outcome.ts';
 import { faultsIn, policy, premature, put, resultOf, timeline } from './suites.ts';
 
 const passing = { passed: true, why: null };

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { jsonOf } from '../../src/policy-tests/report/json.ts';
-import { junitOf } from '../../src/policy-tests/report/junit.ts';
-import { treeOf } from '../../src/policy-tests/report/tree.ts';
-import { runOffline } from '../../src/policy-tests/offline/run.ts';
-import { painter } from '../../src/print/terminal.ts';
+import { jsonOf } from '../../src/commands/policy-tests/report/json.ts';
+import { junitOf } from '../../src/commands/policy-tests/report/junit.ts';
+import { treeOf } from '../../src/commands/policy-tests/report/tree.ts';
+import { runOffline } from '../../src/commands/policy-tests/offline/run.ts';
+import { painter } from '../../src/text/print/terminal.ts';
 import { clock, suiteOf } from './suites.ts';
 
 const suite = suiteOf(

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { OfflineCluster } from '../../src/policy-tests/offline/cluster.ts';
-import { fittingScale } from '../../src/policy-tests/offline/run.ts';
-import { Player } from '../../src/policy-tests/play.ts';
+import { OfflineCluster } from '../../src/commands/policy-tests/offline/cluster.ts';
+import { fittingScale } from '../../src/commands/policy-tests/offline/run.ts';
+import { Player } from '../../src/commands/policy-tests/play.ts';
 import { premature, suiteOf, timeline } from './suites.ts';
 
 it('scales times, clock offsets and leases, the latter in whole seconds', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readSuite } from '../../src/policy-tests/suite.ts';
+import { readSuite } from '../../src/commands/policy-tests/suite.ts';
 import { faultsIn, header, policy, put, suiteOf, suitePath } from './suites.ts';
 
 const step = '{ actor: b, action: acquire, expect: allow }';

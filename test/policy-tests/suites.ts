@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterEach } from 'vitest';
 import { monotonicMs, type MonotonicMs } from '../../src/core/time.ts';
-import { runOffline } from '../../src/policy-tests/offline/run.ts';
-import type { TestResult } from '../../src/policy-tests/result.ts';
-import { readSuite, type Suite } from '../../src/policy-tests/suite.ts';
+import { runOffline } from '../../src/commands/policy-tests/offline/run.ts';
+import type { TestResult } from '../../src/commands/policy-tests/result.ts';
+import { readSuite, type Suite } from '../../src/commands/policy-tests/suite.ts';
 
 export const header = 'apiVersion: lockwarden.dev/v1alpha1\nkind: LockTest\n';
 export const clock = { monotonicMs: (): MonotonicMs => monotonicMs(0) };

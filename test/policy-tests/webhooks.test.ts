@@ -1,8 +1,8 @@
 /** Which webhooks the model calls. test/conformance tests the same expressions on a real API server. */
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { holds } from '../../src/policy-tests/model/expressions.ts';
-import { matchingWebhooks } from '../../src/policy-tests/model/webhooks.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { holds } from '../../src/commands/policy-tests/model/expressions.ts';
+import { matchingWebhooks } from '../../src/commands/policy-tests/model/webhooks.ts';
 import { policy, suiteOf } from './suites.ts';
 
 const { webhooks, store } = suiteOf(`policies:

@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { clusterLockPolicy, lockPolicy } from '../../src/policy/api.ts';
 import { crdOf } from '../../src/policy/crd.ts';
-import type { JsonSchema } from '../../src/input/json-schema.ts';
+import type { JsonSchema } from '../../src/text/input/json-schema.ts';
 import { editorSchemaOf, structuralSchemaOf } from '../../src/policy/json-schema.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
 import { generated } from '../../tools/generate.ts';

@@ -4,7 +4,7 @@ import { decide } from '../../src/core/decide.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import { isExempt } from '../../src/core/identity.ts';
 import { milder, severity, type Reason } from '../../src/core/reasons.ts';
-import { suspendedSettings } from '../../src/judge/suspension.ts';
+import { suspendedSettings } from '../../src/enforcement/judge/suspension.ts';
 import {
   clusterLockPolicy,
   deadHolderActions,
@@ -16,8 +16,8 @@ import { callClasses } from '../../src/policy/classes.ts';
 import { durationMs } from '../../src/policy/duration.ts';
 import type { FloorSpec } from '../../src/policy/floor.ts';
 import type { Policy } from '../../src/policy/policy.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
-import { standInSettingsFor } from '../../src/stand-in/scope.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInSettingsFor } from '../../src/enforcement/stand-in/scope.ts';
 import {
   at,
   create,

@@ -1,11 +1,11 @@
 /** The namespaces of OpenShift are spared like kube-system: by the store, the webhook configuration, the stand-in and `lint` alike. */
 import { describe, expect, it } from 'vitest';
-import { lint } from '../../src/lint/lint.ts';
+import { lint } from '../../src/policy/lint/lint.ts';
 import { whyUnguarded } from '../../src/policy/built-in.ts';
 import { callClasses } from '../../src/policy/classes.ts';
 import type { Policy } from '../../src/policy/policy.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
-import { standInSettingsFor } from '../../src/stand-in/scope.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInSettingsFor } from '../../src/enforcement/stand-in/scope.ts';
 import { cluster, local, ownNamespace, storeWith } from './policies.ts';
 
 const scheduler = 'openshift-kube-scheduler';

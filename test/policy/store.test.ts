@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { LockRef } from '../../src/core/lock.ts';
 import { enforcements } from '../../src/core/reasons.ts';
 import { callClasses, namesLeasesOf, unnamedNotLocks } from '../../src/policy/classes.ts';

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { readYaml } from '../../src/input/yaml.ts';
-import { yaml } from '../../src/print/data.ts';
+import { readYaml } from '../../src/text/input/yaml.ts';
+import { yaml } from '../../src/text/print/data.ts';
 import { files, read } from '../style/tree.ts';
 
 const words = ['yes', 'No', 'on', 'OFF', 'y', 'n', '~', 'null', '1e3', '012', '089', '0o17', '0X1f', '0b11'];
@@ -63,7 +63,7 @@ it('no other file prints YAML', () => {
     /^import \{.*\b(?:stringify|Document)\b.*'yaml'/m.test(read(path)),
   );
   // stored-login.ts edits a user's kubeconfig, whose comments and spelling must stay. It quotes the two values that it sets.
-  expect(printers.toSorted()).toEqual(['src/api-server/stored-login.ts', 'src/print/data.ts']);
+  expect(printers.toSorted()).toEqual(['src/api-server/stored-login.ts', 'src/text/print/data.ts']);
 });
 
 it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubectl reads them', () => {

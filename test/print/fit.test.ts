@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Table } from '../../src/print/table.ts';
-import { widthOf } from '../../src/print/terminal.ts';
+import { Table } from '../../src/text/print/table.ts';
+import { widthOf } from '../../src/text/print/terminal.ts';
 
 const row = ['lease/a-name-that-users-copy', 'orders-controller-7d4b9c6f5d-x2b4k', 'expired'] as const;
 

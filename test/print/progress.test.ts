@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { showProgress } from '../../src/print/progress.ts';
+import { showProgress } from '../../src/text/print/progress.ts';
 
 const show = (isTTY: boolean): { written: () => string } & ReturnType<typeof showProgress> => {
   let text = '';

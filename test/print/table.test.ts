@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Table, type Column } from '../../src/print/table.ts';
+import { Table, type Column } from '../../src/text/print/table.ts';
 
 interface Lock {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { parse } from 'yaml';
 import { describe, expect, it } from 'vitest';
-import { printData, printItem } from '../../src/print/data.ts';
-import { printable, printableLines } from '../../src/print/text.ts';
+import { printData, printItem } from '../../src/text/print/data.ts';
+import { printable, printableLines } from '../../src/text/print/text.ts';
 
 /** Clears a screen, changes the direction of text, sets a colour in one character, and more. */
 const hostile = { 'a\u202e': '\u001b[2J\u009b31m \u2028 \ud800 \u{e0001}\ttab', text: 'two\nlines\t\u202e' };

@@ -1,8 +1,8 @@
 import { base64url, generateSecret, SignJWT, UnsecuredJWT } from 'jose';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Authorizer, type Caller } from '../../src/read-api/authorizer.ts';
-import { readLimits } from '../../src/read-api/limits.ts';
-import { unauthorized, type Refusal } from '../../src/read-api/refusal.ts';
+import { Authorizer, type Caller } from '../../src/replica/read-api/authorizer.ts';
+import { readLimits } from '../../src/replica/read-api/limits.ts';
+import { unauthorized, type Refusal } from '../../src/replica/read-api/refusal.ts';
 import { countsOf } from '../webhook/support.ts';
 import { audience, issuer, signingKey, type FakeCluster } from './support/fake-cluster.ts';
 import { createContext, t0, type TestContext } from './support/serving.ts';

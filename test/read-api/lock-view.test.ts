@@ -1,11 +1,11 @@
 /** A lock as the read API shows it, from what a replica has seen. */
 import { describe, expect, it } from 'vitest';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import type { LockRef, LockState } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { readRecordedTime } from '../../src/locks/recorded-time.ts';
+import { readRecordedTime } from '../../src/core/locks/recorded-time.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { lockViewOf, type LockView } from '../../src/judge/lock-view.ts';
+import { lockViewOf, type LockView } from '../../src/enforcement/judge/lock-view.ts';
 
 const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
 

@@ -1,7 +1,7 @@
 import { Agent } from 'node:https';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
-import { readLimits } from '../../src/read-api/limits.ts';
+import { readLimits } from '../../src/replica/read-api/limits.ts';
 import { countsOf, valueOf } from '../webhook/support.ts';
 import { recordOf, report } from './support/records.ts';
 import { startServing, type Reply, type Serving } from './support/serving.ts';

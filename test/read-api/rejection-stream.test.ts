@@ -1,9 +1,9 @@
 import { Writable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { readLimits } from '../../src/read-api/limits.ts';
-import { Refusal } from '../../src/read-api/refusal.ts';
-import { RejectionStream, type Subscription } from '../../src/read-api/rejection-stream.ts';
+import { readLimits } from '../../src/replica/read-api/limits.ts';
+import { Refusal } from '../../src/replica/read-api/refusal.ts';
+import { RejectionStream, type Subscription } from '../../src/replica/read-api/rejection-stream.ts';
 import { recordOf, report } from './support/records.ts';
 import { createContext, t0, type TestContext } from './support/serving.ts';
 

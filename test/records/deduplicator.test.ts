@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
-import { Deduplicator } from '../../src/records/deduplicator.ts';
-import type { RejectionRecord } from '../../src/records/record-schema.ts';
+import { Deduplicator } from '../../src/reports/records/deduplicator.ts';
+import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
 import { record } from './support/records.ts';
 
 const t0 = Date.parse('2026-03-01T03:12:00.000Z');

@@ -4,8 +4,8 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { logLevels } from '../../src/records/log-level.ts';
-import { createLogging, type Log, type LoggerOptions } from '../../src/records/logger.ts';
+import { logLevels } from '../../src/reports/records/log-level.ts';
+import { createLogging, type Log, type LoggerOptions } from '../../src/reports/records/logger.ts';
 
 let folder: string;
 const onDrop = vi.fn();
@@ -152,7 +152,7 @@ describe('a log that cannot be written', () => {
   /** A program that logs to its standard output, and reports on its standard error. */
   function run(body: string): ReturnType<typeof spawn> {
     const source = `
-      import { createLogging } from '${new URL('../../src/records/logger.ts', import.meta.url).pathname}';
+      import { createLogging } from '${new URL('../../src/reports/records/logger.ts', import.meta.url).pathname}';
       let dropped = 0;
       const logging = createLogging({ level: 'info', pretty: false, fd: 1, onDrop: () => dropped++ });
       ${body}`;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { RecentRejections, type RecentFilter } from '../../src/records/recent-rejections.ts';
+import { RecentRejections, type RecentFilter } from '../../src/reports/records/recent-rejections.ts';
 import { report } from '../read-api/support/records.ts';
 
 const everything: RecentFilter = { namespace: null, sinceMs: null, before: null, limit: 100 };

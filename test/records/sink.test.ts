@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { LineSink } from '../../src/records/sink.ts';
+import { LineSink } from '../../src/reports/records/sink.ts';
 
 /** A descriptor that does with each write what `script` says next: takes so many bytes, or fails with a code. */
 class Descriptor {

@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { withCacheLock } from '../../src/sandbox/cache-lock.ts';
+import { withCacheLock } from '../../src/commands/sandbox/cache-lock.ts';
 import { Machine } from './machine.ts';
 
 // Waiters poll 100 times as fast, so a lock is stale after 0.6 s.

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { createComponent, type Component } from '../../src/sandbox/component.ts';
+import { createComponent, type Component } from '../../src/commands/sandbox/component.ts';
 import { Machine } from './machine.ts';
 
 let machine: Machine;
@@ -59,7 +59,7 @@ describe('a component', () => {
 
 it('a subprocess does not outlive a parent that was killed', async () => {
   const program = `
-    import { Subprocess } from '${new URL('../../src/sandbox/subprocess.ts', import.meta.url).href}';
+    import { Subprocess } from '${new URL('../../src/commands/sandbox/subprocess.ts', import.meta.url).href}';
     new Subprocess('./server', []);
     console.log('started');`;
   const parent = spawn(process.execPath, ['--input-type=module', '--eval', program], { cwd: machine.home });

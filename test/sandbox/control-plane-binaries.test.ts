@@ -7,7 +7,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
+import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import { Machine, versionScript } from './machine.ts';
 
 const advice = 'install Go >= 1.26, or set `KUBEBUILDER_ASSETS` to a folder with kube-apiserver and etcd';

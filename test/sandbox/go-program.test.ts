@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { expect, it } from 'vitest';
-import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
+import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 import { Machine } from './machine.ts';
 
 it('a Go program is built once for each version of its sources, and only the build needs Go', async () => {

@@ -7,7 +7,7 @@ import {
   kubernetesVersion,
   moduleFolder,
   oldestGo,
-} from '../../src/sandbox/pins.ts';
+} from '../../src/commands/sandbox/pins.ts';
 
 it.each([
   ['kube-apiserver', `k8s.io/kubernetes v${kubernetesVersion}`],

@@ -79,7 +79,7 @@ export function outcome(old: LockObject | null, request: Request, moment: Moment
   return { ...(proposed(old, request, moment) ?? old), version };
 }
 
-/** Whether the match conditions send an update to the webhook (src/cel/match-conditions.ts). */
+/** Whether the match conditions send an update to the webhook (src/enforcement/cel/match-conditions.ts). */
 export function isSent(kind: LockKind, old: Content, next: Content): boolean {
   const [then, now] = [fieldsOf(old), fieldsOf(next)];
   if (kind !== 'Lease' && old.record === 'missing' && next.record === 'missing') return false;
@@ -91,7 +91,7 @@ export function isSent(kind: LockKind, old: Content, next: Content): boolean {
   return !(isRenewal && now.holder !== null && now.durationS !== null);
 }
 
-/** The object as src/locks reads it. */
+/** The object as src/core/locks reads it. */
 export function stateOf(object: LockObject): LockState {
   const { uid, version, terminating } = object;
   return {

@@ -8,7 +8,7 @@ import { factsFor } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
 import type { LockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs, type Interval } from '../../src/core/time.ts';
-import { answered, Judge, type JudgePorts } from '../../src/judge/judge.ts';
+import { answered, Judge, type JudgePorts } from '../../src/enforcement/judge/judge.ts';
 
 export interface WatchEvent {
   readonly state: LockState;

@@ -7,8 +7,8 @@ import type { LockKind, LockState, LockWrite, Requester } from '../../src/core/l
 import { compatible, strict } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import { readLease } from '../../src/locks/lease.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { readLease } from '../../src/core/locks/lease.ts';
 import { clausesOf, judge, reasonsOf } from '../support/decisions.ts';
 import {
   at,

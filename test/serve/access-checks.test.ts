@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { podAccessCheck } from '../../src/serve/facts/access-checks.ts';
+import { podAccessCheck } from '../../src/replica/serve/facts/access-checks.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';
 

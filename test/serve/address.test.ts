@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { webhookAddress, webhookHosts } from '../../src/serve/address.ts';
+import { webhookAddress, webhookHosts } from '../../src/replica/serve/address.ts';
 import { testConfig } from './context.ts';
 
 test('the Service is registered by default, and named in the certificate', () => {

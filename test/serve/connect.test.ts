@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { microTime } from '../../src/locks/recorded-time.ts';
-import { connect } from '../../src/serve/connect.ts';
+import { microTime } from '../../src/core/locks/recorded-time.ts';
+import { connect } from '../../src/replica/serve/connect.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, nowMs, server, standalone, time } from './fixture.ts';
 

@@ -1,10 +1,10 @@
 /** The context of a replica, for tests of single components. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { systemClock } from '../../src/clock.ts';
-import { serveConfigOf, type ServeConfig, type ServeOptions } from '../../src/config.ts';
-import { Metrics } from '../../src/metrics/metrics.ts';
-import type { Log } from '../../src/records/logger.ts';
-import { createContext, type Context } from '../../src/serve/context.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { serveConfigOf, type ServeConfig, type ServeOptions } from '../../src/replica/config.ts';
+import { Metrics } from '../../src/replica/metrics/metrics.ts';
+import type { Log } from '../../src/reports/records/logger.ts';
+import { createContext, type Context } from '../../src/replica/serve/context.ts';
 import type { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 

@@ -1,8 +1,8 @@
 /** A fake API server, a manual clock, a log and a context. Importing this file renews them before each test. */
 import { beforeEach } from 'vitest';
-import type { ServeOptions } from '../../src/config.ts';
+import type { ServeOptions } from '../../src/replica/config.ts';
 import type { Term } from '../../src/election/term.ts';
-import type { Context } from '../../src/serve/context.ts';
+import type { Context } from '../../src/replica/serve/context.ts';
 import { startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';

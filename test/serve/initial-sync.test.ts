@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { InitialSync } from '../../src/serve/initial-sync.ts';
-import { Readiness } from '../../src/webhook/readiness.ts';
+import { InitialSync } from '../../src/replica/serve/initial-sync.ts';
+import { Readiness } from '../../src/replica/webhook/readiness.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 
 test.each([

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Elector, type ElectionEnd } from '../../src/election/elector.ts';
-import { Leadership } from '../../src/serve/leadership.ts';
+import { Leadership } from '../../src/replica/serve/leadership.ts';
 import { configure, server } from './fixture.ts';
 
 it('waits longer after each failed term, and rejoins quickly after a lost Lease', async () => {

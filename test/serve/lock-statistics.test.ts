@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { LockKind } from '../../src/core/lock.ts';
-import { LockStatistics } from '../../src/serve/lock-statistics.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { LockStatistics } from '../../src/replica/serve/lock-statistics.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { lock, record, stored } from '../support/locks.ts';
 import { context, metric, nowMs, time } from './fixture.ts';
 

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { canaryName } from '../../src/core/canary.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { electionName } from '../../src/stored/names.ts';
-import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
-import { LockWatches } from '../../src/serve/lock-watch.ts';
+import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
+import { LockWatches } from '../../src/replica/serve/lock-watch.ts';
 import { failure, type Asked } from '../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';
 

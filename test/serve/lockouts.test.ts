@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { outdatedLockoutKeys } from '../../src/judge/lockout.ts';
+import { outdatedLockoutKeys } from '../../src/enforcement/judge/lockout.ts';
 
 it('the keys of replicas that ended during a lockout are removed later', () => {
   const report = (refusedAtMs: number) =>

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { EventContent } from '../../src/api-server/event.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import type { TrackedLock } from '../../src/serve/tracked-lock.ts';
-import { readLock } from '../../src/locks/registry.ts';
-import { NearMisses } from '../../src/serve/near-misses.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import type { TrackedLock } from '../../src/replica/serve/tracked-lock.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import { NearMisses } from '../../src/replica/serve/near-misses.ts';
 import { lease, orders } from '../history/support/leases.ts';
 import { context, metric, time } from './fixture.ts';
 import { trackerOf } from '../support/renewals.ts';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LockWatches } from '../../src/serve/lock-watch.ts';
-import { Policies } from '../../src/serve/policies/policies.ts';
+import { LockWatches } from '../../src/replica/serve/lock-watch.ts';
+import { Policies } from '../../src/replica/serve/policies/policies.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { context, logger, server, time } from './fixture.ts';
 

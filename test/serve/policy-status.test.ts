@@ -1,15 +1,15 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { LockRef } from '../../src/core/lock.ts';
-import { PolicyStatusWriter } from '../../src/serve/policies/policy-status.ts';
+import { PolicyStatusWriter } from '../../src/replica/serve/policies/policy-status.ts';
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
-import { objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { PolicyRef } from '../../src/policy/policy-ref.ts';
 import { context, logger, server, time } from './fixture.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import { called, fullyProtected } from '../judge/guards.ts';
-import { LockWatches } from '../../src/serve/lock-watch.ts';
-import { Policies } from '../../src/serve/policies/policies.ts';
+import { LockWatches } from '../../src/replica/serve/lock-watch.ts';
+import { Policies } from '../../src/replica/serve/policies/policies.ts';
 
 const ref: PolicyRef = { kind: 'LockPolicy', namespace: 'team', name: 'p' };
 const name = 'lockpolicy/team/p';

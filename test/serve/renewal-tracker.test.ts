@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { monotonicMs } from '../../src/core/time.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
-import { readLock } from '../../src/locks/registry.ts';
-import type { LockChange, TrackedLock } from '../../src/serve/tracked-lock.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import type { LockChange, TrackedLock } from '../../src/replica/serve/tracked-lock.ts';
 import { lease, orders, t0, type Written } from '../history/support/leases.ts';
 import { trackerOf } from '../support/renewals.ts';
 

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-import { systemClock } from '../../src/clock.ts';
-import { Server } from '../../src/serve/server.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { Server } from '../../src/replica/serve/server.ts';
 import { failure, kubeconfigText, type Asked } from '../api-server/support/fake-api-server.ts';
 import { context, logger, server, standalone } from './fixture.ts';
 import { testConfig } from './context.ts';

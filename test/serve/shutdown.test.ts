@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { timerSleep, untilAborted } from '../../src/api-server/ports.ts';
-import type { ServeOptions } from '../../src/config.ts';
-import { Components, type Component } from '../../src/serve/components.ts';
-import { shutdownDeadline, withdraw, type Duties } from '../../src/serve/shutdown.ts';
+import type { ServeOptions } from '../../src/replica/config.ts';
+import { Components, type Component } from '../../src/replica/serve/components.ts';
+import { shutdownDeadline, withdraw, type Duties } from '../../src/replica/serve/shutdown.ts';
 import { configure, logger, standalone } from './fixture.ts';
 
 const hang = (): Promise<never> => new Promise(() => undefined);

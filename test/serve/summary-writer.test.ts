@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
-import { SummaryWriter } from '../../src/serve/summary/writer.ts';
+import { SummaryWriter } from '../../src/replica/serve/summary/writer.ts';
 import { parseSummary, summaryKey, summaryPlace } from '../../src/stored/summary.ts';
 import { kubeconfigText } from '../api-server/support/fake-api-server.ts';
 import { tempFile } from '../cli/review/support/commands.ts';

@@ -1,10 +1,10 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { lossOf, type Loss } from '../../src/diagnosis/evidence.ts';
-import type { RejectionRecord } from '../../src/records/record-schema.ts';
-import { withBatch, type Batch } from '../../src/serve/summary/batch.ts';
-import { addTallies } from '../../src/serve/summary/tally.ts';
-import { Unsaved } from '../../src/serve/summary/unsaved.ts';
+import { lossOf, type Loss } from '../../src/reports/diagnosis/evidence.ts';
+import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
+import { withBatch, type Batch } from '../../src/replica/serve/summary/batch.ts';
+import { addTallies } from '../../src/replica/serve/summary/tally.ts';
+import { Unsaved } from '../../src/replica/serve/summary/unsaved.ts';
 import {
   emptySummary,
   parseSummary,

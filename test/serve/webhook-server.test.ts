@@ -2,8 +2,8 @@ import { connect } from 'node:tls';
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 
-import { createWebhookServer } from '../../src/serve/webhook-server.ts';
-import type { WebhookListener } from '../../src/serve/platform.ts';
+import { createWebhookServer } from '../../src/replica/serve/webhook-server.ts';
+import type { WebhookListener } from '../../src/replica/serve/platform.ts';
 import { leaseReviewBody } from '../support/admission-review.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { converse, parseAnswers } from '../webhook/support.ts';

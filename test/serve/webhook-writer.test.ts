@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { WebhookWriter } from '../../src/serve/webhook-writer.ts';
-import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
+import { WebhookWriter } from '../../src/replica/serve/webhook-writer.ts';
+import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { Store } from '../api-server/support/store.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, metric, server, standalone, termOf, time } from './fixture.ts';

@@ -1,7 +1,7 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
-import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
-import { bypassMessage, bypassReason, describeBypass } from '../../src/records/bypass.ts';
+import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import { bypassMessage, bypassReason, describeBypass } from '../../src/reports/records/bypass.ts';
 import { recentBypasses, bypassesName } from '../../src/stored/bypasses.ts';
 import { parseSummary, summaryName } from '../../src/stored/summary.ts';
 import type { Cluster } from './cluster.ts';

@@ -1,8 +1,8 @@
 /** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
-import { configurationName } from '../../src/cel/webhook-configuration.ts';
-import type { ServeOptions } from '../../src/config.ts';
-import { inertObjects } from '../../src/stand-in/policies.ts';
+import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
+import type { ServeOptions } from '../../src/replica/config.ts';
+import { inertObjects } from '../../src/enforcement/stand-in/policies.ts';
 import { Aims } from './aims.ts';
 import { ApiNode, apiPort, balancerIp, type Exposure } from './api-node.ts';
 import { admit } from './api-server/admission.ts';

@@ -1,9 +1,9 @@
 /** Compares the causes that the replicas log with the faults that were injected. The replicas have no log of a candidate to help them. */
 import { expect, test } from 'vitest';
 import { describeLock } from '../../src/core/lock.ts';
-import type { Cause } from '../../src/diagnosis/evidence.ts';
-import { incidentMessage } from '../../src/diagnosis/incident-record.ts';
-import type { Incident } from '../../src/diagnosis/incident.ts';
+import type { Cause } from '../../src/reports/diagnosis/evidence.ts';
+import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import type { Incident } from '../../src/reports/diagnosis/incident.ts';
 import { scoreOf } from '../diagnosis/recording/score.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause, type FaultName } from './faults.ts';

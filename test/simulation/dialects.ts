@@ -1,9 +1,9 @@
 /** The records that election clients write. dialects.test.ts compares each with its recording in test/fixtures/wire. */
 import type { LockKind } from '../../src/core/lock.ts';
-import { leaderAnnotation } from '../../src/locks/annotation.ts';
-import { objectAt, parseJson, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { microTime, secondTime } from '../../src/locks/recorded-time.ts';
-import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
+import { objectAt, parseJson, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { microTime, secondTime } from '../../src/core/locks/recorded-time.ts';
+import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 
 export interface Dialect {
   readonly recording: string;

@@ -1,14 +1,14 @@
 /** Everything that goes wrong. Each fault lasts for `ms`, if it has a duration, and then ends by itself. */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeRequest } from '../../src/api-server/client.ts';
-import { suspensionName } from '../../src/cel/suspension.ts';
-import { configurationName } from '../../src/cel/webhook-configuration.ts';
+import { suspensionName } from '../../src/enforcement/cel/suspension.ts';
+import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
 import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
-import { stopNameOf } from '../../src/failover/stop.ts';
-import { suspensionObject } from '../../src/judge/suspension.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { secondTime } from '../../src/locks/recorded-time.ts';
-import { standInNames } from '../../src/stand-in/policies.ts';
+import { stopNameOf } from '../../src/enforcement/failover/stop.ts';
+import { suspensionObject } from '../../src/enforcement/judge/suspension.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { electionName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';

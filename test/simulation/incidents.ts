@@ -1,6 +1,6 @@
 /** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
-import type { Cause } from '../../src/diagnosis/evidence.ts';
-import { textAt, type JsonObject } from '../../src/locks/json.ts';
+import type { Cause } from '../../src/reports/diagnosis/evidence.ts';
+import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';
 import type { Replica } from './replica.ts';

@@ -2,7 +2,7 @@
 import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
 import { isKind, KubeError } from '../../src/api-server/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import { at, objectAt, type JsonObject } from '../../src/locks/json.ts';
+import { at, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { withRecord } from './dialects.ts';
 

@@ -1,8 +1,8 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
 import { withRetryAfter, type KubeClient } from '../../src/api-server/client.ts';
-import type { JsonObject } from '../../src/locks/json.ts';
-import { secondTime } from '../../src/locks/recorded-time.ts';
-import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import type { JsonObject } from '../../src/core/locks/json.ts';
+import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { Candidate } from './candidate.ts';
 import type { Actor, Cluster } from './cluster.ts';

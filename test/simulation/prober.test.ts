@@ -1,7 +1,7 @@
 /** The cost and the findings of the prober, among API servers behind a load balancer. */
 import { describe, expect, test, vi } from 'vitest';
-import { heartbeatLeaseName } from '../../src/stand-in/policies.ts';
-import { reportIn, type ServerReport } from '../../src/stand-in/server-report.ts';
+import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
+import { reportIn, type ServerReport } from '../../src/enforcement/stand-in/server-report.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { readingOf } from './dialects.ts';
 import { play, Scenario } from './scenario.ts';

@@ -3,9 +3,9 @@
  * would end that state.
  */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { listAt, objectAt, type JsonObject } from '../../src/locks/json.ts';
-import { secondTime } from '../../src/locks/recorded-time.ts';
-import { withMetadata } from '../../src/policy-tests/model/json.ts';
+import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 import { compareWithClaim } from './checks/claims.ts';
 import type { Actor, Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, type Dialect } from './dialects.ts';

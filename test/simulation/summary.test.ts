@@ -1,7 +1,7 @@
 /** The summary counts every refusal once, through a rollout, and admits what a killed replica took with it. */
 import { expect, test } from 'vitest';
-import { periodSeen } from '../../src/inspect/logs/period-seen.ts';
-import { textAt } from '../../src/locks/json.ts';
+import { periodSeen } from '../../src/commands/inspect/logs/period-seen.ts';
+import { textAt } from '../../src/core/locks/json.ts';
 import { parseSummary, summaryName, type Summary } from '../../src/stored/summary.ts';
 import { crash } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';

@@ -1,6 +1,6 @@
 /** Each replica learns of a suspension by itself: from a watch, or else by reading. */
 import { expect, test } from 'vitest';
-import { suspensionObject } from '../../src/judge/suspension.ts';
+import { suspensionObject } from '../../src/enforcement/judge/suspension.ts';
 import { cutOff, inject } from './faults.ts';
 import { ownNamespace } from './replica.ts';
 import { play } from './scenario.ts';

@@ -1,9 +1,9 @@
 /** A controller with a few pods that elect a leader, with its policy and its fence. */
-import { suspendable } from '../../src/cel/suspension.ts';
+import { suspendable } from '../../src/enforcement/cel/suspension.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import type { LockFence } from '../../src/fence/api.ts';
-import { fenceObjects } from '../../src/fence/objects.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import type { LockFence } from '../../src/enforcement/fence/api.ts';
+import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Candidate, Timing } from './candidate.ts';
 import type { Cluster } from './cluster.ts';
 import { annotationDialects, leaseDialects, readingOf, dualDialects, type Dialect } from './dialects.ts';

@@ -5,8 +5,8 @@ import {
   recreatedRecord,
   renewed,
   outageBefore,
-} from '../../src/stand-in/heartbeat-record.ts';
-import { microTime } from '../../src/locks/recorded-time.ts';
+} from '../../src/enforcement/stand-in/heartbeat-record.ts';
+import { microTime } from '../../src/core/locks/recorded-time.ts';
 import type { LeaseRecord } from '../../src/election/record.ts';
 
 const t0 = Date.parse('2026-03-01T12:00:00Z');

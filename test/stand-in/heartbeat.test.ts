@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { Heartbeat } from '../../src/stand-in/heartbeat.ts';
-import { objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
+import { Heartbeat } from '../../src/enforcement/stand-in/heartbeat.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { failure, type Asked, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { configure, context, logger, metric, nowMs, server, time } from '../serve/fixture.ts';
-import { clockSkewKey, reportIn, type ServerReport } from '../../src/stand-in/server-report.ts';
-import { microTime } from '../../src/locks/recorded-time.ts';
+import { clockSkewKey, reportIn, type ServerReport } from '../../src/enforcement/stand-in/server-report.ts';
+import { microTime } from '../../src/core/locks/recorded-time.ts';
 
 const bootMs = Date.parse('2026-03-01T12:00:00Z');
 const collection = '/apis/coordination.k8s.io/v1/namespaces/own/leases';

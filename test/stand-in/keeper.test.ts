@@ -5,7 +5,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { untilAborted } from '../../src/api-server/ports.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { StandInKeeper } from '../../src/stand-in/keeper.ts';
+import { StandInKeeper } from '../../src/enforcement/stand-in/keeper.ts';
 import { failure } from '../api-server/support/fake-api-server.ts';
 import { configure, logger, server, standalone, termOf, time } from '../serve/fixture.ts';
 

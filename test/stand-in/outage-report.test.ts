@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { LockRef, LockState } from '../../src/core/lock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { outageFields } from '../../src/stand-in/outage-report.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { outageFields } from '../../src/enforcement/stand-in/outage-report.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { lock, record, stored, t0 } from '../support/locks.ts';
 
 const during = record({ acquired: t0 + 1 });

@@ -1,10 +1,10 @@
 /** The policies of the switch, as values. */
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { listAt, objectAt, textAt, type JsonObject } from '../../src/locks/json.ts';
-import { inertObjects, isInert, standInNames, standInObjects } from '../../src/stand-in/policies.ts';
-import { collectionOf, describeObject, pathOf } from '../../src/cel/admission-paths.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { inertObjects, isInert, standInNames, standInObjects } from '../../src/enforcement/stand-in/policies.ts';
+import { collectionOf, describeObject, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import { read } from '../style/tree.ts';
 import { cluster, ownNamespace, storeWith } from '../policy/policies.ts';
 

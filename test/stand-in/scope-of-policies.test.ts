@@ -1,11 +1,11 @@
 /** Which locks the switch covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
-import { installedScope, refusingObjects } from '../../src/stand-in/installed.ts';
-import { standInNames, standInObjects } from '../../src/stand-in/policies.ts';
-import { nameOf } from '../../src/cel/admission-paths.ts';
-import { objectAt } from '../../src/locks/json.ts';
-import { standInSettingsFor, type StandInScope, type NamespaceSettings } from '../../src/stand-in/scope.ts';
-import { standInScope } from '../../src/stand-in/scope-of-policies.ts';
+import { installedScope, refusingObjects } from '../../src/enforcement/stand-in/installed.ts';
+import { standInNames, standInObjects } from '../../src/enforcement/stand-in/policies.ts';
+import { nameOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { objectAt } from '../../src/core/locks/json.ts';
+import { standInSettingsFor, type StandInScope, type NamespaceSettings } from '../../src/enforcement/stand-in/scope.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { Reason } from '../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import type { Policy } from '../../src/policy/policy.ts';

@@ -1,7 +1,7 @@
 /** The size limits of the switch. */
 import { describe, expect, it } from 'vitest';
-import type { StandInScope, NamespaceSettings } from '../../src/stand-in/scope.ts';
-import { fitToSizeLimit, tableVariables } from '../../src/stand-in/tables.ts';
+import type { StandInScope, NamespaceSettings } from '../../src/enforcement/stand-in/scope.ts';
+import { fitToSizeLimit, tableVariables } from '../../src/enforcement/stand-in/tables.ts';
 
 const coverage: NamespaceSettings = {
   toleranceMs: 1_000,

@@ -4,35 +4,40 @@ import { files, imports, read } from './tree.ts';
 
 const sources = files('src/**/*.ts');
 
-/** Folders of src and the files beside them, from the inside out. Each imports only from those before it, and never from the other wing. */
-const pure = ['errors', 'version', 'core', 'clock', 'locks', 'input', 'policy'];
-const shared = [
-  'print',
+const within = (folder: string, ...names: string[]): string[] => names.map((name) => `${folder}/${name}`);
+
+const inCluster = within('replica', 'webhook', 'read-api', 'serve');
+const onMachine = within('commands', 'policy-tests', 'history', 'inspect');
+
+/** The parts of src, from the inside out. Each imports only from those before it. */
+const order = [
+  'core',
+  'core/locks',
+  'runtime',
+  ...within('text', 'input', 'print'),
   'api-server',
   'election',
-  'lint',
-  'cel',
-  'fence',
-  'failover',
-  'judge',
-  'records',
-  'diagnosis',
+  'policy',
+  'policy/lint',
+  ...within('reports', 'records', 'diagnosis'),
+  ...within('enforcement', 'cel', 'fence', 'failover', 'judge', 'stand-in'),
+  'certificates',
+  'stored',
+  ...within('replica', 'config.ts', 'metrics'),
+  ...inCluster,
+  ...onMachine,
+  ...within('commands', 'sandbox', 'cli', 'main.ts'),
 ];
-/** Both wings need these: replicas write what they define, and `inspect` reads it. */
-const installed = ['certificates', 'config', 'metrics', 'stand-in', 'stored'];
-const inCluster = ['webhook', 'read-api', 'serve'];
-const onMachine = ['policy-tests', 'history', 'inspect'];
-const top = ['sandbox', 'cli', 'main'];
-const order = [...pure, ...shared, ...installed, ...inCluster, ...onMachine, ...top];
 
+/** Policies are pure, and the logic of commands runs no replica. */
 function allowedFor(name: string): readonly string[] {
-  const inside = order.slice(0, order.indexOf(name) + 1);
-  return onMachine.includes(name) ? inside.filter((each) => !inCluster.includes(each)) : inside;
+  const impure = name === 'policy' ? ['text/print', 'api-server', 'election'] : [];
+  const barred = onMachine.includes(name) ? inCluster : impure;
+  return order.slice(0, order.indexOf(name) + 1).filter((each) => !barred.includes(each));
 }
 
-/** `src/core/x.ts` is of `core`, `src/clock.ts` of `clock`. */
 function part(path: string): string {
-  return path.split('/')[1]?.replace(/\.ts$/, '') ?? '';
+  return order.findLast((name) => `${path}/`.startsWith(`src/${name}/`)) ?? path;
 }
 
 describe('the source', () => {
@@ -46,13 +51,13 @@ describe('the source', () => {
   });
 
   it('keeps commands apart, and replicas out of them', () => {
-    const folderOf = (path: string): string => /^src\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
+    const folderOf = (path: string): string => /^src\/commands\/cli\/([^/]+)\//.exec(path)?.[1] ?? 'shared';
     // The program only declares each command.
-    const program = 'src/cli/program.ts';
-    const crossings = files('src/cli/**/*.ts').flatMap((path) =>
+    const program = 'src/commands/cli/program.ts';
+    const crossings = files('src/commands/cli/**/*.ts').flatMap((path) =>
       imports(path)
         .filter((next) =>
-          next.startsWith('src/serve/')
+          next.startsWith('src/replica/serve/')
             ? folderOf(path) !== 'serve'
             : path !== program && ![folderOf(path), 'shared'].includes(folderOf(next)),
         )
@@ -63,8 +68,8 @@ describe('the source', () => {
 
   it('keeps the folders of inspect apart, except for those that they share', () => {
     const sharedByAll = ['cluster', 'logs', 'certs'];
-    const folderOf = (path: string): string => /^src\/inspect\/([^/]+)\//.exec(path)?.[1] ?? '';
-    const crossings = files('src/inspect/**/*.ts').flatMap((path) => {
+    const folderOf = (path: string): string => /^src\/commands\/inspect\/([^/]+)\//.exec(path)?.[1] ?? '';
+    const crossings = files('src/commands/inspect/**/*.ts').flatMap((path) => {
       const own = folderOf(path);
       const inside = sharedByAll.includes(own) ? sharedByAll.slice(0, sharedByAll.indexOf(own)) : sharedByAll;
       return imports(path)
@@ -92,7 +97,7 @@ describe('the source', () => {
   });
 
   it('keeps the core free of anything but itself', () => {
-    for (const path of files('src/core/**/*.ts')) {
+    for (const path of files('src/core/*.ts')) {
       expect(imports(path).filter((each) => !each.startsWith('src/core/'))).toEqual([]);
     }
   });

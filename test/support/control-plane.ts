@@ -1,10 +1,10 @@
 import { fileURLToPath } from 'node:url';
 
-import { LockwardenError } from '../../src/errors.ts';
-import { ensureControlPlane, type ControlPlaneBinaries } from '../../src/sandbox/control-plane-binaries.ts';
-import { startControlPlane, type ControlPlane } from '../../src/sandbox/control-plane.ts';
-import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
-import { showProgress } from '../../src/print/progress.ts';
+import { LockwardenError } from '../../src/runtime/errors.ts';
+import { ensureControlPlane, type ControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
+import { showProgress } from '../../src/text/print/progress.ts';
 
 /** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
 export interface IntegrationEnvironment {

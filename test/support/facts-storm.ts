@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 
 import type { LockRef } from '../../src/core/lock.ts';
-import { SharedFacts } from '../../src/serve/facts/shared-facts.ts';
+import { SharedFacts } from '../../src/replica/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { testContext, untilListed } from '../serve/context.ts';
 

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
-import { runCommand } from '../../src/sandbox/run-command.ts';
+import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
+import { runCommand } from '../../src/commands/sandbox/run-command.ts';
 import { root } from '../style/tree.ts';
 
 export interface Release {

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { bindingPath } from '../../src/inspect/cluster/own-namespace.ts';
-import { configurationPath } from '../../src/cel/webhook-configuration.ts';
-import { webhooksFor } from '../../src/policy-tests/model/webhooks.ts';
+import { bindingPath } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import { configurationPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { webhooksFor } from '../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
 import { deployOptionsOf } from '../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../tools/deploy/namespace.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import { findHome } from '../../tools/home.ts';
 import { nameManifests, namePackage } from '../../tools/release/names.ts';
 import { npmPackages } from '../../tools/release/release.ts';
@@ -49,7 +49,7 @@ describe('a checkout', () => {
     ['links to the domain or the GitHub name', /\/\/(?:\w+\.)?lockwarden\.dev\b|github\.com\/lockwarden\b/],
     ['applies the placeholder image', /apply -[fk] \S*manifests\/(?:install\.yaml|base|overlays)/],
   ])('has no text that %s', (_, pattern) => {
-    expect(paths).toEqual(expect.arrayContaining(['README.md', 'manifests/install.yaml', 'src/version.ts']));
+    expect(paths).toEqual(expect.arrayContaining(['README.md', 'manifests/install.yaml', 'src/runtime/version.ts']));
     expect(paths.filter((path) => pattern.test(read(path)))).toEqual([]);
   });
 

@@ -5,10 +5,10 @@ import { text } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import { describe, expect, it } from 'vitest';
-import { judgeTimeoutMs } from '../../src/webhook/app.ts';
-import type { ReviewHandler } from '../../src/judge/handler.ts';
-import { allowed, denied, type AdmissionReviewResponse } from '../../src/judge/response.ts';
-import type { AdmissionRequest } from '../../src/judge/review.ts';
+import { judgeTimeoutMs } from '../../src/replica/webhook/app.ts';
+import type { ReviewHandler } from '../../src/enforcement/judge/handler.ts';
+import { allowed, denied, type AdmissionReviewResponse } from '../../src/enforcement/judge/response.ts';
+import type { AdmissionRequest } from '../../src/enforcement/judge/review.ts';
 import { leaseReviewBody, parsedLeaseRequest, reviewUid } from '../support/admission-review.ts';
 import { certificate, converse, head, parseAnswers, soon, startWebhook, valueOf } from './support.ts';
 

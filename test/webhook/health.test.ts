@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Counter, Registry } from 'prom-client';
-import { createHealthServer, type HealthServer } from '../../src/webhook/health.ts';
-import { Readiness } from '../../src/webhook/readiness.ts';
+import { createHealthServer, type HealthServer } from '../../src/replica/webhook/health.ts';
+import { Readiness } from '../../src/replica/webhook/readiness.ts';
 
 let health: HealthServer;
 let readiness: Readiness;

@@ -5,10 +5,10 @@ import { connect as connectPlain, type AddressInfo } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
-import type { ReviewHandler } from '../../src/judge/handler.ts';
-import type { HttpsListener } from '../../src/webhook/https.ts';
-import { connectionLimits } from '../../src/webhook/limits.ts';
-import { allowed } from '../../src/judge/response.ts';
+import type { ReviewHandler } from '../../src/enforcement/judge/handler.ts';
+import type { HttpsListener } from '../../src/replica/webhook/https.ts';
+import { connectionLimits } from '../../src/replica/webhook/limits.ts';
+import { allowed } from '../../src/enforcement/judge/response.ts';
 import { leaseReviewBody, reviewUid } from '../support/admission-review.ts';
 import {
   certificate,

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
-import { listenOn } from '../../src/webhook/listen.ts';
+import { listenOn } from '../../src/replica/webhook/listen.ts';
 
 const loopbacks = Object.values(networkInterfaces())
   .flatMap((addresses) => addresses ?? [])

@@ -3,14 +3,14 @@
  * replicas judge them: one that watches, one whose watch never delivers, and one that has just started for each write.
  */
 import { describe, expect, it } from 'vitest';
-import { createHandler } from '../../src/judge/handler.ts';
-import { Judge, answered } from '../../src/judge/judge.ts';
-import { LockMemories } from '../../src/judge/lock-memories.ts';
+import { createHandler } from '../../src/enforcement/judge/handler.ts';
+import { Judge, answered } from '../../src/enforcement/judge/judge.ts';
+import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { strict } from '../../src/core/reasons.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { toLockWrite } from '../../src/locks/write.ts';
-import { rejectionRecord } from '../../src/records/record.ts';
-import type { RejectionRecord } from '../../src/records/record-schema.ts';
+import { toLockWrite } from '../../src/core/locks/write.ts';
+import { rejectionRecord } from '../../src/reports/records/record.ts';
+import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
 import { builtInSettings } from '../../src/policy/built-in.ts';
 import { recordings, writesOf, type RecordedWrite } from '../support/recordings.ts';
 

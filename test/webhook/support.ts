@@ -3,19 +3,19 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { Counter, Gauge } from 'prom-client';
 import { onTestFinished } from 'vitest';
-import { systemClock } from '../../src/clock.ts';
-import { createMetrics, type WebhookMetrics } from '../../src/metrics/metrics.ts';
-import { createApp } from '../../src/webhook/app.ts';
-import type { ReviewHandler } from '../../src/judge/handler.ts';
-import { HttpsListener } from '../../src/webhook/https.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { createMetrics, type WebhookMetrics } from '../../src/replica/metrics/metrics.ts';
+import { createApp } from '../../src/replica/webhook/app.ts';
+import type { ReviewHandler } from '../../src/enforcement/judge/handler.ts';
+import { HttpsListener } from '../../src/replica/webhook/https.ts';
 import {
   connectionLimits,
   requestLimits,
   type ConnectionLimits,
   type RequestLimits,
-} from '../../src/webhook/limits.ts';
-import { Readiness } from '../../src/webhook/readiness.ts';
-import { allowed, type AdmissionReviewResponse } from '../../src/judge/response.ts';
+} from '../../src/replica/webhook/limits.ts';
+import { Readiness } from '../../src/replica/webhook/readiness.ts';
+import { allowed, type AdmissionReviewResponse } from '../../src/enforcement/judge/response.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { issueServingCertificate, type ServingCertificate } from '../support/serving-certificate.ts';
 

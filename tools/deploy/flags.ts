@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { namespaceOf } from '../../src/config.ts';
+import { namespaceOf } from '../../src/replica/config.ts';
 import { root } from '../render.ts';
 
 export interface DeployOptions {

@@ -1,10 +1,10 @@
 /** Chooses the namespace for `npm run deploy`. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { findOwnNamespace } from '../../src/inspect/cluster/own-namespace.ts';
-import { getObject } from '../../src/inspect/cluster/read.ts';
-import { defaultOwnNamespace } from '../../src/cli/command.ts';
-import { usageError } from '../../src/errors.ts';
-import { listAt } from '../../src/locks/json.ts';
+import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import { getObject } from '../../src/commands/inspect/cluster/read.ts';
+import { defaultOwnNamespace } from '../../src/commands/cli/command.ts';
+import { usageError } from '../../src/runtime/errors.ts';
+import { listAt } from '../../src/core/locks/json.ts';
 
 /**
  * The manifests claim their namespace: they restrict its pods, and their removal deletes it. So a namespace that others use is refused.

@@ -24,7 +24,7 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     absWorkingDir: root,
     entryPoints: { lockwarden: 'tools/image/entry.ts' },
     outdir: folder,
-    // Chunks must be next to the entry point, because src/version.ts looks for package.json one folder up.
+    // Chunks must be next to the entry point, because src/runtime/version.ts looks for package.json one folder up.
     chunkNames: '[name]-[hash]',
     bundle: true,
     splitting: !isOneFile,

@@ -7,8 +7,8 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { usageError } from '../../src/errors.ts';
-import { listAt, objectAt, textAt } from '../../src/locks/json.ts';
+import { usageError } from '../../src/runtime/errors.ts';
+import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { writeArchive } from '../archive.ts';
 import { outputOf } from '../run.ts';
 import { assignmentsOf, entrypointOf, inImage, ownDockerfile, type Dockerfile } from './dockerfile.ts';

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
-import { buildProgram } from '../../src/cli/program.ts';
-import { parametersOf } from '../../src/read-api/query.ts';
+import { buildProgram } from '../../src/commands/cli/program.ts';
+import { parametersOf } from '../../src/replica/read-api/query.ts';
 import { reviewRoot } from '../../src/stored/names.ts';
 import { exported } from '../../test/monitoring/exported.ts';
 import { files, read, root } from '../../test/style/tree.ts';

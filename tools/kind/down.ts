@@ -1,5 +1,5 @@
 /** `npm run kind:down`: removes what `kind:up` created, including a lab's Docker engine. */
-import { messageOf } from '../../src/errors.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
 import { run } from './engine.ts';
 import { findKind } from './kind-program.ts';
 import { forgetState, readState } from './state.ts';

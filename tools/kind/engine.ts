@@ -7,9 +7,9 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LockwardenError } from '../../src/errors.ts';
-import { withElapsed, type Progress } from '../../src/print/progress.ts';
-import { runCommand } from '../../src/sandbox/run-command.ts';
+import { LockwardenError } from '../../src/runtime/errors.ts';
+import { withElapsed, type Progress } from '../../src/text/print/progress.ts';
+import { runCommand } from '../../src/commands/sandbox/run-command.ts';
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 

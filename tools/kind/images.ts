@@ -1,7 +1,7 @@
 /** The images of a kind cluster: lockwarden from this checkout, a second version of it to upgrade to, and election clients. */
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ensureGoProgram } from '../../src/sandbox/go-program.ts';
+import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 import { buildArguments, buildProgram, manifest, programFolder } from '../image/program.ts';
 import { root, run, type Engine } from './engine.ts';
 import { stateFolder } from './state.ts';

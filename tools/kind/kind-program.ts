@@ -1,6 +1,6 @@
 /** The kind CLI, for `kind:up` and `kind:down`. */
 import { join } from 'node:path';
-import type { Progress } from '../../src/print/progress.ts';
+import type { Progress } from '../../src/text/print/progress.ts';
 import { installedProgram } from '../installed-program.ts';
 import { root } from './engine.ts';
 

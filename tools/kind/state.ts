@@ -1,7 +1,7 @@
 /** The state that `kind:up` stores for `test:kind` and `kind:down`. */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCodeOf } from '../../src/errors.ts';
+import { systemCodeOf } from '../../src/runtime/errors.ts';
 import { root } from './engine.ts';
 
 export interface ClusterState {

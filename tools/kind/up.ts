@@ -1,8 +1,8 @@
 /** `npm run kind:up`: creates a kind cluster and installs lockwarden from this checkout. A second run only updates images and manifests. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '../../src/errors.ts';
-import { showProgress, withElapsed, type Progress } from '../../src/print/progress.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
+import { showProgress, withElapsed, type Progress } from '../../src/text/print/progress.ts';
 import { findEngine, root, run, type Engine } from './engine.ts';
 import { buildImages, images } from './images.ts';
 import { findKind } from './kind-program.ts';

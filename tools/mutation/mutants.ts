@@ -62,7 +62,7 @@ export interface Line {
 }
 
 export function linesIn(folders: readonly string[]): readonly Line[] {
-  const names = folders.flatMap((folder) => globSync(`src/${folder}/**/*.ts`)).sort();
+  const names = folders.flatMap((folder) => globSync(`src/{,enforcement/,replica/}${folder}/**/*.ts`)).sort();
   return names.flatMap((name) =>
     readFileSync(name, 'utf8')
       .split('\n')

@@ -13,7 +13,7 @@ import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './m
 
 const folders = ['core', 'judge', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
 /** The searches run only this code. */
-const searched = /^src\/(core|judge)\//;
+const searched = /^src\/(core|enforcement\/judge)\//;
 const groupSize = 40;
 /** LIMIT: a whole run reaches no line this often, unless it is in an endless loop. */
 const hitsMax = 50_000_000;
@@ -31,7 +31,7 @@ function folderList(text: string): readonly string[] {
 }
 
 function checkPlace(text: string): void {
-  const [, file = '', folder = ''] = /^(src\/([^/]+)\/.+):\d+$/.exec(text) ?? [];
+  const [, file = '', folder = ''] = /^(src\/(?:enforcement\/|replica\/)?([^/]+)\/.+):\d+$/.exec(text) ?? [];
   if (!folders.includes(folder))
     throw new InvalidArgumentError(`Give a place such as src/core/decide.ts:49, in ${folders.join(', ')}.`);
   if (!existsSync(file)) throw new InvalidArgumentError('There is no such file.');

@@ -7,12 +7,12 @@ import { once } from 'node:events';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { messageOf } from '../../src/errors.ts';
-import { cacheFolder, ensureEntry } from '../../src/sandbox/cache-entry.ts';
-import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
-import { goBuild } from '../../src/sandbox/go-program.ts';
-import { oldestKubernetes } from '../../src/sandbox/pins.ts';
-import { showProgress, withElapsed, type Progress } from '../../src/print/progress.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
+import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
+import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import { goBuild } from '../../src/commands/sandbox/go-program.ts';
+import { oldestKubernetes } from '../../src/commands/sandbox/pins.ts';
+import { showProgress, withElapsed, type Progress } from '../../src/text/print/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
 /** As in kube-apiserver/go.mod: the last release of the oldest minor version. */

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import { rewriteArchive, writeArchive } from '../archive.ts';
 import { findHome } from '../home.ts';
 import { root } from '../image/bundle.ts';

@@ -13,8 +13,8 @@ export interface Archive {
   readonly path: string;
 }
 
-/** The files that the command reads at run time (src/version.ts), and the licence. */
-const dataFiles = ['policies', 'src/sandbox/modules', 'LICENSE'];
+/** The files that the command reads at run time (src/runtime/version.ts), and the licence. */
+const dataFiles = ['policies', 'src/commands/sandbox/modules', 'LICENSE'];
 
 /**
  * Builds an archive for this machine, and for each other system whose Node is in npm's cache or can be downloaded.

@@ -1,8 +1,8 @@
 /** The manifest by which krew installs `kubectl lockwarden`. SOURCE: https://krew.sigs.k8s.io/docs/developer-guide/plugin-manifest/ */
 import { basename } from 'node:path';
 import { stringify } from 'yaml';
-import { fileDigest } from '../../src/sandbox/cache-entry.ts';
-import { version } from '../../src/version.ts';
+import { fileDigest } from '../../src/commands/sandbox/cache-entry.ts';
+import { version } from '../../src/runtime/version.ts';
 import type { Home } from '../home.ts';
 import type { Archive } from './executables.ts';
 

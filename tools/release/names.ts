@@ -1,7 +1,7 @@
 /** Puts the names of a release's home into files of the checkout, which have only placeholders. */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import type { Home } from '../home.ts';
 
 /** Names the image and the runbooks in the manifests, or in the chart. */

@@ -4,8 +4,8 @@ import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseJson, textAt } from '../../src/locks/json.ts';
-import { version } from '../../src/version.ts';
+import { parseJson, textAt } from '../../src/core/locks/json.ts';
+import { version } from '../../src/runtime/version.ts';
 import { run } from '../run.ts';
 import { isPrerelease, otherContent, type NpmPackage } from './release.ts';
 

@@ -1,5 +1,5 @@
 /** The page of a release on GitHub. */
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import type { Home } from '../home.ts';
 import { outputOf, run } from '../run.ts';
 import { checksumsName } from './checksums.ts';

@@ -1,5 +1,5 @@
 /** `npm run release:publish`: publishes `build/release` from the release workflow. */
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import { requireHome } from '../home.ts';
 import { outputOf } from '../run.ts';
 import { checkTrustedPublisher } from './npm.ts';

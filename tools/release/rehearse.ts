@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import { rewriteArchive } from '../archive.ts';
 import { requireHome } from '../home.ts';
 import { startRegistry } from '../image/registry.ts';

@@ -1,7 +1,7 @@
 /** The facts about a release that building, rehearsing and publishing share. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { version } from '../../src/version.ts';
+import { version } from '../../src/runtime/version.ts';
 import type { Home } from '../home.ts';
 import { root } from '../image/bundle.ts';
 

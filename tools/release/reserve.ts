@@ -1,5 +1,5 @@
 /** `npm run release:reserve`: creates both npm packages with your own login, and lets the release workflow publish them. */
-import { exitCodeOf, messageOf } from '../../src/errors.ts';
+import { exitCodeOf, messageOf } from '../../src/runtime/errors.ts';
 import { requireHome } from '../home.ts';
 import { run } from '../run.ts';
 import { reserve } from './npm.ts';

@@ -1,7 +1,7 @@
 /** `npm run kubernetes:newest`: puts the newest Kubernetes into the cache, even if that means a build. Tests then prefer it. */
-import { messageOf } from '../../src/errors.ts';
-import { showProgress } from '../../src/print/progress.ts';
-import { ensureControlPlane } from '../../src/sandbox/control-plane-binaries.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
+import { showProgress } from '../../src/text/print/progress.ts';
+import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
 
 const shown = showProgress(process.stdout);
 try {

@@ -6,8 +6,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
 import { parseCLI } from 'vitest/node';
-import { messageOf } from '../../src/errors.ts';
-import { findGo } from '../../src/sandbox/go-program.ts';
+import { messageOf } from '../../src/runtime/errors.ts';
+import { findGo } from '../../src/commands/sandbox/go-program.ts';
 import { clientGo } from '../../test/support/control-plane.ts';
 import { allTests, needsGo, quickTests } from './selection.ts';
 

@@ -1,5 +1,5 @@
 /** Leases as an API server sends them, in JSON and in protobuf. */
-import { microTime, secondTime } from '../../../src/locks/recorded-time.ts';
+import { microTime, secondTime } from '../../../src/core/locks/recorded-time.ts';
 
 export interface Lease {
   readonly index: number;

@@ -6,8 +6,8 @@ import type { KubeClient } from '../../../src/api-server/client.ts';
 import { marksOf } from '../../../src/core/shared-facts.ts';
 import { recordOf as recordIn } from '../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { listAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { readLease } from '../../../src/locks/lease.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { readLease } from '../../../src/core/locks/lease.ts';
 import {
   factsSelector,
   shardObject,

@@ -1,8 +1,8 @@
 /** The memory that a replica is given, and the part of its use that the steps cannot show. */
 import { assertionsMax } from '../../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { LockMemories, locksThatFit } from '../../../src/judge/lock-memories.ts';
-import { readLease } from '../../../src/locks/lease.ts';
+import { LockMemories, locksThatFit } from '../../../src/enforcement/judge/lock-memories.ts';
+import { readLease } from '../../../src/core/locks/lease.ts';
 import { microTime } from '../../../test/api-server/support/cluster.ts';
 import { heapKeptBy } from '../../../test/support/heap.ts';
 import { heapMiBOf, memoryLimitMiB } from '../production.ts';

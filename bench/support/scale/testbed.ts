@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { type KubeClient } from '../../../src/api-server/client.ts';
-import { freePorts } from '../../../src/sandbox/free-port.ts';
+import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
 import { usesIn } from '../../../test/conformance/support/rights.ts';
 import { inspectable } from '../../../test/conformance/support/heap.ts';
 import { ownNamespace } from '../../../test/conformance/support/switch.ts';

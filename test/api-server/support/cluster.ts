@@ -5,7 +5,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import { isObject, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 

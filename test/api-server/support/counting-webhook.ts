@@ -3,8 +3,8 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 
-import { textAt } from '../../../src/locks/json.ts';
-import { allowed } from '../../../src/judge/response.ts';
+import { textAt } from '../../../src/core/locks/json.ts';
+import { allowed } from '../../../src/enforcement/judge/response.ts';
 import { issueServingCertificate } from '../../support/serving-certificate.ts';
 
 /** What one call was about. */

@@ -1,6 +1,6 @@
 /** The webhook configuration in the model of an API server, with ways to refuse and delay writes to it. */
-import { configurationName, configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { configurationName, configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { ServedModel } from '../../simulation/api-server/http.ts';
 import type { Asked, FakeApiServer } from './fake-api-server.ts';
 import { Recorded } from './recorder.ts';

@@ -26,7 +26,7 @@ import {
 } from '../../../src/certificates/plan.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
 import { whyNotServable } from '../../../src/certificates/verify.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { ApiServer, type Caller } from '../../simulation/api-server/api-server.ts';
 import { collectionPath } from '../../simulation/api-server/resources.ts';
 import { hosts, second, t0 } from './rotation.ts';

@@ -1,5 +1,5 @@
 /** States of a rotation, and facts about them. */
-import type { JsonObject } from '../../../src/locks/json.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { bundleFor, offerOf, type AuthorityState } from '../../../src/certificates/authority-state.ts';
 import { carryOut } from '../../../src/certificates/carry-out.ts';
 import { defaultLifetimes } from '../../../src/certificates/lifetimes.ts';

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-import { certsRotate } from '../../../src/cli/certs/rotate.ts';
-import { processIo } from '../../../src/cli/io.ts';
+import { certsRotate } from '../../../src/commands/cli/certs/rotate.ts';
+import { processIo } from '../../../src/commands/cli/io.ts';
 import {
   failure,
   kubeconfigText,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { renderCerts } from '../../../src/cli/certs/table.ts';
+import { renderCerts } from '../../../src/commands/cli/certs/table.ts';
 import { replicasOf, status } from '../../inspect/support/certificates.ts';
 
 describe('the table', () => {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { complete } from '../../../src/cli/completion/completion.ts';
-import { buildProgram } from '../../../src/cli/program.ts';
+import { complete } from '../../../src/commands/cli/completion/completion.ts';
+import { buildProgram } from '../../../src/commands/cli/program.ts';
 
 const program = buildProgram('1.2.3');
 

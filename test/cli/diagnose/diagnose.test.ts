@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../src/cli/diagnose/diagnose.ts';
-import { withLockFromFiles } from '../../../src/cli/diagnose/flags.ts';
-import { locks } from '../../../src/cli/locks/locks.ts';
-import { replay } from '../../../src/cli/replay/replay.ts';
-import { processReviewIo } from '../../../src/cli/shared/review-io.ts';
-import { reviewTimeline } from '../../../src/cli/review/timeline.ts';
-import { lossOf } from '../../../src/diagnosis/evidence.ts';
-import type { Incident } from '../../../src/diagnosis/incident.ts';
+import { diagnose, type DiagnoseOptions } from '../../../src/commands/cli/diagnose/diagnose.ts';
+import { withLockFromFiles } from '../../../src/commands/cli/diagnose/flags.ts';
+import { locks } from '../../../src/commands/cli/locks/locks.ts';
+import { replay } from '../../../src/commands/cli/replay/replay.ts';
+import { processReviewIo } from '../../../src/commands/cli/shared/review-io.ts';
+import { reviewTimeline } from '../../../src/commands/cli/review/timeline.ts';
+import { lossOf } from '../../../src/reports/diagnosis/evidence.ts';
+import type { Incident } from '../../../src/reports/diagnosis/incident.ts';
 import {
   leaseObject,
   nodeLease,

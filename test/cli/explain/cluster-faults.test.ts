@@ -1,11 +1,11 @@
 /** `explain` says what does not work, and puts the same version of a policy in force as the replicas. */
 import { expect, it } from 'vitest';
-import { collectionOf } from '../../../src/cel/admission-paths.ts';
-import { explain } from '../../../src/cli/explain/explain.ts';
-import type { Explanation } from '../../../src/inspect/explain/explanation.ts';
-import type { LockFence } from '../../../src/fence/api.ts';
-import { fenceObjects } from '../../../src/fence/objects.ts';
-import { overLimit } from '../../../src/fence/status.ts';
+import { collectionOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { explain } from '../../../src/commands/cli/explain/explain.ts';
+import type { Explanation } from '../../../src/commands/inspect/explain/explanation.ts';
+import type { LockFence } from '../../../src/enforcement/fence/api.ts';
+import { fenceObjects } from '../../../src/enforcement/fence/objects.ts';
+import { overLimit } from '../../../src/enforcement/fence/status.ts';
 import { fence, manifestWith } from '../../fence/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { render } from '../../../src/cli/explain/render.ts';
+import { render } from '../../../src/commands/cli/explain/render.ts';
 import { explained, held, type Situation } from '../../inspect/support/explanations.ts';
 import { local } from '../../policy/policies.ts';
 

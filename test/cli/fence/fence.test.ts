@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { anchorObjects } from '../../../src/cel/anchors.ts';
-import { fence } from '../../../src/cli/fence/fence.ts';
-import { fenceObjects } from '../../../src/fence/objects.ts';
+import { anchorObjects } from '../../../src/enforcement/cel/anchors.ts';
+import { fence } from '../../../src/commands/cli/fence/fence.ts';
+import { fenceObjects } from '../../../src/enforcement/fence/objects.ts';
 import { fence as operator, manifestWith } from '../../fence/support/fence.ts';
 import { testIo } from '../support/io.ts';
 

@@ -1,10 +1,10 @@
 /** `status` and `locks` tell add-ons in kube-system from the control plane, and lead to a policy for them. */
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
-import { status } from '../../../src/cli/status/status.ts';
-import type { LockRow } from '../../../src/history/lock-rows.ts';
-import { textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { locks, type LocksOptions } from '../../../src/commands/cli/locks/locks.ts';
+import { status } from '../../../src/commands/cli/status/status.ts';
+import type { LockRow } from '../../../src/commands/history/lock-rows.ts';
+import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { providersCaveat } from '../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../src/policy/api.ts';
 import { podObject } from '../../diagnosis/objects.ts';

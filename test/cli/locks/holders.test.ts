@@ -1,11 +1,11 @@
 /** `locks`, `explain` and `diagnose` name the same pod for a holder, and none that never existed. */
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../src/cli/diagnose/diagnose.ts';
-import { explain } from '../../../src/cli/explain/explain.ts';
-import { locks } from '../../../src/cli/locks/locks.ts';
-import type { Incident } from '../../../src/diagnosis/incident.ts';
-import type { LockRow } from '../../../src/history/lock-rows.ts';
-import { objectAt, type JsonObject } from '../../../src/locks/json.ts';
+import { diagnose, type DiagnoseOptions } from '../../../src/commands/cli/diagnose/diagnose.ts';
+import { explain } from '../../../src/commands/cli/explain/explain.ts';
+import { locks } from '../../../src/commands/cli/locks/locks.ts';
+import type { Incident } from '../../../src/reports/diagnosis/incident.ts';
+import type { LockRow } from '../../../src/commands/history/lock-rows.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';

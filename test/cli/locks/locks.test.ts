@@ -1,13 +1,13 @@
 /** `lockwarden locks` as it is called: formats, exit codes, missing permissions, and a watch. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import { ClusterView } from '../../../src/inspect/cluster/cluster-view.ts';
-import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
-import { buildProgram } from '../../../src/cli/program.ts';
+import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { ClusterView } from '../../../src/commands/inspect/cluster/cluster-view.ts';
+import { locks, type LocksOptions } from '../../../src/commands/cli/locks/locks.ts';
+import { buildProgram } from '../../../src/commands/cli/program.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { fenceObjects } from '../../../src/fence/objects.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
+import { fenceObjects } from '../../../src/enforcement/fence/objects.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';

@@ -1,11 +1,11 @@
 /** What `locks`, `explain` and `status` say of the locks of unusual programs. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { explain } from '../../../src/cli/explain/explain.ts';
-import { locks, type LocksOptions } from '../../../src/cli/locks/locks.ts';
-import { status } from '../../../src/cli/status/status.ts';
+import { explain } from '../../../src/commands/cli/explain/explain.ts';
+import { locks, type LocksOptions } from '../../../src/commands/cli/locks/locks.ts';
+import { status } from '../../../src/commands/cli/status/status.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';

@@ -1,15 +1,15 @@
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
-import { pathOf } from '../../../src/cel/admission-paths.ts';
-import { configurationPath, configurationsPath } from '../../../src/cel/webhook-configuration.ts';
-import type { Io } from '../../../src/cli/io.ts';
-import { locks } from '../../../src/cli/locks/locks.ts';
-import { render } from '../../../src/cli/policies/render.ts';
-import { preflight } from '../../../src/cli/preflight/preflight.ts';
-import { release } from '../../../src/cli/release/release.ts';
+import { pathOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { configurationPath, configurationsPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import type { Io } from '../../../src/commands/cli/io.ts';
+import { locks } from '../../../src/commands/cli/locks/locks.ts';
+import { render } from '../../../src/commands/cli/policies/render.ts';
+import { preflight } from '../../../src/commands/cli/preflight/preflight.ts';
+import { release } from '../../../src/commands/cli/release/release.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { messageOf } from '../../../src/errors.ts';
-import { suspensionPlace } from '../../../src/judge/suspension.ts';
+import { messageOf } from '../../../src/runtime/errors.ts';
+import { suspensionPlace } from '../../../src/enforcement/judge/suspension.ts';
 import { enforcementLabel } from '../../../src/policy/built-in.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { t0 } from '../../history/support/leases.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { gapLines, nextStep } from '../../../src/cli/locks/summary.ts';
-import type { ListedLock } from '../../../src/inspect/locks/lock-listing.ts';
+import { gapLines, nextStep } from '../../../src/commands/cli/locks/summary.ts';
+import type { ListedLock } from '../../../src/commands/inspect/locks/lock-listing.ts';
 import { orders } from '../../history/support/leases.ts';
 
 it.each([

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { render } from '../../../src/cli/policies/render.ts';
+import { render } from '../../../src/commands/cli/policies/render.ts';
 import { clusterPolicy } from '../../history/support/reports.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf } from '../support/io.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { render, type RenderOptions } from '../../../src/cli/policies/render.ts';
+import { render, type RenderOptions } from '../../../src/commands/cli/policies/render.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
-import { inertObjects, standInObjects } from '../../../src/stand-in/policies.ts';
-import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
+import { inertObjects, standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
+import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { folder, policy, put } from '../../policy-tests/suites.ts';
 import { testIo, type Output } from '../support/io.ts';
 

@@ -1,8 +1,8 @@
 /** The text of `lint` and `test`, which need no cluster. A change of wording shows in the snapshot files. */
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { lint } from '../../../src/cli/policies/lint.ts';
-import { test as runTests } from '../../../src/cli/policies/test.ts';
+import { lint } from '../../../src/commands/cli/policies/lint.ts';
+import { test as runTests } from '../../../src/commands/cli/policies/test.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { resultOf, type Result } from '../support/io.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { preflight, type PreflightOptions } from '../../../src/cli/preflight/preflight.ts';
+import { preflight, type PreflightOptions } from '../../../src/commands/cli/preflight/preflight.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/audit-events.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { temporaryFiles } from '../support/files.ts';

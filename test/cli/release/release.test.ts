@@ -1,9 +1,9 @@
 /** `lockwarden release` as it is called: what it writes, over what, as whom, and when it leaves a lock alone. */
 import { describe, expect, it, vi } from 'vitest';
-import { buildProgram } from '../../../src/cli/program.ts';
-import { release, type ReleaseOptions } from '../../../src/cli/release/release.ts';
+import { buildProgram } from '../../../src/commands/cli/program.ts';
+import { release, type ReleaseOptions } from '../../../src/commands/cli/release/release.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { objectAt } from '../../../src/locks/json.ts';
+import { objectAt } from '../../../src/core/locks/json.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, type Written } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';

@@ -1,13 +1,13 @@
 /** The same events give the same verdicts in every export, and a gate never passes on nothing. */
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { preflight } from '../../../src/cli/preflight/preflight.ts';
-import { replay, type ReplayOptions } from '../../../src/cli/replay/replay.ts';
-import { lockAndPodEvents } from '../../../src/history/audit-filters.ts';
-import { readAuditLogs } from '../../../src/history/audit-log.ts';
-import type { ReplayReport } from '../../../src/history/replay-report.ts';
-import { at, isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { mergePatch } from '../../../src/locks/merge-patch.ts';
+import { preflight } from '../../../src/commands/cli/preflight/preflight.ts';
+import { replay, type ReplayOptions } from '../../../src/commands/cli/replay/replay.ts';
+import { lockAndPodEvents } from '../../../src/commands/history/audit-filters.ts';
+import { readAuditLogs } from '../../../src/commands/history/audit-log.ts';
+import type { ReplayReport } from '../../../src/commands/history/replay-report.ts';
+import { at, isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
 import {
   eventOf,
   eventsOf,

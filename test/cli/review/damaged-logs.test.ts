@@ -1,6 +1,6 @@
 /** A gate must not pass on a log in which a refusal may have been lost. */
 import { expect, it } from 'vitest';
-import { review, type ReviewOptions } from '../../../src/cli/review/review.ts';
+import { review, type ReviewOptions } from '../../../src/commands/cli/review/review.ts';
 import { at, refusalLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, run, sources, tempFile } from './support/commands.ts';
 

@@ -1,10 +1,10 @@
 /** `review --cluster` with a summary: counts, the part that was seen, the gate, and the policies that it prints. */
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { review, type ReviewOptions } from '../../../src/cli/review/review.ts';
-import { findRejection } from '../../../src/inspect/review/find-rejection.ts';
-import type { coverageData } from '../../../src/records/coverage.ts';
-import type { RejectionRecord } from '../../../src/records/record-schema.ts';
+import { review, type ReviewOptions } from '../../../src/commands/cli/review/review.ts';
+import { findRejection } from '../../../src/commands/inspect/review/find-rejection.ts';
+import type { coverageData } from '../../../src/reports/records/coverage.ts';
+import type { RejectionRecord } from '../../../src/reports/records/record-schema.ts';
 import { fakeIo, sources, tempFile } from './support/commands.ts';
 import {
   afterRollout,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { review } from '../../../src/cli/review/review.ts';
-import { reviewTimeline } from '../../../src/cli/review/timeline.ts';
+import { review } from '../../../src/commands/cli/review/review.ts';
+import { reviewTimeline } from '../../../src/commands/cli/review/timeline.ts';
 import { changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, sources } from './support/commands.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { clauses } from '../../../src/cli/shared/clauses.ts';
-import type { Story } from '../../../src/cli/shared/story.ts';
-import { reviewShow, type ShowOptions } from '../../../src/cli/review/show.ts';
+import { clauses } from '../../../src/commands/cli/shared/clauses.ts';
+import type { Story } from '../../../src/commands/cli/shared/story.ts';
+import { reviewShow, type ShowOptions } from '../../../src/commands/cli/review/show.ts';
 import { read } from '../../style/tree.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import { at, changeLine, refusalLine } from '../../inspect/support/log-lines.ts';

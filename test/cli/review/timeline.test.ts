@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { reviewTimeline, type TimelineOptions } from '../../../src/cli/review/timeline.ts';
+import { reviewTimeline, type TimelineOptions } from '../../../src/commands/cli/review/timeline.ts';
 import { at, changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, sources } from './support/commands.ts';
 

@@ -1,6 +1,6 @@
 /** The surroundings of a command in a test. */
 import { Readable } from 'node:stream';
-import { processIo, type Io } from '../../../src/cli/io.ts';
+import { processIo, type Io } from '../../../src/commands/cli/io.ts';
 
 export interface Surroundings extends Partial<Io> {
   readonly input?: string | Buffer;

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { objectAt, textAt } from '../../../src/locks/json.ts';
+import { objectAt, textAt } from '../../../src/core/locks/json.ts';
 import { leaderAnnotation, microTime } from '../../api-server/support/cluster.ts';
 import { startTestCluster, type TestCluster } from './support/test-cluster.ts';
 import { heldByA } from './support/held.ts';

@@ -4,7 +4,7 @@ import { vi } from 'vitest';
 import { splitBundle } from '../../../src/certificates/bundle.ts';
 import { readChain } from '../../../src/certificates/certificate.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { authoritySecretName, rotateAnnotation, secretsOf } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';

@@ -3,7 +3,7 @@ import { vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { files, read } from '../../style/tree.ts';
 import { nameOf } from './requests.ts';

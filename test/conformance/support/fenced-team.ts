@@ -3,11 +3,11 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { withToken } from '../../../src/api-server/identity.ts';
-import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { anchorObjects } from '../../../src/cel/anchors.ts';
-import { collectionOf } from '../../../src/cel/admission-paths.ts';
-import type { LockFence } from '../../../src/fence/api.ts';
-import { fenceObjects } from '../../../src/fence/objects.ts';
+import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { anchorObjects } from '../../../src/enforcement/cel/anchors.ts';
+import { collectionOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import type { LockFence } from '../../../src/enforcement/fence/api.ts';
+import { fenceObjects } from '../../../src/enforcement/fence/objects.ts';
 import { failureOf, microTime, Namespace } from '../../api-server/support/cluster.ts';
 import { allRights, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
 

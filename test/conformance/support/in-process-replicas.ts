@@ -7,20 +7,20 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { timerSleep } from '../../../src/api-server/ports.ts';
-import { createHandler } from '../../../src/judge/handler.ts';
-import { Judge } from '../../../src/judge/judge.ts';
-import { parseReview } from '../../../src/judge/review.ts';
-import { systemClock } from '../../../src/clock.ts';
+import { createHandler } from '../../../src/enforcement/judge/handler.ts';
+import { Judge } from '../../../src/enforcement/judge/judge.ts';
+import { parseReview } from '../../../src/enforcement/judge/review.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import type { LockFacts } from '../../../src/core/shared-facts.ts';
-import { LockWatches } from '../../../src/serve/lock-watch.ts';
-import { SharedFacts } from '../../../src/serve/facts/shared-facts.ts';
+import { LockWatches } from '../../../src/replica/serve/lock-watch.ts';
+import { SharedFacts } from '../../../src/replica/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { HolderProcesses, type ProcessAnswer } from '../../../src/api-server/holder-processes.ts';
 import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
-import { desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
+import { desiredConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { testContext, untilListed } from '../../serve/context.ts';
 import { loopbackCertificate } from './https.ts';
 

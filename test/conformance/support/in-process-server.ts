@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { pino } from 'pino';
 
-import { systemClock } from '../../../src/clock.ts';
-import { serveConfigOf, type ServeOptions } from '../../../src/config.ts';
-import { Server } from '../../../src/serve/server.ts';
-import { rejectionMessage } from '../../../src/records/record.ts';
-import type { RejectionRecord } from '../../../src/records/record-schema.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { serveConfigOf, type ServeOptions } from '../../../src/replica/config.ts';
+import { Server } from '../../../src/replica/serve/server.ts';
+import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import type { RejectionRecord } from '../../../src/reports/records/record-schema.ts';
 import { failureOf, leaderAnnotation } from '../../api-server/support/cluster.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';

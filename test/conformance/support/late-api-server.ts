@@ -5,9 +5,9 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { createComponent } from '../../../src/sandbox/component.ts';
-import type { ControlPlane } from '../../../src/sandbox/control-plane.ts';
-import { freePorts, loopback } from '../../../src/sandbox/free-port.ts';
+import { createComponent } from '../../../src/commands/sandbox/component.ts';
+import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
+import { freePorts, loopback } from '../../../src/commands/sandbox/free-port.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export interface LateApiServer extends AsyncDisposable {

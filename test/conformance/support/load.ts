@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { microTime, Namespace, withSpec } from '../../api-server/support/cluster.ts';
 
 export interface Failure {

@@ -5,9 +5,9 @@ import { fileURLToPath } from 'node:url';
 
 import type { KubeClient, KubeResponse } from '../../../src/api-server/client.ts';
 import { requestToken } from '../../../src/api-server/identity.ts';
-import { listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import type { ControlPlane } from '../../../src/sandbox/control-plane.ts';
-import { formatKubeconfig } from '../../../src/sandbox/kubeconfig.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
+import { formatKubeconfig } from '../../../src/commands/sandbox/kubeconfig.ts';
 import { objectsIn, rendered } from '../../../tools/render.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { bindClusterRole, clientFor, nameOf } from './requests.ts';

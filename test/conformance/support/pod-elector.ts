@@ -1,7 +1,7 @@
 /** Runs client-go's electors with the credentials of pods. */
 import { inject } from 'vitest';
 
-import { Elector, type ElectorOptions } from '../../../src/sandbox/demo/elector.ts';
+import { Elector, type ElectorOptions } from '../../../src/commands/sandbox/demo/elector.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
 /**

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, textAt } from '../../../src/locks/json.ts';
-import { freePorts } from '../../../src/sandbox/free-port.ts';
+import { objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 import { Balancer } from './balancer.ts';
 import { createOwnNamespace, ownNamespace } from './requests.ts';

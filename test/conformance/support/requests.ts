@@ -1,6 +1,6 @@
 /** Names and API requests that many conformance tests need. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { failureOf } from '../../api-server/support/cluster.ts';
 

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { rejectionMessage } from '../../../src/records/record.ts';
-import { endWithParent } from '../../../src/sandbox/parent-watch.ts';
+import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { endWithParent } from '../../../src/commands/sandbox/parent-watch.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 
 /** The command that users of a checkout run. */

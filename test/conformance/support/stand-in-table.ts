@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { beforeAll, expect, test } from 'vitest';
 
-import { listAt, type JsonObject } from '../../../src/locks/json.ts';
-import { readLease } from '../../../src/locks/lease.ts';
+import { listAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { readLease } from '../../../src/core/locks/lease.ts';
 import {
   failureOf,
   microTime,

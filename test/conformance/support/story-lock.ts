@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 
 import type { LockRef } from '../../../src/core/lock.ts';
-import { objectAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { leaderAnnotation, withMetadata, type Namespace } from '../../api-server/support/cluster.ts';
 import type { Content, Fields, Request } from '../../search/object.ts';
 

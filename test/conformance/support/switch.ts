@@ -1,11 +1,11 @@
 /** The dead man's switch on a control plane where no lockwarden runs. */
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { objectAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { ownName } from '../../../src/api-server/own-user.ts';
-import { collectionOf, isPolicy, pathOf } from '../../../src/cel/admission-paths.ts';
-import { heartbeatLeaseName, standInObjects } from '../../../src/stand-in/policies.ts';
-import type { StandInScope } from '../../../src/stand-in/scope.ts';
-import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
+import { collectionOf, isPolicy, pathOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { heartbeatLeaseName, standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
+import type { StandInScope } from '../../../src/enforcement/stand-in/scope.ts';
+import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../api-server/support/cluster.ts';
 import { ownNamespace } from './requests.ts';

@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 
 import { isKind } from '../../../src/api-server/errors.ts';
-import { createComponent, type Component } from '../../../src/sandbox/component.ts';
-import { freePorts } from '../../../src/sandbox/free-port.ts';
+import { createComponent, type Component } from '../../../src/commands/sandbox/component.ts';
+import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
 import { objectsIn } from '../../../tools/render.ts';
 import { read } from '../../style/tree.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';

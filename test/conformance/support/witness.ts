@@ -8,7 +8,7 @@ import { readChain } from '../../../src/certificates/certificate.ts';
 import { anchorsOf } from '../../../src/certificates/verify.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import { isObject } from '../../../src/locks/json.ts';
+import { isObject } from '../../../src/core/locks/json.ts';
 import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
 import { repeat } from './timing.ts';

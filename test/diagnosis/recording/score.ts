@@ -1,6 +1,6 @@
 /** Compares diagnoses with the faults that were injected. */
-import type { Cause } from '../../../src/diagnosis/evidence.ts';
-import type { Incident } from '../../../src/diagnosis/incident.ts';
+import type { Cause } from '../../../src/reports/diagnosis/evidence.ts';
+import type { Incident } from '../../../src/reports/diagnosis/incident.ts';
 
 /** The true causes of each lock; none for a healthy one. */
 export type Truth = Readonly<Record<string, readonly Cause[]>>;

@@ -1,10 +1,10 @@
 /** The logs of cert-manager's controller in an outage, before and after its remedy. test/fixtures/programs/README.md describes the run. */
 import { createReadStream, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { noEvidence } from '../../../src/diagnosis/evidence.ts';
-import { diagnosisOf } from '../../../src/diagnosis/incident.ts';
-import { readLogInto } from '../../../src/inspect/logs/log-evidence.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
+import { noEvidence } from '../../../src/reports/diagnosis/evidence.ts';
+import { diagnosisOf } from '../../../src/reports/diagnosis/incident.ts';
+import { readLogInto } from '../../../src/commands/inspect/logs/log-evidence.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
 
 const folder = new URL('../../fixtures/diagnosis/cert-manager/', import.meta.url);
 const { pod, deployment } = JSON.parse(readFileSync(new URL('workload.json', folder), 'utf8')) as Record<

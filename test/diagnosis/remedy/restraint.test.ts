@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { noEvidence } from '../../../src/diagnosis/evidence.ts';
-import { CandidateLog } from '../../../src/diagnosis/logs/candidate-log.ts';
-import { programOf, programs } from '../../../src/diagnosis/remedy/programs.ts';
+import { noEvidence } from '../../../src/reports/diagnosis/evidence.ts';
+import { CandidateLog } from '../../../src/reports/diagnosis/logs/candidate-log.ts';
+import { programOf, programs } from '../../../src/reports/diagnosis/remedy/programs.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 import {
   commandsOf,

@@ -1,11 +1,11 @@
 /** One loss of the pod `team/a`, in a cluster that a test describes. */
 import { podReportOf } from '../../../src/api-server/pod-reports.ts';
 import { describedLock } from '../../../src/core/lock.ts';
-import { lossOf, noEvidence, type Fact, type Loss } from '../../../src/diagnosis/evidence.ts';
-import { diagnosisOf, type Incident } from '../../../src/diagnosis/incident.ts';
-import type { LiveLock, ReleaseSetup } from '../../../src/diagnosis/remedy/subject.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { readLock } from '../../../src/locks/registry.ts';
+import { lossOf, noEvidence, type Fact, type Loss } from '../../../src/reports/diagnosis/evidence.ts';
+import { diagnosisOf, type Incident } from '../../../src/reports/diagnosis/incident.ts';
+import type { LiveLock, ReleaseSetup } from '../../../src/reports/diagnosis/remedy/subject.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
+import { readLock } from '../../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { leaseObject, type LeaseState } from '../objects.ts';
 import { startMs } from '../support.ts';

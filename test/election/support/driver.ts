@@ -11,7 +11,7 @@ import {
   type State,
 } from '../../../src/election/state.ts';
 import { rulesOf, timingDefault, type Rules } from '../../../src/election/timing.ts';
-import { objectAt, textAt } from '../../../src/locks/json.ts';
+import { objectAt, textAt } from '../../../src/core/locks/json.ts';
 import { wallStartMs } from './election-clock.ts';
 import { MemoryLease } from './memory-lock.ts';
 

@@ -1,7 +1,7 @@
 /** A Lease in memory, written by compare-and-swap, whose answers a test can hold back, lose or refuse. */
 import { LeaseConflict, type ElectionLock, type Patience } from '../../../src/election/lease-lock.ts';
 import { recordOf, specOf, type LeaseRecord, type StoredLease } from '../../../src/election/record.ts';
-import { objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 
 export type Operation = 'get' | 'create' | 'update';
 

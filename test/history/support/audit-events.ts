@@ -1,8 +1,8 @@
 /** The audit log that an API server would have written of a recording, and of single writes. */
-import { isObject, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { kinds } from '../../../src/locks/lock-object.ts';
-import { mergePatch } from '../../../src/locks/merge-patch.ts';
-import { instant } from '../../../src/print/words.ts';
+import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { kinds } from '../../../src/core/locks/lock-object.ts';
+import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
+import { instant } from '../../../src/text/print/words.ts';
 import { writesOf, type RecordedWrite } from '../../support/recordings.ts';
 
 /** An event, to be changed and written as a line. */

@@ -1,8 +1,8 @@
 /** Leases as an API server stores them. */
-import { microTime } from '../../../src/locks/recorded-time.ts';
+import { microTime } from '../../../src/core/locks/recorded-time.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { instant } from '../../../src/print/words.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
+import { instant } from '../../../src/text/print/words.ts';
 
 /** The API server's time at the monotonic clock's 0. */
 export const t0 = Date.parse('2026-03-01T12:00:00.000Z');

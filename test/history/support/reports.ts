@@ -1,15 +1,15 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
 import { monotonicMs } from '../../../src/core/time.ts';
-import type { LoggedWrite } from '../../../src/history/audit-event.ts';
-import { lockAndPodEvents } from '../../../src/history/audit-filters.ts';
-import { AuditReader, ReadCounts, writesIn } from '../../../src/history/audit-reader.ts';
-import { History, type HistoryOptions } from '../../../src/history/history.ts';
-import { preflightReport, type PreflightReport } from '../../../src/history/preflight-report.ts';
-import { replayReport, type ReplayReport } from '../../../src/history/replay-report.ts';
-import { watchedWrite } from '../../../src/history/seen-write.ts';
-import { policiesOf } from '../../../src/lint/lint.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { lockKindOf } from '../../../src/locks/registry.ts';
+import type { LoggedWrite } from '../../../src/commands/history/audit-event.ts';
+import { lockAndPodEvents } from '../../../src/commands/history/audit-filters.ts';
+import { AuditReader, ReadCounts, writesIn } from '../../../src/commands/history/audit-reader.ts';
+import { History, type HistoryOptions } from '../../../src/commands/history/history.ts';
+import { preflightReport, type PreflightReport } from '../../../src/commands/history/preflight-report.ts';
+import { replayReport, type ReplayReport } from '../../../src/commands/history/replay-report.ts';
+import { watchedWrite } from '../../../src/commands/history/seen-write.ts';
+import { policiesOf } from '../../../src/policy/lint/lint.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
+import { lockKindOf } from '../../../src/core/locks/registry.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
 import type { RecordedWrite } from '../../support/recordings.ts';
 import type { AuditEvent } from './audit-events.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { bundleFor } from '../../../src/certificates/authority-state.ts';
 import { generateIdentity, sign } from '../../../src/certificates/authority.ts';
-import type { Installation } from '../../../src/inspect/cluster/installation.ts';
+import type { Installation } from '../../../src/commands/inspect/cluster/installation.ts';
 import { day, hosts, second, t0 } from '../../certificates/support/rotation.ts';
 import {
   configurationOf,

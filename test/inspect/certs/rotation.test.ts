@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { bundleFor, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { factsOf } from '../../../src/inspect/certs/facts.ts';
-import { RotationTracker } from '../../../src/inspect/certs/rotation.ts';
+import { factsOf } from '../../../src/commands/inspect/certs/facts.ts';
+import { RotationTracker } from '../../../src/commands/inspect/certs/rotation.ts';
 import { step } from '../../certificates/support/rotation.ts';
 import {
   configurationOf,

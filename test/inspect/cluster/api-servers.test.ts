@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { askServers, type Asked } from '../../../src/inspect/cluster/api-servers.ts';
+import { askServers, type Asked } from '../../../src/commands/inspect/cluster/api-servers.ts';
 import type { Exposure } from '../../simulation/api-node.ts';
 import type { Cluster } from '../../simulation/cluster.ts';
 import { Network } from '../../simulation/network.ts';

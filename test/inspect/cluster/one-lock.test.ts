@@ -3,8 +3,8 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { pathOfLock } from '../../../src/api-server/lock-resources.ts';
-import { findLock } from '../../../src/inspect/cluster/one-lock.ts';
-import { systemClock } from '../../../src/clock.ts';
+import { findLock } from '../../../src/commands/inspect/cluster/one-lock.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest } from '../support/cluster.ts';
 

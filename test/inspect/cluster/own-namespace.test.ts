@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
+import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import {
   bindingPath,
   findOwnNamespace,
   ownNamespaceFor,
   requireOwnNamespace,
-} from '../../../src/inspect/cluster/own-namespace.ts';
-import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
+} from '../../../src/commands/inspect/cluster/own-namespace.ts';
+import { webhooksFor } from '../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { failure, kubeconfigText, startFakeApiServer } from '../../api-server/support/fake-api-server.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { configurationPath, desiredConfiguration } from '../../../src/cel/webhook-configuration.ts';
-import { readPolicies } from '../../../src/inspect/cluster/policies.ts';
+import { configurationPath, desiredConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { readPolicies } from '../../../src/commands/inspect/cluster/policies.ts';
 import type { Enforcement } from '../../../src/core/reasons.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
 

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { systemClock } from '../../../src/clock.ts';
-import { unnamed } from '../../../src/diagnosis/lock-names.ts';
-import { diagnosisReport, type DiagnosisReport } from '../../../src/inspect/diagnose/report.ts';
-import { suspensionPlace } from '../../../src/judge/suspension.ts';
-import { leaderAnnotation } from '../../../src/locks/annotation.ts';
-import { objectAt, type JsonObject } from '../../../src/locks/json.ts';
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { unnamed } from '../../../src/reports/diagnosis/lock-names.ts';
+import { diagnosisReport, type DiagnosisReport } from '../../../src/commands/inspect/diagnose/report.ts';
+import { suspensionPlace } from '../../../src/enforcement/judge/suspension.ts';
+import { leaderAnnotation } from '../../../src/core/locks/annotation.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { leaseObject, podObject, timeAt } from '../../diagnosis/objects.ts';
 import { orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Tombstone } from '../../../src/core/facts.ts';
-import type { Explanation } from '../../../src/inspect/explain/explanation.ts';
-import { render } from '../../../src/cli/explain/render.ts';
+import type { Explanation } from '../../../src/commands/inspect/explain/explanation.ts';
+import { render } from '../../../src/commands/cli/explain/render.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import { resolve } from '../../../src/policy/resolve.ts';
 import { cluster, local } from '../../policy/policies.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { parseLine } from '../../../src/inspect/logs/entry.ts';
+import { parseLine } from '../../../src/commands/inspect/logs/entry.ts';
 import { record } from '../../records/support/records.ts';
 import { at, refusalLine } from '../support/log-lines.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { lossOf } from '../../../src/diagnosis/evidence.ts';
-import { incidentMessage } from '../../../src/diagnosis/incident-record.ts';
-import { parseLine } from '../../../src/inspect/logs/entry.ts';
-import { timelineOf } from '../../../src/inspect/logs/timeline.ts';
+import { lossOf } from '../../../src/reports/diagnosis/evidence.ts';
+import { incidentMessage } from '../../../src/reports/diagnosis/incident-record.ts';
+import { parseLine } from '../../../src/commands/inspect/logs/entry.ts';
+import { timelineOf } from '../../../src/commands/inspect/logs/timeline.ts';
 import { at, changeLine, refusalLine } from '../support/log-lines.ts';
 
 /** Square brackets mark exact times. */

@@ -1,7 +1,7 @@
 /** A cluster for commands that read locks. */
 import { afterEach, beforeEach } from 'vitest';
-import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
+import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
 import {
   failure,
   kubeconfigText,

@@ -1,11 +1,11 @@
 /** The objects by which commands see that lockwarden runs and enforces. */
-import { pathOf } from '../../../src/cel/admission-paths.ts';
-import { configurationPath } from '../../../src/cel/webhook-configuration.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { webhooksFor } from '../../../src/policy-tests/model/webhooks.ts';
+import { pathOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
+import { webhooksFor } from '../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
-import { standInObjects } from '../../../src/stand-in/policies.ts';
-import { standInScope } from '../../../src/stand-in/scope-of-policies.ts';
+import { standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
+import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import type { Cluster } from './cluster.ts';
 

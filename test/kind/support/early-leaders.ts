@@ -3,7 +3,7 @@ import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/api-server/client.ts';
 import { grant, requestToken, withToken } from '../../../src/api-server/identity.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { listAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf, microTime } from '../../api-server/support/cluster.ts';
 import { Applier } from '../../conformance/support/manifests.ts';
 import type { KindCluster } from './cluster.ts';

@@ -1,5 +1,5 @@
 /** Manifests of client-go and controller-runtime candidates that use pod-bound ServiceAccount tokens, as controllers do. */
-import { textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import type { KindCluster } from './cluster.ts';
 
 const securityContext = {

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { expect, vi } from 'vitest';
 
-import { listAt, textAt } from '../../../src/locks/json.ts';
+import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { root } from '../../../tools/kind/engine.ts';
 import { runLockwarden } from '../../conformance/support/serve-process.ts';
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
-import { listAt, textAt } from '../../../src/locks/json.ts';
+import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { Namespace } from '../../api-server/support/cluster.ts';
 import { configurationPath } from '../../conformance/support/authority.ts';
 import { Load } from '../../conformance/support/load.ts';

@@ -1,6 +1,6 @@
 /** Records as replicas make them. */
-import type { RecentRejections } from '../../../src/records/recent-rejections.ts';
-import { rejectionRecordSchema, type RejectionRecord } from '../../../src/records/record-schema.ts';
+import type { RecentRejections } from '../../../src/reports/records/recent-rejections.ts';
+import { rejectionRecordSchema, type RejectionRecord } from '../../../src/reports/records/record-schema.ts';
 import { record } from '../../records/support/records.ts';
 
 /** A record of `namespace`, with a uid of its own. */

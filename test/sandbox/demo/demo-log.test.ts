@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { rejectionMessage } from '../../../src/records/record.ts';
-import { DemoLog } from '../../../src/sandbox/demo/demo-log.ts';
+import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { DemoLog } from '../../../src/commands/sandbox/demo/demo-log.ts';
 
 it('the demo prints warnings as sentences, refusals only after the scene, and keeps every line as JSON', async () => {
   const printed: string[] = [];

@@ -2,8 +2,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import type { Elector } from '../../../src/sandbox/demo/elector.ts';
-import { Scenario } from '../../../src/sandbox/demo/scenario.ts';
+import type { Elector } from '../../../src/commands/sandbox/demo/elector.ts';
+import { Scenario } from '../../../src/commands/sandbox/demo/scenario.ts';
 
 vi.mock('node:timers/promises', () => ({ setTimeout: () => Promise.resolve() }));
 

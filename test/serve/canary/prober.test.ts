@@ -6,9 +6,9 @@ import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
 import { untilAborted } from '../../../src/api-server/ports.ts';
 import { probeWarning } from '../../../src/core/canary.ts';
-import type { JsonObject } from '../../../src/locks/json.ts';
-import { Prober } from '../../../src/serve/canary/prober.ts';
-import { tickMs } from '../../../src/serve/canary/view.ts';
+import type { JsonObject } from '../../../src/core/locks/json.ts';
+import { Prober } from '../../../src/replica/serve/canary/prober.ts';
+import { tickMs } from '../../../src/replica/serve/canary/view.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from '../fixture.ts';
 

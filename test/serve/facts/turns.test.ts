@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { noFacts } from '../../../src/core/shared-facts.ts';
-import { Turns } from '../../../src/serve/facts/turns.ts';
+import { Turns } from '../../../src/replica/serve/facts/turns.ts';
 import { lock } from '../../support/locks.ts';
 
 /** Each step queues batches, whose first letter is their namespace, and then writes one. */

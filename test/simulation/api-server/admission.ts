@@ -1,8 +1,8 @@
 /** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
 import { labelsOf } from '../../../src/api-server/resource.ts';
-import { suspensionName } from '../../../src/cel/suspension.ts';
-import type { AdmissionReviewResponse } from '../../../src/judge/response.ts';
-import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { suspensionName } from '../../../src/enforcement/cel/suspension.ts';
+import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { selects } from '../../../src/policy/selector.ts';
 import type { Admitted, Attempt } from './api-server.ts';
 import type { Cache } from './cache.ts';

@@ -4,9 +4,9 @@
  * It has no RBAC, no schemas for custom resources, no finalizers and no server-side apply.
  */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { at, isObject, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { mergePatch } from '../../../src/locks/merge-patch.ts';
-import { ApiRejection } from '../../../src/policy-tests/model/typed.ts';
+import { at, isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
+import { ApiRejection } from '../../../src/commands/policy-tests/model/typed.ts';
 import { Cache } from './cache.ts';
 import { Etcd, type Change } from './etcd.ts';
 import { objectToStore, viewOf } from './objects.ts';

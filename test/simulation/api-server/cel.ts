@@ -1,9 +1,9 @@
 /** The CEL of admission: that of the policy tests, with what the stand-in needs on top. An expression that fails ends the run. */
-import { isObject, listAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
+import { isObject, listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import {
   environment as forPolicyTests,
   suspensionCheck,
-} from '../../../src/policy-tests/model/expressions.ts';
+} from '../../../src/commands/policy-tests/model/expressions.ts';
 
 const least = <T>(list: readonly T[]): T => list.reduce((a, b) => (b < a ? b : a));
 const greatest = <T>(list: readonly T[]): T => list.reduce((a, b) => (b > a ? b : a));

@@ -2,21 +2,21 @@
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../src/api-server/client.ts';
 import { isUnserved, type KubeError } from '../../../src/api-server/errors.ts';
-import { messageOf } from '../../../src/errors.ts';
+import { messageOf } from '../../../src/runtime/errors.ts';
 import { jsonLines } from '../../../src/api-server/json-lines.ts';
 import { acceptFor } from '../../../src/api-server/resource.ts';
-import { collectionOf, pathOf } from '../../../src/cel/admission-paths.ts';
+import { collectionOf, pathOf } from '../../../src/enforcement/cel/admission-paths.ts';
 import {
   admissionBinding,
   admissionPolicy,
   leaseKind,
   leaseRef,
   selectNamespaces,
-} from '../../../src/cel/admission-objects.ts';
-import type { AdmissionReviewResponse } from '../../../src/judge/response.ts';
-import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/locks/json.ts';
-import { microTime } from '../../../src/locks/recorded-time.ts';
-import { withMetadata } from '../../../src/policy-tests/model/json.ts';
+} from '../../../src/enforcement/cel/admission-objects.ts';
+import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { microTime } from '../../../src/core/locks/recorded-time.ts';
+import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './resources.ts';
 
 export interface Subject {

@@ -1,11 +1,11 @@
 /** How the API server turns the body of a write into the object that it stores. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { lockKinds } from '../../../src/core/lock.ts';
-import { at, listAt, objectAt, type JsonObject } from '../../../src/locks/json.ts';
-import { secondTime } from '../../../src/locks/recorded-time.ts';
-import { withMetadata } from '../../../src/policy-tests/model/json.ts';
-import { managedFieldsFor } from '../../../src/policy-tests/model/managed-fields.ts';
-import { typedObject } from '../../../src/policy-tests/model/typed.ts';
+import { at, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { secondTime } from '../../../src/core/locks/recorded-time.ts';
+import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
+import { managedFieldsFor } from '../../../src/commands/policy-tests/model/managed-fields.ts';
+import { typedObject } from '../../../src/commands/policy-tests/model/typed.ts';
 import { nameLabel } from '../../../src/policy/selector.ts';
 import type { Resource } from './resources.ts';
 

@@ -1,6 +1,6 @@
 /** lockwarden notices the faults of one API server, although the others are well (docs/guarantees.md). */
-import { awakeUntilIn } from '../../../src/stand-in/failed-calls.ts';
-import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import { awakeUntilIn } from '../../../src/enforcement/stand-in/failed-calls.ts';
+import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf, type Reading } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

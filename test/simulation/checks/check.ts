@@ -1,7 +1,7 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { probeWarning } from '../../../src/core/canary.ts';
-import { at, listAt, textAt } from '../../../src/locks/json.ts';
+import { at, listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
 import type { Attempt } from '../api-server/api-server.ts';

@@ -1,7 +1,7 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
-import { awakeUntilIn } from '../../../src/stand-in/failed-calls.ts';
-import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
-import { reportIn } from '../../../src/stand-in/server-report.ts';
+import { awakeUntilIn } from '../../../src/enforcement/stand-in/failed-calls.ts';
+import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
+import { reportIn } from '../../../src/enforcement/stand-in/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';

@@ -1,7 +1,7 @@
 /** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/diagnose.md). */
 import { describeLock } from '../../../src/core/lock.ts';
-import { incidentMessage } from '../../../src/diagnosis/incident-record.ts';
-import { textAt } from '../../../src/locks/json.ts';
+import { incidentMessage } from '../../../src/reports/diagnosis/incident-record.ts';
+import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';

@@ -1,6 +1,6 @@
 /** The log, the counts and the summary have what has happened, and nothing else (docs/review.md). */
-import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
-import { changeMessage, recordMessages, rejectionMessage } from '../../../src/records/record.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
+import { changeMessage, recordMessages, rejectionMessage } from '../../../src/reports/records/record.ts';
 import { summaryKey, summaryName } from '../../../src/stored/summary.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';

@@ -1,8 +1,8 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { textAt } from '../../../src/locks/json.ts';
-import { rejectionMessage } from '../../../src/records/record.ts';
-import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import { textAt } from '../../../src/core/locks/json.ts';
+import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import type { Process } from '../process.ts';

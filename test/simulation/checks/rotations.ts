@@ -1,10 +1,10 @@
 /** A rotation keeps its waits (docs/certificates.md). They protect API servers and replicas that are behind, which few runs have. */
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { configurationName } from '../../../src/cel/webhook-configuration.ts';
+import { configurationName } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { readAuthority } from '../../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
-import { listAt, objectAt, parseJson, textAt } from '../../../src/locks/json.ts';
+import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import { presenceName } from '../../../src/stored/presence.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';

@@ -2,8 +2,8 @@
  * The stand-in is awake only in outages, which few writes meet. So each write that a replica judges is also shown to the installed
  * stand-in, as if the heartbeat had run out. They may differ only as docs/semantics.md says.
  */
-import { objectAt, textAt } from '../../../src/locks/json.ts';
-import { heartbeatLeaseName } from '../../../src/stand-in/policies.ts';
+import { objectAt, textAt } from '../../../src/core/locks/json.ts';
+import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import { refusalByPolicies } from '../api-server/admission.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';

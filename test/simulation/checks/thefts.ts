@@ -1,5 +1,5 @@
 /** A thief does not get a live lock that the policy protects. This follows the manual, and does not ask lockwarden what it would do. */
-import { textAt } from '../../../src/locks/json.ts';
+import { textAt } from '../../../src/core/locks/json.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
 import type { Commitment } from '../ledger.ts';

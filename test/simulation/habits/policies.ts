@@ -1,6 +1,6 @@
 /** Habits of those who write policies. */
-import { lockoutsName } from '../../../src/judge/lockout.ts';
-import { at, listAt, textAt } from '../../../src/locks/json.ts';
+import { lockoutsName } from '../../../src/enforcement/judge/lockout.ts';
+import { at, listAt, textAt } from '../../../src/core/locks/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Habits } from './habits.ts';

@@ -1,6 +1,6 @@
 /** Habits that differ in what is written. */
-import { listAt, objectAt } from '../../../src/locks/json.ts';
-import { secondTime } from '../../../src/locks/recorded-time.ts';
+import { listAt, objectAt } from '../../../src/core/locks/json.ts';
+import { secondTime } from '../../../src/core/locks/recorded-time.ts';
 import { annotationDialects, leaseDialects } from '../dialects.ts';
 import type { Habits } from './habits.ts';
 

@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
-import { processReviewIo, type ReviewIo } from '../../../../src/cli/shared/review-io.ts';
-import { review, type ReviewOptions } from '../../../../src/cli/review/review.ts';
-import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
+import { processReviewIo, type ReviewIo } from '../../../../src/commands/cli/shared/review-io.ts';
+import { review, type ReviewOptions } from '../../../../src/commands/cli/review/review.ts';
+import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
 
 type Output = Record<'out' | 'err', string>;
 

@@ -1,13 +1,13 @@
 /** A cluster with pods of lockwarden, their logs and a summary. Times are in minutes before now. */
 import { onTestFinished } from 'vitest';
-import { systemClock } from '../../../../src/clock.ts';
-import { review, type ReviewOptions } from '../../../../src/cli/review/review.ts';
-import { reviewShow, type ShowOptions } from '../../../../src/cli/review/show.ts';
-import type { ReviewIo } from '../../../../src/cli/shared/review-io.ts';
-import { messageOf } from '../../../../src/errors.ts';
+import { systemClock } from '../../../../src/runtime/clock.ts';
+import { review, type ReviewOptions } from '../../../../src/commands/cli/review/review.ts';
+import { reviewShow, type ShowOptions } from '../../../../src/commands/cli/review/show.ts';
+import type { ReviewIo } from '../../../../src/commands/cli/shared/review-io.ts';
+import { messageOf } from '../../../../src/runtime/errors.ts';
 import { apiVersion } from '../../../../src/policy/api.ts';
-import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
-import { recordMessages, startMessage } from '../../../../src/records/record.ts';
+import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
+import { recordMessages, startMessage } from '../../../../src/reports/records/record.ts';
 import {
   emptySummary,
   summaryKey,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
-import { objectAt, textAt } from '../../../../src/locks/json.ts';
+import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { microTime } from '../../../api-server/support/cluster.ts';
 import { gateLabel, startGate } from './gate.ts';
 import type { TestCluster, startTestCluster } from './test-cluster.ts';

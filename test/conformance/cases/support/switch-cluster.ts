@@ -7,7 +7,7 @@ import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
 import type { Reason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { standInScope } from '../../../../src/stand-in/scope-of-policies.ts';
+import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace } from '../../../api-server/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installSwitch, ownNamespace } from '../../support/switch.ts';

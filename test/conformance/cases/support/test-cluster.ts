@@ -3,7 +3,7 @@ import { Agent } from 'node:https';
 
 import { inject, vi } from 'vitest';
 
-import { startControlPlane, type StartControlPlaneOptions } from '../../../../src/sandbox/control-plane.ts';
+import { startControlPlane, type StartControlPlaneOptions } from '../../../../src/commands/sandbox/control-plane.ts';
 import type { Plural } from '../../../api-server/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';

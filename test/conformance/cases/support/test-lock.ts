@@ -8,11 +8,11 @@ import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
 import { reasons, type Reason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { recordOf } from '../../../../src/core/stamps.ts';
-import type { Shown } from '../../../../src/judge/lock-table.ts';
-import { readLock } from '../../../../src/locks/registry.ts';
-import { objectAt, textAt, type JsonObject } from '../../../../src/locks/json.ts';
-import type { RejectionRecord } from '../../../../src/records/record-schema.ts';
-import { requestLimits } from '../../../../src/webhook/limits.ts';
+import type { Shown } from '../../../../src/enforcement/judge/lock-table.ts';
+import { readLock } from '../../../../src/core/locks/registry.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
+import { requestLimits } from '../../../../src/replica/webhook/limits.ts';
 import { leaderAnnotation, type Plural } from '../../../api-server/support/cluster.ts';
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 

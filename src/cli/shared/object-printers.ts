@@ -1,9 +1,0 @@
-import type { JsonObject } from '../../locks/json.ts';
-import { printData, yaml } from '../../print/data.ts';
-
-/** Formats objects for `kubectl apply -f -`. */
-export const printers: Readonly<Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>> = {
-  yaml: (objects) =>
-    objects.map((object) => yaml(object, { lineWidth: 110, aliasDuplicateObjects: false })).join('---\n'),
-  json: (items) => printData({ apiVersion: 'v1', kind: 'List', items }, 'json'),
-};

@@ -1,0 +1,117 @@
+/** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
+import { randomUUID } from 'node:crypto';
+import { kubeconfigOf, withClient } from '../../inspect/cluster/connect.ts';
+import { readInstallation, type Installation } from '../../inspect/cluster/installation.ts';
+import { factsOf, type CertsFacts } from '../../inspect/certs/facts.ts';
+import { rotationFailed, RotationTracker } from '../../inspect/certs/rotation.ts';
+import type { RotationRequest } from '../../../certificates/plan.ts';
+import { namespaceOf } from '../../../replica/config.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind } from '../../../api-server/errors.ts';
+import { authoritySecretName, rotateAnnotation, secretsOf } from '../../../certificates/secret-store.ts';
+import { printable } from '../../../text/print/text.ts';
+import { showProgress } from '../../../text/print/progress.ts';
+import { processIo, type Io } from '../io.ts';
+import { timeoutOf, waitUntil } from '../wait.ts';
+import type { CertsOptions } from './status.ts';
+
+interface CertsRotateOptions extends CertsOptions {
+  readonly what: RotationRequest['what'];
+  /** Wait until the rotation is confirmed. */
+  readonly wait: boolean;
+  /** The longest wait, such as `5m`. */
+  readonly timeout: string;
+}
+
+/** LIMIT: names and reasons are one line each. */
+const lineMax = 400;
+
+/** @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError */
+export async function certsRotate(options: CertsRotateOptions, io: Io = processIo()): Promise<number> {
+  const { what, timeout, wait } = options;
+  const timeoutMs = timeoutOf(timeout);
+  const namespace = namespaceOf(options.namespace);
+  return withClient(kubeconfigOf(options), async (client) => {
+    const installation = await readInstallation(client, namespace);
+    const facts = factsOf(installation);
+    requireAuthority(installation, facts);
+    if (wait) requireReadAccess(installation);
+    const request: RotationRequest = { what, token: randomUUID() };
+    await requestRotation(client, namespace, request);
+    io.stdout.write(`asked for a new ${what}: ${describeRotator(facts)}\n`);
+    if (!wait) {
+      io.stdout.write('`lockwarden certs status` shows the progress\n');
+      return 0;
+    }
+    const missing = await follow(request, () => readInstallation(client, namespace), timeoutMs, io);
+    if (missing === null) return 0;
+    throw rotationFailed(
+      `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
+    );
+  });
+}
+
+function requireAuthority({ secret, namespace }: Installation, facts: CertsFacts): void {
+  if (!facts.namespaceExists)
+    throw rotationFailed(
+      `the namespace \`${namespace}\` does not exist: lockwarden is not installed; if it runs in another, name that with -n`,
+    );
+  if (facts.external !== null)
+    throw rotationFailed(`the certificate comes from ${facts.external}: renew it there`);
+  if (secret.kind === 'missing') throw noAuthority(namespace);
+}
+
+/** `--wait` needs read access to all objects that show the progress. */
+function requireReadAccess({ secret, configuration, replicas, lease }: Installation): void {
+  for (const each of [secret, configuration, replicas, lease]) {
+    if (each.kind === 'refused')
+      throw new LockwardenError('PermissionMissing', `--wait needs more rights: ${each.why}`);
+  }
+}
+
+async function requestRotation(
+  client: KubeClient,
+  namespace: string,
+  { what, token }: RotationRequest,
+): Promise<void> {
+  try {
+    await client.request({
+      method: 'PATCH',
+      path: `${secretsOf(namespace)}/${authoritySecretName}`,
+      query: { fieldManager: 'lockwarden-cli' },
+      contentType: 'application/merge-patch+json',
+      body: { metadata: { annotations: { [rotateAnnotation]: `${what}:${token}` } } },
+    });
+  } catch (error) {
+    throw isKind(error, 'not-found') ? noAuthority(namespace) : error;
+  }
+}
+
+function describeRotator({ leader }: CertsFacts): string {
+  if (leader?.leads === true)
+    return `${printable(leader.replica ?? '', lineMax)} is the leader and will issue it`;
+  return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
+}
+
+/** Prints each step once. Resolves to null, or to what was still missing at the timeout. */
+function follow(request: RotationRequest, read: () => Promise<Installation>, timeoutMs: number, io: Io) {
+  const shown = showProgress(io.stdout);
+  const tracker = new RotationTracker(request);
+  let printed = 0;
+  const poll = async (): Promise<string | null> => {
+    const installation = await read();
+    requireReadAccess(installation);
+    const { done, waitsFor } = tracker.update(factsOf(installation));
+    for (const line of done.slice(printed)) shown.progress(printable(line, lineMax));
+    if (done.length > 0) printed = done.length;
+    return waitsFor;
+  };
+  return waitUntil(poll, { ...io, shown, timeoutMs }).finally(() => shown.done());
+}
+
+function noAuthority(namespace: string): LockwardenError {
+  return rotationFailed(
+    `there is no authority to rotate: \`secret/${authoritySecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
+  );
+}

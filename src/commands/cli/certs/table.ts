@@ -1,0 +1,154 @@
+/** Prints the report of `lockwarden certs status` as tables. Pure. */
+import { phases } from '../../../certificates/plan.ts';
+import { span } from '../../../core/span.ts';
+import { nothing } from '../../../text/print/cells.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import { painter } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { CertsStatus } from '../../inspect/certs/report.ts';
+import { capitalised, counted } from '../../../text/print/words.ts';
+import { wrapped } from '../shared/wrap.ts';
+import { short } from '../../inspect/certs/words.ts';
+
+/** LIMIT: the subject of an external certificate can be very long. */
+const textMax = 400;
+
+export function renderCerts(status: CertsStatus, colour: boolean, width = Infinity): string {
+  const { state, at, ok, findings, authorities, leaf } = status;
+  const paint = painter(colour);
+  const [verdict, next] = verdictOf(status);
+  const table = tablesIn(width);
+  // Each denied read has the same cause.
+  const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
+  const head = [
+    paint(ok ? 'green' : 'red', verdict),
+    ...shownFindings.flatMap((text) =>
+      wrapped(`${capitalised(printable(text))}.`, width - 2).map(
+        (line, index) => `${index === 0 ? paint('red', '*') : ' '} ${line}`,
+      ),
+    ),
+  ].join('\n');
+  if (state === 'NotInstalled' || state === 'NotStarted') return `${head}\n${next}\n`;
+  const blocks = [
+    [head, ...[...summary(status)].flatMap((line) => wrapped(`${line}.`, width)), ''].join('\n'),
+    table(authorities, [
+      ['AUTHORITY', ({ role }) => role],
+      ['NAME', ({ name }) => name],
+      ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+      ['SINCE', ({ since }) => since ?? nothing],
+    ]),
+    table(leaf && [leaf], [
+      ['LEAF', ({ fingerprint }) => short(fingerprint)],
+      ['FOR', ({ hosts }) => hosts.join(', ')],
+      ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+    ]),
+    entryTable(status, table),
+    replicaTable(status, table),
+    `${next}\n`,
+  ];
+  return blocks.filter((block) => block !== '').join('\n');
+}
+
+/** The first line and the last. */
+function verdictOf({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
+  const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
+  switch (state) {
+    case 'NotInstalled':
+      return [
+        'There are no certificates: lockwarden is not installed.',
+        'To install it, follow the quick start in docs/install.md.',
+      ];
+    case 'NotStarted':
+      return ['There are no certificates yet: lockwarden has not started.', pods];
+    case 'Unread':
+      return [
+        'The state of the certificates is not known: you may not read all of it.',
+        `Run the command again as a user who may read Secrets in ${shown(namespace)}.`,
+      ];
+    case 'Down':
+      return ['The certificates are not served or renewed: lockwarden is down.', pods];
+    case 'Running':
+      return ok
+        ? ['The certificates are in order.', 'Nothing needs to be done.']
+        : [
+            `The certificates have ${counted(findings.length, 'problem')}.`,
+            `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs deployment/lockwarden`,
+          ];
+  }
+}
+
+function* summary({ leader, rotation, source, at }: CertsStatus): Generator<string> {
+  if (leader?.replica != null) {
+    const name = shown(leader.replica);
+    const renewed = `renewed ${leader.renewedAt === null ? 'never' : ago(leader.renewedAt, at)}`;
+    yield `Leader: ${leader.leads ? `${name};` : `none; the last was ${name}, which`} ${renewed}`;
+  }
+  if (source !== 'own') {
+    yield `Certificates: external, from ${shown(source)}; lockwarden rotates nothing`;
+    return;
+  }
+  const { phase, next, asked } = rotation;
+  if (phase !== null) yield `Rotation: ${phase} (${phases[phase]})`;
+  if (asked !== null) yield `Asked for: a new ${asked}`;
+  if (next !== null) {
+    const when = next.at === null ? 'when its condition is met' : `${relative(next.at, at)} (${next.at})`;
+    const reporter = `reported by ${shown(next.saidBy)} ${ago(next.saidAt, at)}${next.old ? ', which may be out of date' : ''}`;
+    yield `Planned ${when}: ${shown(next.why)} (${shown(next.what)}); ${reporter}`;
+  } else if (leader?.leads) yield 'The leader has not reported its plan yet';
+}
+
+/** One row for each CA that an entry trusts. */
+function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): string {
+  const rows = (entries ?? []).flatMap(({ name, trusts: [first, ...others], lacks }) => {
+    const complete = lacks === null ? nothing : lacks.length === 0 ? 'yes' : `lacks ${lacks.join(', ')}`;
+    return [{ name, complete, ca: first }, ...others.map((ca) => ({ name: '', complete: '', ca }))];
+  });
+  return table(rows, [
+    ['WEBHOOK ENTRY', ({ name }) => name],
+    ['TRUSTS', ({ ca }) => ca?.name ?? 'nobody'],
+    ['AS', ({ ca }) => (authorities && ca?.role) ?? nothing],
+    ['VALID UNTIL', ({ ca }) => validity(ca?.notAfter ?? null, at)],
+    ['COMPLETE', ({ complete }) => complete],
+  ]);
+}
+
+function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
+  const notes = (...all: readonly (string | false | null)[]): string => all.filter(Boolean).join('; ');
+  return table(replicas, [
+    ['REPLICA', ({ name }) => name],
+    ['SERVES', ({ serves }) => (serves === null ? 'nothing' : short(serves))],
+    ['IN THE SECRET', ({ isInSecret }) => (isInSecret === null ? nothing : isInSecret ? 'yes' : 'no')],
+    ['VALID UNTIL', ({ notAfter }) => validity(notAfter, at)],
+    ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
+    [
+      'NOTE',
+      (row) => notes(row.leads && 'leads', !row.lives && 'no recent report; presumed dead', row.hesitates),
+    ],
+  ]);
+}
+
+type Tables = <Row>(rows: readonly Row[] | null, columns: readonly Column<Row>[]) => string;
+
+function tablesIn(width: number): Tables {
+  const fit = { width, shorten: ['NAME', 'FOR', 'TRUSTS', 'WEBHOOK ENTRY'] };
+  return (rows, columns) => new Table(columns, { textMax, fit }).print(rows ?? []);
+}
+
+function validity(notAfter: string | null, at: string): string {
+  return notAfter === null
+    ? nothing
+    : `${notAfter.slice(0, 'YYYY-MM-DD'.length)} (${relative(notAfter, at)})`;
+}
+
+function relative(then: string, at: string): string {
+  const ms = Date.parse(then) - Date.parse(at);
+  return ms < 0 ? ago(then, at) : `in ${span(ms)}`;
+}
+
+function ago(then: string, at: string): string {
+  return `${span(Date.parse(at) - Date.parse(then))} ago`;
+}
+
+function shown(text: string): string {
+  return printable(text, textMax);
+}

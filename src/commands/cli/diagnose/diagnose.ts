@@ -1,0 +1,105 @@
+/** `lockwarden diagnose`: says why leaders lost their locks. Read-only. */
+import { createKubeClient } from '../../../api-server/client.ts';
+import { contextNamespace } from '../../../api-server/kubeconfig.ts';
+import { namespaceOf } from '../../../replica/config.ts';
+import { unnamed, type LockName } from '../../../reports/diagnosis/lock-names.ts';
+import { usageError } from '../../../runtime/errors.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { diagnosisReport, type DiagnosisReport } from '../../inspect/diagnose/report.ts';
+import { printData } from '../../../text/print/data.ts';
+import { takesColour } from '../../../text/print/terminal.ts';
+import { instant } from '../../../text/print/words.ts';
+import { coverageData } from '../../../reports/records/coverage.ts';
+import { processIo, type Io } from '../io.ts';
+import { parseLock } from '../lock-name.ts';
+import { auditSource } from '../shared/audit-logs.ts';
+import { diagnosisText } from '../shared/diagnosis-text.ts';
+import { parseSince } from '../shared/review-io.ts';
+import { readsCluster } from './sources.ts';
+
+/** flags.ts describes each option. */
+export interface DiagnoseOptions extends ClusterFlags {
+  readonly lock?: string;
+  readonly namespace?: string;
+  readonly allNamespaces: boolean;
+  readonly since?: string;
+  readonly log: readonly string[];
+  readonly auditLog: readonly string[];
+  readonly output: 'text' | 'wide' | 'json' | 'yaml';
+  readonly lockwardenNamespace: string;
+}
+
+/** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
+export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): Promise<number> {
+  const [asked, sinceAgoMs] = [scopeOf(options), parseSince(options.since)];
+  const config = readsCluster(options) ? kubeconfigOf(options) : null;
+  const namespace =
+    asked.namespace ??
+    (config === null || options.allNamespaces ? null : namespaceOf(contextNamespace(config)));
+  const client = config && createKubeClient(config);
+  const report = await diagnosisReport({
+    scope: { ...asked, namespace: namespace ?? unnamed.namespace },
+    logs: options.log,
+    audit: auditSource(options.auditLog, io),
+    cluster: client && { client, namespace },
+    ownNamespace: namespaceOf(options.lockwardenNamespace),
+    sinceAgoMs,
+    clock: io.clock,
+  }).finally(() => client?.close());
+  const { output } = options;
+  io.stdout.write(
+    output === 'text' || output === 'wide'
+      ? diagnosisText(
+          report,
+          { name: options.lock ?? null, namespace, isWide: output === 'wide' },
+          takesColour(io.stdout, io.env),
+        )
+      : printData(dataOf(report), output),
+  );
+  return 0;
+}
+
+function scopeOf({
+  lock,
+  namespace,
+  allNamespaces,
+}: DiagnoseOptions): Omit<LockName, 'namespace'> & { readonly namespace: string | null } {
+  if (allNamespaces && namespace !== undefined) throw usageError('give -n or -A, not both');
+  const named =
+    lock?.includes('/') === true
+      ? parseLock(lock)
+      : { kind: unnamed.kind, namespace: null, name: lock ?? unnamed.name };
+  if (named.namespace !== null && namespace !== undefined && named.namespace !== namespace)
+    throw usageError(`\`${lock ?? ''}\` is not in namespace \`${namespace}\`: leave out -n`);
+  const chosen = named.namespace ?? namespace;
+  return {
+    kind: named.kind.toLowerCase(),
+    namespace: chosen === undefined ? null : namespaceOf(chosen),
+    name: named.name,
+  };
+}
+
+/** docs/diagnose.md describes the keys. */
+function dataOf({
+  sinceMs,
+  incidents,
+  otherFailures,
+  writers,
+  sources,
+  coverage,
+  caveats,
+}: DiagnosisReport): object {
+  return {
+    since: sinceMs === null ? null : instant(sinceMs),
+    incidents,
+    otherFailures,
+    writers: writers.map(({ fromMs, toMs, ...each }) => ({
+      ...each,
+      first: new Date(fromMs).toISOString(),
+      last: new Date(toMs).toISOString(),
+    })),
+    sources,
+    coverage: coverage && coverageData(coverage),
+    limits: caveats,
+  };
+}

@@ -1,0 +1,226 @@
+/** Prints an explanation as a table, JSON or YAML. */
+import { protectionStates, protectionsWhileDown, type ProtectionState } from '../../../enforcement/judge/protection.ts';
+import { describedLock } from '../../../core/lock.ts';
+import { quote } from '../../../core/message.ts';
+import { describeOutlook } from '../../../enforcement/failover/outlook.ts';
+import { camelHabit } from '../../history/exception.ts';
+import { leaderAnnotation } from '../../../core/locks/annotation.ts';
+import { addOnCommand, isAddOnLock } from '../../../policy/add-ons.ts';
+import { isUnguardedNamespace } from '../../../policy/built-in.ts';
+import { printData, type DataFormat } from '../../../text/print/data.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { ExplainedRule, ExplainedValue, Explanation } from '../../inspect/explain/explanation.ts';
+import { capitalised } from '../../../text/print/words.ts';
+
+export type OutputFormat = 'table' | DataFormat;
+
+const valueColumns: readonly Column<ExplainedValue>[] = [
+  ['SETTING', ({ name }) => name],
+  ['VALUE', ({ value }) => value],
+  ['FROM', ({ from }) => from],
+];
+
+const ruleColumns: readonly Column<ExplainedRule>[] = [
+  ['RULE', ({ reason }) => reason],
+  ['ENFORCEMENT', ({ enforcement }) => enforcement],
+  ['FROM', ({ from }) => from],
+  ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
+];
+
+/** Prints an explanation, with a final newline. Tables are fitted into `width`. */
+export function render(explanation: Explanation, format: OutputFormat, width = Infinity): string {
+  if (format !== 'table') return printData(explanation, format);
+  const { lock, guarded, isInstalled, policies, values, rules, conflicts, limit } = explanation;
+  const warnings = [
+    ...fenceSentences(explanation),
+    ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
+  ];
+  const brief = withoutLeaseLines(explanation);
+  if (brief !== null) return [...brief, ...warnings, ''].join('\n');
+  if (!guarded) {
+    const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
+    const lines =
+      isAddOnLock(describedLock(lock)) && explanation.pod !== null
+        ? [
+            holderSentence(explanation),
+            ...warnings,
+            `To see a policy that covers only add-ons: ${addOnCommand}`,
+          ]
+        : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
+    return [verdict, ...lines, ''].join('\n');
+  }
+  if (!isInstalled && policies.length === 0) {
+    const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
+    return [
+      verdict,
+      holderSentence(explanation),
+      ...warnings,
+      ...policyLines(explanation),
+      'To see what is missing: lockwarden status',
+      '',
+    ].join('\n');
+  }
+  return [
+    verdictSentence(explanation),
+    ...explanation.gaps.map(({ thief, why }) => `${capitalised(thief)}, because ${why}.`),
+    ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
+    '',
+    holderSentence(explanation),
+    takeoverSentence(explanation),
+    ...outageSentences(explanation),
+    ...outlookSentences(explanation),
+    policies.length === 0
+      ? 'No policy covers it: the built-in defaults hold.'
+      : `Policies, the most specific last: ${policies.join(', ')}.`,
+    ...warnings,
+    ...(limit === null ? [] : [`Not known: ${limit}.`]),
+    ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
+    '',
+    new Table(valueColumns, { textMax: Infinity }).print(values),
+    ruleTable(rules, width),
+    ...(explanation.neededPolicy === null ? [nextSentence(explanation)] : policyLines(explanation)),
+    '',
+  ].join('\n');
+}
+
+/** The whole report about an object that no rule for leases applies to; null for any other. */
+function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
+  const { lock, exists, hasRecord, leaseless, protection, limit } = explanation;
+  if (leaseless === null && (hasRecord || !exists)) return null;
+  if (leaseless === null)
+    return [
+      `${lock} is not protected: lockwarden finds no election record there.`,
+      `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not guarded, and no setting changes that.`,
+      'To see the locks that it knows: lockwarden locks -A',
+    ];
+  // The full report names the policy that freezes it.
+  if (protection === 'FailingClosed') return null;
+  const holders = leaseless.holders.map(({ identity, role, pod }) => {
+    const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
+    return `${role === null ? 'It' : `Its role ${role}`} is held by ${quote(identity)}${inPod}.`;
+  });
+  return [
+    `${lock} is not protected: it is a lock of ${leaseless.program}, without a lease.`,
+    'It promises no time, so no takeover is early, and no setting can protect it.',
+    '',
+    ...(holders.length === 0 ? ['Nobody holds it.'] : holders),
+    ...leaseless.abandoned.map(({ evidence, remedy }) => `${capitalised(evidence)}. ${remedy}`),
+    ...(limit === null ? [] : [`Not known: ${printable(limit)}.`]),
+  ];
+}
+
+/** The outlook is about a holder that lives, and a lease that can run out. */
+function outlookSentences({ ifHolderDies, holderProcess, gaps }: Explanation): readonly string[] {
+  const isMoot = holderProcess === 'ended' || gaps[0]?.cause === 'Untimed';
+  return ifHolderDies === null || isMoot ? [] : [describeOutlook(ifHolderDies)];
+}
+
+function policyLines({ neededPolicy }: Explanation): readonly string[] {
+  if (neededPolicy === null) return [];
+  const advice = `${camelHabit}, and lockwarden refuses that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  return [advice, '', neededPolicy];
+}
+
+/** If all rules have one source, it is named once, and in full. */
+function ruleTable(rules: readonly ExplainedRule[], width: number): string {
+  const [source, ...others] = new Set(rules.map(({ from }) => from));
+  const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
+  if (others.length > 0) return new Table(ruleColumns, options).print(rules);
+  const table = new Table(
+    ruleColumns.filter(([title]) => title !== 'FROM'),
+    options,
+  );
+  return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
+}
+
+function verdictSentence({ lock, protection, exists, failure }: Explanation): string {
+  if (protection === 'Unknown')
+    return `The protection of ${lock} is not known: ${failure ?? 'you may not read lockwarden’s own objects'}.`;
+  const [, meaning] = protectionStates[protection];
+  return `${lock} ${exists ? 'is' : 'does not exist. It would be'} ${verdicts[protection]}: ${meaning}.`;
+}
+
+const verdicts: Readonly<Record<ProtectionState, string>> = {
+  Enforcing: 'protected',
+  Partial: 'partly protected',
+  WarningOnly: 'not protected',
+  AuditOnly: 'not protected',
+  Suspended: 'not protected',
+  StandInOnly: 'partly protected',
+  FailingClosed: 'frozen',
+  Nothing: 'not protected',
+};
+
+/** A cause that also lets thefts pass now has been reported by then. */
+function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): readonly string[] {
+  if (whileDown === 'Unknown') return ['While lockwarden is down: not known.'];
+  const isReported = gaps.some(
+    ({ cause, ways }) =>
+      cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
+  );
+  const why =
+    gap === null || isReported
+      ? ''
+      : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
+  return [`While lockwarden is down, ${protectionsWhileDown[whileDown]}${why}.`];
+}
+
+function nextSentence(explanation: Explanation): string {
+  const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign } = explanation;
+  if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
+  if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
+  if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
+  const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
+  if (isTakenByDesign && isOpened)
+    return `Leave it like this: ${camelHabit}, and stricter settings would refuse that.`;
+  const { namespace } = describedLock(lock);
+  if (gaps[0]?.cause === 'MildRule' && isUnguardedNamespace(namespace))
+    return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
+  if (gaps[0]?.cause === 'MildRule')
+    return `To protect it: ${gaps[0].remedy}. First see whom that would refuse: lockwarden review --may-enforce -n ${namespace}`;
+  if (gaps.length > 0) return `To protect it: ${gaps.map(({ remedy }) => remedy).join('; and ')}.`;
+  if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
+    return 'The lease of its last holder still guards it. Wait until that has run out, or set PrematureRecreation to Warn in a policy.';
+  if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
+  return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
+}
+
+function fenceSentences({ fences }: Explanation): readonly string[] {
+  if (fences === null)
+    return ['Fences: not known, because you may not list ValidatingAdmissionPolicyBindings.'];
+  return fences.length === 0 ? [] : [`Fences: ${fences.join(', ')}.`];
+}
+
+function holderSentence({ lock, exists, holder, pod, unreadable }: Explanation): string {
+  if (!exists) return 'It does not exist. This report holds once it does.';
+  if (unreadable !== null)
+    return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
+  if (holder === null) return 'Nobody holds it.';
+  const isNews =
+    pod?.state === 'runs' &&
+    (pod.namespace !== describedLock(lock).namespace || !holder.startsWith(pod.name));
+  return `It is held by ${quote(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
+}
+
+function takeoverSentence(explanation: Explanation): string {
+  const { takeover, holder, holderProcess, unreadable, releaseCommand } = explanation;
+  if (takeover === null) return '';
+  const { outcome, messages, onlyIf } = takeover;
+  const what = holder === null ? 'Acquiring it' : 'A takeover';
+  const reasons = messages.map((message) => `\n  ${message}`).join('');
+  const hasEnded = holderProcess === 'ended';
+  const when = hasEnded ? 'Its holder’s process has ended, so free it' : 'If its holder is dead';
+  const byHand = holder === null ? '' : `\n${when}: ${releaseCommand}`;
+  if (outcome === 'Deny') return `${what} now would be refused:${reasons}${byHand}`;
+  const requirements = onlyIf.map((requirement) => `\n  ${requirement}`).join('');
+  const unless = requirements === '' ? '' : `\nThe policy lets nobody take it unless${requirements}`;
+  if (outcome === 'Warn')
+    return `${what} now would pass, with a warning:${reasons}${unless}${hasEnded ? byHand : ''}`;
+  if (outcome === 'Allow') return `${what} now would pass.${unless}`;
+  if (unreadable !== null)
+    return `lockwarden lets anybody replace it, but a client that cannot read it may not try.${unless}`;
+  return requirements === ''
+    ? 'There is nothing to take over: anybody may acquire it.'
+    : `There is nothing to take over.${unless}`;
+}

@@ -1,0 +1,55 @@
+/** Files that hold fences. */
+import { usageError } from '../../../runtime/errors.ts';
+import { lockFence, type LockFence } from '../../../enforcement/fence/api.ts';
+import { readFences } from '../../../enforcement/fence/parse.ts';
+import type { StandardInput } from '../../../text/input/files.ts';
+import { readManifests, type SourceFile } from '../../../text/input/manifests.ts';
+import { textAt } from '../../../core/locks/json.ts';
+import { apiGroup, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
+import { printable } from '../../../text/print/text.ts';
+import { policyFiles } from '../shared/policy-files.ts';
+
+/**
+ * Reads the fences in files and folders, in order. Other objects are skipped.
+ *
+ * @throws LockwardenError `UsageInvalid` with the location of the first error, or if there is no fence
+ */
+export async function fencesOf(
+  names: readonly string[],
+  stdin: StandardInput,
+): Promise<readonly LockFence[]> {
+  const files = await policyFiles(names, stdin);
+  const fences = files.flatMap(fencesIn);
+  if (fences.length === 0) throw usageError('there is no LockFence in these files');
+  return fences;
+}
+
+function fencesIn(file: SourceFile): readonly LockFence[] {
+  const read = readFences(file);
+  if ('faults' in read) {
+    const { line = 1, message = '' } = read.faults[0] ?? {};
+    throw usageError(`${file.name}:${line}: ${message}`);
+  }
+  refuseUnknownKinds(file);
+  return read.fences.map(({ manifest, parsed }) => {
+    if ('fence' in parsed) return parsed.fence;
+    const { path = [], message = '' } = parsed.faults[0] ?? {};
+    throw usageError(`${file.name}:${manifest.placeOf(path).line}: \`${path.join('.')}\`: ${message}`);
+  });
+}
+
+const ownKinds = [lockFence.kind, lockPolicy.kind, clusterLockPolicy.kind, 'LockTest'];
+
+/** Skipping a misspelled fence would leave its writes open without a word. */
+function refuseUnknownKinds(file: SourceFile): void {
+  const read = readManifests(file);
+  for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {
+    const kind = textAt(value, 'kind');
+    const isOurs =
+      textAt(value, 'apiVersion').startsWith(`${apiGroup}/`) || kind.toLowerCase() === 'lockfence';
+    if (isOurs && !ownKinds.includes(kind))
+      throw usageError(
+        `${file.name}:${placeOf(['kind']).line}: \`${printable(kind)}\` is no kind of ${apiGroup}; a fence is a \`LockFence\``,
+      );
+  }
+}

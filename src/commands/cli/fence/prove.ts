@@ -1,0 +1,73 @@
+/** `lockwarden fence prove`: checks fences with a dry-run write as each candidate at each API server. */
+import { createKubeClient } from '../../../api-server/client.ts';
+import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { usageError } from '../../../runtime/errors.ts';
+import { describeFence } from '../../../enforcement/fence/api.ts';
+import type { ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { isExpectedResult, proveFence, type Proof, type Trial } from '../../inspect/fence/prove.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import { widthOf } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { processIo, type Io } from '../io.ts';
+import { paragraphs } from '../shared/report-text.ts';
+import { fencesOf } from './files.ts';
+
+export interface FenceProveOptions extends ClusterFlags {
+  readonly files: readonly string[];
+  /** URLs of API servers. If empty, the server of the kubeconfig is used. */
+  readonly server: readonly string[];
+}
+
+/** Prints each trial. Resolves to 0 if each fence was seen to refuse the other candidates and to let the holder write, else to 3. */
+export async function fenceProve(options: FenceProveOptions, io: Io = processIo()): Promise<number> {
+  const insecure = options.server.find((server) => !/^https:\/\/[^/]/.test(server));
+  if (insecure !== undefined) throw usageError(`--server cannot be \`${insecure}\`: give https://HOST:PORT`);
+  const fences = await fencesOf(options.files, io.stdin);
+  const source = { file: options.kubeconfig, context: options.context };
+  const admin = createKubeClient(loadKubeconfig(source));
+  try {
+    const servers = options.server.length === 0 ? [admin.server] : options.server;
+    const proofs: Proof[] = [];
+    for (const fence of fences)
+      proofs.push(await proveFence(fence, admin, servers, (server) => loadKubeconfig({ ...source, server })));
+    const trials = proofs.flatMap((proof) => proof.trials);
+    const table = tableOf(fences.length > 1, servers.length > 1, widthOf(io.stdout));
+    const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
+    io.stdout.write(paragraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
+    return proofs.every(({ isProven }) => isProven) ? 0 : 3;
+  } finally {
+    admin.close();
+  }
+}
+
+function linesOf({ fence, isProven, notes, trials }: Proof): readonly string[] {
+  const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
+  // All writes usually fail for the same reason.
+  const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
+  const verdict = `${describeFence(fence)} is ${isProven ? 'proven' : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
+  return [verdict, ...reasons.map((note) => `  ${note}`)];
+}
+
+function nextStep(proofs: readonly Proof[]): string {
+  const open = proofs.filter(({ isProven }) => !isProven);
+  if (open.length === 0) return 'Next: nothing. Prove it again after a change of the fence or its workload.';
+  const isUnapplied = open.some(({ trials }) => trials.every(({ result }) => result === 'passes'));
+  return isUnapplied
+    ? 'Next: no write was refused. Apply the fence (`lockwarden fence FILE | kubectl apply -f -`), and check `lockwarden status` for a suspension.'
+    : 'Next: correct what is listed above, and prove it again.';
+}
+
+function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<Trial> {
+  const fence: Column<Trial> = ['FENCE', (trial) => `${trial.fence.namespace}/${trial.fence.name}`];
+  const server: Column<Trial> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
+  const columns: readonly Column<Trial>[] = [
+    ...(hasFences ? [fence] : []),
+    ...(hasServers ? [server] : []),
+    ['RESOURCE', ({ resource }) => resource],
+    ['POD', ({ pod }) => pod],
+    ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
+    ['WRITE', ({ result }) => result],
+    ['CORRECT', (trial) => (isExpectedResult(trial) ? 'yes' : 'no')],
+  ];
+  return new Table(columns, { fit: { width, shorten: ['FENCE', 'RESOURCE', 'POD'] } });
+}

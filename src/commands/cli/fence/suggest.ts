@@ -1,0 +1,35 @@
+/** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder. */
+import { eventsOfUser } from '../../history/audit-filters.ts';
+import { auditEvents, unusable } from '../../history/audit-log.ts';
+import { ReadCounts } from '../../history/audit-reader.ts';
+import { damagedEvents } from '../../history/caveats.ts';
+import { withClient } from '../../inspect/cluster/connect.ts';
+import { suggestFence } from '../../inspect/fence/suggest.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { printData } from '../../../text/print/data.ts';
+import { printable } from '../../../text/print/text.ts';
+import { lockAndConfig, type LockOptions } from '../lock-name.ts';
+import { processIo, type Io } from '../io.ts';
+import { auditSource } from '../shared/audit-logs.ts';
+
+export interface FenceSuggestOptions extends LockOptions {
+  /** A file, or `-` for standard input. */
+  readonly auditLog: string;
+}
+
+/** Prints a fence that only warns. Resolves to the exit code. @throws LockwardenError if the lock cannot be fenced */
+export async function fenceSuggest(options: FenceSuggestOptions, io: Io = processIo()): Promise<number> {
+  const { lock, config } = lockAndConfig(options);
+  return withClient(config, async (client) => {
+    const { fence, notes } = await suggestFence(client, lock, (user) => eventsIn(options.auditLog, user, io));
+    for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
+    io.stdout.write(printData(fence, 'yaml'));
+    return 0;
+  });
+}
+
+async function* eventsIn(file: string, user: string, io: Io): AsyncIterable<JsonObject> {
+  const counts = new ReadCounts();
+  yield* auditEvents(auditSource([file], io), eventsOfUser(user), counts);
+  if (counts.damaged.count > 0) throw unusable([file], damagedEvents(counts));
+}

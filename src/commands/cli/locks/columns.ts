@@ -1,0 +1,88 @@
+/** The columns of `lockwarden locks`. */
+import type { LockRef } from '../../../core/lock.ts';
+import { span } from '../../../core/span.ts';
+import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
+import type { ListedLock } from '../../inspect/locks/lock-listing.ts';
+import { protectionStates } from '../../../enforcement/judge/protection.ts';
+import { clockCell, durationCell, nothing } from '../../../text/print/cells.ts';
+import type { Column } from '../../../text/print/table.ts';
+import { styleOf } from '../shared/finding-text.ts';
+
+/** A change that a watch has seen: a lock as it is now, or which one was deleted. */
+export type RowChange = ListedLock | (LockRef & { readonly deleted: true });
+
+const renewed: Column<ListedLock> = ['RENEWED', ageCell];
+const protection: Column<ListedLock> = ['PROTECTION', protectionCell];
+const findings: Column<ListedLock> = [
+  'FINDINGS',
+  (row) =>
+    problemsOf(row)
+      .map(({ code }) => code)
+      .join(',') || nothing,
+  // The most severe finding comes first.
+  (row) => problemsOf(row).map(({ code }) => styleOf(code))[0] ?? null,
+];
+
+/** A pod's name says more than an identity, and is half as long. */
+const narrow: readonly Column<ListedLock>[] = [['HOLDER', holderCell], renewed, protection, findings];
+
+const wide: readonly Column<ListedLock>[] = [
+  ['HOLDER', ({ holder }) => holder ?? nothing],
+  ['POD', podCell],
+  renewed,
+  ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
+  ['CHANGES', ({ transitions }) => (transitions === null ? nothing : String(transitions))],
+  ['POLICY', policyCell],
+  protection,
+  ['STATE', ({ lease }) => lease],
+  ['EVIDENCE', ({ evidence }) => evidence ?? nothing],
+  ['EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
+  ['CLIENT', ({ client }) => client ?? nothing],
+  ['IF HOLDER DIES', ({ ifHolderDies }) => ifHolderDies?.action ?? nothing],
+  ['FENCES', ({ fences }) => (fences === null || fences.length === 0 ? nothing : fences.join(', '))],
+  findings,
+];
+
+export function columnsOf(isWide: boolean, allNamespaces: boolean): readonly Column<RowChange>[] {
+  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<RowChange> => [
+    title,
+    (row) => ('deleted' in row ? (title === 'PROTECTION' ? '(deleted)' : '') : text(row)),
+    (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
+  ]);
+  const namespace: Column<RowChange> = ['NAMESPACE', (row) => row.namespace];
+  return [...(allNamespaces ? [namespace] : []), ['LOCK', shortName], ...ofLock];
+}
+
+export function shortName({ kind, name }: LockRef): string {
+  return `${kind.toLowerCase()}/${name}`;
+}
+
+function holderCell(row: ListedLock): string {
+  const { size } = new Set(row.leaseless?.holders.map(({ identity }) => identity));
+  if (size > 1) return `(${size} holders)`;
+  return row.pod === null ? (row.holder ?? nothing) : podCell(row);
+}
+
+function protectionCell({ protection, hasLease }: ListedLock): string {
+  if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
+  return protection === null ? 'not known' : protectionStates[protection][0];
+}
+
+function podCell({ pod, namespace }: LockRow): string {
+  if (pod === null) return nothing;
+  const name = pod.namespace === namespace ? pod.name : `${pod.namespace}/${pod.name}`;
+  return { runs: name, gone: `${name} (gone)`, unknown: `${name} (?)` }[pod.state];
+}
+
+function ageCell({ renewedAgoMs, evidence }: LockRow): string {
+  if (renewedAgoMs === null || evidence === null) return nothing;
+  const { min, max } = renewedAgoMs;
+  return max === null ? `≥${span(min)}` : span((min + max) / 2);
+}
+
+function policyCell({ policies, enforcement }: LockRow): string {
+  const last = policies.at(-1);
+  if (last === undefined) return enforcement === null ? nothing : 'defaults';
+  return policies.length === 1 ? last : `${last} +${policies.length - 1}`;
+}

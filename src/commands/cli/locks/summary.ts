@@ -1,0 +1,139 @@
+/** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
+import { describeLock } from '../../../core/lock.ts';
+import { problemsOf } from '../../history/lock-rows.ts';
+import {
+  isUncoveredAddOn,
+  type InstallationState,
+  type ListedLock,
+} from '../../inspect/locks/lock-listing.ts';
+import { describeGap, keyOfGap } from '../../../enforcement/judge/gaps.ts';
+import { describeCounts, noLocks, type ProtectionState } from '../../../enforcement/judge/protection.ts';
+import { addOnCommand, addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
+import { counted } from '../../../text/print/words.ts';
+
+/** For each state but `Running`, a sentence about it, and the next step. */
+const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [string, string]>> = {
+  NotInstalled: ['lockwarden is not installed.', '`lockwarden preflight` shows whom it would refuse.'],
+  TurnedOff: ['lockwarden is turned off.', 'repeat the command that installed it, to turn it on.'],
+  Elsewhere: ['lockwarden is installed in another namespace.', 'leave out --lockwarden-namespace.'],
+  Starting: ['lockwarden is starting.', '`lockwarden status --wait` waits until it protects locks.'],
+  Down: ['lockwarden does not answer.', '`lockwarden status` says why.'],
+  Suspended: ['lockwarden is suspended.', '`lockwarden status` says why, and `lockwarden resume` ends it.'],
+  Unknown: ['The state of lockwarden could not be read.', 'ask for the missing rights, or try again.'],
+};
+
+/** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
+export function isUnguardedOnPurpose(row: ListedLock): boolean {
+  return row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
+}
+
+/** The policy is long, so only a list of `kube-system` has it. It is not indented, so that it can be copied. */
+export function addOnLines(
+  rows: readonly ListedLock[],
+  policy: string | null,
+  namespace: string | null,
+): readonly string[] {
+  if (policy === null) return [];
+  const locks = counted(rows.filter(isUncoveredAddOn).length, 'lock of an add-on is', 'locks of add-ons are');
+  const fact = `${locks} not protected, because the defaults leave out all of ${addOnNamespace}.`;
+  if (namespace === null) return [`${fact} \`${addOnCommand}\` prints a policy.`];
+  return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
+}
+
+export function verdictOf(
+  rows: readonly ListedLock[],
+  {
+    installation,
+    namespace,
+    caveats,
+  }: {
+    readonly installation: InstallationState;
+    readonly namespace: string | null;
+    readonly caveats: readonly string[];
+  },
+): string {
+  const isComplete = caveats.length === 0;
+  const troubled = rows.filter((row) => problemsOf(row).length > 0).length;
+  const locks = `${counted(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
+  const problems =
+    troubled === 0
+      ? `No problem was found in ${locks}${isComplete ? '' : ', but not everything could be checked'}.`
+      : `${troubled} of ${locks} ${troubled === 1 ? 'has a problem' : 'have problems'}.`;
+  if (installation !== 'Running') return `${states[installation][0]} ${problems}`;
+  if (rows.some(({ protection }) => protection === null)) return `${problems} Their protection is not known.`;
+  const counts = noLocks();
+  for (const row of rows)
+    if (row.protection !== null && row.hasLease && !isUnguardedOnPurpose(row)) counts[row.protection] += 1;
+  const leaseless = rows.filter(({ hasLease }) => !hasLease).length;
+  const parts = [describeCounts(counts), leaseless === 0 ? '' : `${leaseless} without a lease`];
+  return `${problems} Against theft: ${parts.filter((part) => part !== '').join(', ') || 'unguarded on purpose'}.`;
+}
+
+/** One line for the locks that promise no time; empty if there are none. */
+export function leaselessLine(rows: readonly ListedLock[]): string {
+  const leaseless = rows.filter(({ hasLease }) => !hasLease);
+  if (leaseless.length === 0) return '';
+  const programs = [...new Set(leaseless.flatMap((row) => row.leaseless?.program ?? []))].sort();
+  const named = programs.length === 0 ? '' : ` (${programs.join('; ')})`;
+  return `A lock without a lease${named} promises no time, so no setting can protect it.`;
+}
+
+/** The rules that are not enforced differ with the kind of lock, but the cause is one. */
+const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
+  AuditOnly: 'the rules are audit only, so a theft is recorded and not refused',
+  WarningOnly: 'the rules only warn, so a theft is not refused',
+};
+
+/** A lock may also be warning only because of an exemption, or because it has no stamps. */
+function mildRulesOf({ protection, gaps }: ListedLock): string | undefined {
+  return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
+}
+
+/** One line for each cause for which a theft passes although lockwarden runs. */
+export function gapLines(
+  rows: readonly ListedLock[],
+  nameOf: (row: ListedLock) => string,
+): readonly string[] {
+  const gaps = rows.flatMap((row) =>
+    (row.gaps ?? [])
+      // The first is the easiest theft, and `explain` has the others.
+      .slice(0, 1)
+      // These two have lines of their own.
+      .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
+      .map((gap) => {
+        const mild = mildRulesOf(row);
+        return { row, key: mild ?? keyOfGap(gap), why: mild ?? describeGap(gap).why };
+      }),
+  );
+  return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
+    if (first === undefined) return [];
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other')}`;
+    return [`${nameOf(first.row)}${more} can be stolen: ${first.why}`];
+  });
+}
+
+export function nextStep(
+  rows: readonly ListedLock[],
+  installation: InstallationState,
+  scopeFlag: string,
+): string {
+  // Nothing that the reader can do gives a lock a lease.
+  const problems = rows.flatMap(problemsOf).filter(({ code }) => code !== 'untimed');
+  const isBroken = installation === 'Down' || installation === 'Elsewhere';
+  if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
+    return `\`lockwarden diagnose ${scopeFlag}\` says why leaders were lost.`;
+  if (!isBroken && problems.length > 0) return 'correct the problems above.';
+  if (installation !== 'Running') return states[installation][1];
+  if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
+  const exposed = rows.find(
+    (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
+  );
+  if (exposed === undefined && rows.some(isUncoveredAddOn))
+    return scopeFlag === '-A'
+      ? `\`${addOnCommand}\` shows how to protect the add-ons.`
+      : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
+  if (exposed === undefined) return 'nothing needs to be done.';
+  return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
+    ? '`lockwarden review --may-enforce` says whether you can enforce the rules, and how.'
+    : `\`lockwarden explain ${describeLock(exposed)}\` says what would protect it.`;
+}

@@ -1,0 +1,192 @@
+/** Prints the locks of `lockwarden locks`. */
+import { describeLock } from '../../../core/lock.ts';
+import { releaseCommand } from '../../../core/message.ts';
+import { followsFromOutage } from '../../history/lock-findings.ts';
+import type { FindingCode } from '../../history/finding-codes.ts';
+import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
+import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
+import { addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
+import { printData, printItem } from '../../../text/print/data.ts';
+import { Table } from '../../../text/print/table.ts';
+import { painter, takesColour, widthOf, type Paint } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { Io } from '../io.ts';
+import { findingLines, policyLines, remedyLines, styleOf, unguardedLine } from '../shared/finding-text.ts';
+import { paragraphs } from '../shared/report-text.ts';
+import { columnsOf, shortName, type RowChange } from './columns.ts';
+import { addOnLines, gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
+
+export interface PrintOptions {
+  /** `wide` has more columns, `name` prints `lease/NAME`. */
+  readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
+  readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
+  readonly allNamespaces: boolean;
+  readonly watch: boolean;
+}
+
+export interface Listing {
+  readonly rows: readonly ListedLock[];
+  readonly installation: InstallationState;
+  /** Null: all namespaces. */
+  readonly namespace: string | null;
+  readonly ownNamespace: string;
+  readonly caveats: readonly string[];
+  /** The findings that cannot be made without a watch. */
+  readonly needWatch: readonly FindingCode[];
+  /** Clauses about what no request can show. */
+  readonly blindSpots: readonly string[];
+  /** The policy that would protect the add-ons of `kube-system`, as YAML. */
+  readonly addOnPolicy?: string | null;
+}
+
+/** The lowest rank comes first. Rows with the same rank stay in the order of their names. */
+const ranks: Readonly<Record<PrintOptions['sortBy'], (row: LockRow) => number>> = {
+  name: () => 0,
+  age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
+  lease: ({ leaseDurationMs }) => leaseDurationMs ?? Number.MAX_VALUE,
+  changes: ({ transitions }) => -(transitions ?? -1),
+  findings: (row) => -problemsOf(row).length,
+};
+
+/** Prints all locks, and then the changes in the same columns. */
+export class LocksPrinter {
+  readonly #options: PrintOptions;
+  readonly #io: Io;
+  readonly #table: Table<RowChange>;
+  readonly #paint: Paint;
+  readonly #printedCaveats = new Set<string>();
+  #printedRows: ReadonlyMap<string, ListedLock> = new Map();
+
+  constructor(options: PrintOptions, io: Io) {
+    const colour = takesColour(io.stdout, io.env);
+    this.#options = options;
+    this.#io = io;
+    this.#paint = painter(colour);
+    const isWide = options.output === 'wide';
+    const fit = isWide
+      ? undefined
+      : { width: widthOf(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
+    this.#table = new Table(columnsOf(isWide, options.allNamespaces), { colour, fit });
+  }
+
+  printAll(listing: Listing): void {
+    const { output, watch } = this.#options;
+    const { stdout, stderr } = this.#io;
+    const { namespace, caveats, needWatch, blindSpots, addOnPolicy: policy = null } = listing;
+    const locks = this.#sorted(listing.rows);
+    if (!watch && (output === 'json' || output === 'yaml')) {
+      const addOns = policy !== null && { addOns: { policy, caveat: providersCaveat } };
+      stdout.write(
+        printData({ locks, limits: caveats, notChecked: needWatch, blindSpots, ...addOns }, output),
+      );
+      return;
+    }
+    const isText = (output === 'table' || output === 'wide') && locks.length > 0;
+    const shown = locks.map((row) => withoutOutage(row, listing));
+    if (isText) stdout.write(this.#report(shown, listing));
+    else this.printChanges(locks);
+    this.#printedRows = byLock(locks);
+    if (locks.length === 0)
+      stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
+    for (const caveat of caveats) this.printCaveat(caveat);
+    // On a terminal, this comes after the caveats.
+    const scopeFlag = namespace === null ? '-A' : `-n ${namespace}`;
+    if (isText && !watch) stdout.write(`Next: ${nextStep(shown, listing.installation, scopeFlag)}\n`);
+  }
+
+  /** Prints the rows that changed since they were last printed. */
+  printChanges(rows: readonly ListedLock[]): void {
+    const current = byLock(rows);
+    const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
+    const deleted = [...this.#printedRows.values()]
+      .filter((row) => !current.has(describeLock(row)))
+      .map(({ kind, namespace, name }): RowChange => ({ kind, namespace, name, deleted: true }));
+    for (const change of [...this.#sorted(changed), ...deleted]) this.#io.stdout.write(this.#format(change));
+    this.#printedRows = current;
+  }
+
+  /** Prints each caveat only once. */
+  printCaveat(caveat: string): void {
+    if (!this.#printedCaveats.has(caveat)) this.#io.stderr.write(`lockwarden: ${printable(caveat)}\n`);
+    this.#printedCaveats.add(caveat);
+  }
+
+  #sorted(rows: readonly ListedLock[]): readonly ListedLock[] {
+    const rank = ranks[this.#options.sortBy];
+    return rows.toSorted((a, b) => rank(a) - rank(b));
+  }
+
+  /** A row of the table is followed by a sentence about each new finding. */
+  #format(change: RowChange): string {
+    const { output } = this.#options;
+    if (output === 'json' || output === 'yaml') return printItem(change, output);
+    if (output === 'name') return `${shortName(change)}\n`;
+    const known = codesOf(this.#printedRows.get(describeLock(change)));
+    const sentences = ('deleted' in change ? [] : problemsOf(change))
+      .filter(({ code }) => !known.includes(code))
+      .flatMap((each) => [
+        `  ${this.#paint(styleOf(each.code), each.code)}: ${each.message}`,
+        ...remedyLines(each),
+        ...policyLines([each]),
+      ]);
+    return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
+  }
+
+  #report(rows: readonly ListedLock[], listing: Listing): string {
+    const { installation, namespace, needWatch, blindSpots, addOnPolicy = null } = listing;
+    const { output, allNamespaces, watch } = this.#options;
+    const nameOf = allNamespaces ? describeLock : shortName;
+    const isQuiet = (row: ListedLock): boolean => isUnguardedOnPurpose(row) && problemsOf(row).length === 0;
+    // Somebody who asks for kube-system wants to see its locks.
+    const isFolded =
+      output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
+    const named = rows.map((row) => ({ name: nameOf(row), findings: problemsOf(row) }));
+    // A candidate has to wait until the lease has expired. A person can free the lock at once.
+    const releasable = rows
+      .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
+      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommand(row)}`);
+    const gaps = installation === 'Running' ? gapLines(rows, nameOf) : [];
+    const notes = [
+      leaselessLine(rows),
+      isFolded ? unguardedLine(rows.filter(isQuiet)) : '',
+      watch ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
+      ...blindSpots.map((each) => `Not checked: ${each}.`),
+    ];
+    return paragraphs([
+      verdictOf(rows, listing),
+      this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
+      [...findingLines(named, this.#paint), ...releasable, ...gaps].join('\n'),
+      installation === 'Running' ? addOnLines(rows, addOnPolicy, namespace).join('\n') : '',
+      notes.filter((note) => note !== '').join('\n'),
+    ]);
+  }
+}
+
+function withoutOutage(row: ListedLock, { installation, ownNamespace }: Listing): ListedLock {
+  if (installation !== 'Down') return row;
+  return { ...row, findings: row.findings.filter(({ code }) => !followsFromOutage(code, row, ownNamespace)) };
+}
+
+function byLock(rows: readonly ListedLock[]): ReadonlyMap<string, ListedLock> {
+  return new Map(rows.map((row) => [describeLock(row), row]));
+}
+
+/** Ignores renewals, and an expiry that is too recent to be a finding. */
+function hasChanged(row: ListedLock, before: ListedLock | undefined): boolean {
+  const keys = [
+    'holder',
+    'pod',
+    'leaseDurationMs',
+    'transitions',
+    'policies',
+    'enforcement',
+    'protection',
+  ] as const;
+  const summaryOf = (each: ListedLock): string =>
+    JSON.stringify([keys.map((key) => each[key]), codesOf(each)]);
+  return before === undefined || summaryOf(row) !== summaryOf(before);
+}
+
+function codesOf(row: LockRow | undefined): readonly FindingCode[] {
+  return row?.findings.map(({ code }) => code) ?? [];
+}

@@ -1,0 +1,160 @@
+/** `lockwarden test`: runs suites of policy tests, offline or on a cluster. */
+import { statSync } from 'node:fs';
+import { systemClock, type Clock } from '../../../runtime/clock.ts';
+import { LockwardenError, messageOf, misusedFlag, usageError } from '../../../runtime/errors.ts';
+import { readText } from '../../../text/input/files.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { findSuites } from '../../policy-tests/find.ts';
+import { LiveRunner } from '../../policy-tests/live/run.ts';
+import { Session } from '../../policy-tests/live/session.ts';
+import { runOffline } from '../../policy-tests/offline/run.ts';
+import { jsonOf } from '../../policy-tests/report/json.ts';
+import { junitOf } from '../../policy-tests/report/junit.ts';
+import { treeOf } from '../../policy-tests/report/tree.ts';
+import { countOf, invalidSuite, type SuiteResult } from '../../policy-tests/result.ts';
+import { readSuite, type Suite } from '../../policy-tests/suite.ts';
+import { FileWatch } from '../../policy-tests/watch-files.ts';
+import { painter, takesColour, type Printed } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { showProgress } from '../../../text/print/progress.ts';
+import { abortOnSignal } from '../signals.ts';
+
+const reports = { tree: treeOf, json: jsonOf, junit: junitOf };
+
+export interface TestOptions extends ClusterFlags {
+  readonly paths: readonly string[];
+  /** A regular expression that selects tests by `SUITE/NAME`. */
+  readonly run?: string;
+  readonly output: keyof typeof reports;
+  readonly watch: boolean;
+  readonly cluster: boolean;
+  readonly scale: string;
+}
+
+export interface TestIo {
+  readonly stdin: AsyncIterable<string | Uint8Array>;
+  readonly stdout: Printed;
+  readonly stderr: Printed;
+  readonly env: NodeJS.ProcessEnv;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Gracefully ends a watch or a run on a cluster. */
+  readonly signal: AbortSignal;
+}
+
+type Settings = Omit<TestOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
+
+/** Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid. @throws LockwardenError */
+export async function test(options: TestOptions, io: TestIo = processIo()): Promise<number> {
+  const settings = settingsOf(options);
+  if (settings.watch) return runOnChanges(settings, io);
+  try {
+    return await runOnce(settings, io);
+  } catch (error) {
+    if (!io.signal.aborted) throw error;
+    io.stderr.write('lockwarden: interrupted before all tests had run; their objects were removed\n');
+    return 1;
+  }
+}
+
+function processIo(): TestIo {
+  const { stdin, stdout, stderr, env } = process;
+
+  return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
+}
+
+function settingsOf(options: TestOptions): Settings {
+  const { paths, watch, cluster } = options;
+  const pattern = patternOf(options.run);
+  const scale = /^(?:\d*\.)?\d+$/.test(options.scale) ? Number(options.scale) : 0;
+  if (scale <= 0 || scale > 1)
+    throw usageError(`--scale does not take \`${options.scale}\`: give a number above 0 and at most 1`);
+  if (watch && paths.includes('-')) throw misusedFlag('--watch', 'standard input cannot be watched');
+  if (watch && cluster) throw misusedFlag('--watch', 'suites are run on a cluster once; leave out --cluster');
+  if (!cluster && options.kubeconfig !== undefined) throw misusedFlag('--kubeconfig', 'it needs --cluster');
+  if (!cluster && options.context !== undefined) throw misusedFlag('--context', 'it needs --cluster');
+  if (!cluster && scale !== 1) throw misusedFlag('--scale', 'it needs --cluster');
+  return { ...options, paths: paths.length === 0 ? ['.'] : paths, scale, pattern };
+}
+
+function patternOf(run = ''): RegExp {
+  try {
+    return new RegExp(run, 'u');
+  } catch (error) {
+    throw usageError(`--run does not take \`${run}\`: ${messageOf(error)}`);
+  }
+}
+
+async function runOnChanges(settings: Settings, io: TestIo): Promise<number> {
+  const watch = new FileWatch(io.signal);
+  for (const path of settings.paths)
+    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) watch.followFolder(path);
+  for (let isFirst = true; ; isFirst = false) {
+    // An error does not end the watch, because the next edit may fix it.
+    const code = await runOnce(settings, io, watch).catch((error: unknown) => {
+      if (!(error instanceof LockwardenError)) throw error;
+      io.stderr.write(`lockwarden: ${printable(error.message)}\n`);
+      return 2;
+    });
+    if (isFirst) io.stderr.write('lockwarden: watching for changes; Ctrl-C ends it\n');
+    if (!(await watch.changed())) return code;
+    io.stdout.write('\n');
+  }
+}
+
+async function runOnce(settings: Settings, io: TestIo, watch?: FileWatch): Promise<number> {
+  const { valid, invalid } = await readSuites(settings, io, watch);
+  const suites = valid
+    .map((suite) => selectTests(suite, settings.pattern))
+    .filter(({ tests }) => tests.length > 0);
+  // An offline run is repeated in a moment. A cluster may have been made for this run alone, so there the valid suites still run.
+  if (invalid.length > 0 && (!settings.cluster || suites.length === 0)) return 2;
+  if (suites.length === 0) throw misusedFlag('--run', `\`${settings.run ?? ''}\` matches no test name`);
+
+  const startedMs = io.clock.monotonicMs();
+  const results: SuiteResult[] = [...invalid];
+  if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
+  else for (const suite of suites) results.push(await runOffline(suite, io.clock));
+  const paint = painter(takesColour(io.stdout, io.env));
+  io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
+  if (invalid.length > 0) return 2;
+  return countOf(results).failed === 0 ? 0 : 1;
+}
+
+/** Also prints the faults of the invalid ones. */
+async function readSuites(
+  { paths }: Settings,
+  io: TestIo,
+  watch?: FileWatch,
+): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
+  const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
+  const valid: Suite[] = [];
+  const invalid: SuiteResult[] = [];
+  for (const path of new Set(paths.flatMap((each) => findSuites(each, warn)))) {
+    const { suite, faults, files } = readSuite(path, await readText(path, () => io.stdin));
+    watch?.followFiles(files);
+    const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
+    for (const line of lines) io.stderr.write(`${printable(line)}\n`);
+    if (suite === null) invalid.push(invalidSuite(path, lines.join('; ')));
+    else valid.push(suite);
+  }
+  return { valid, invalid };
+}
+
+function selectTests(suite: Suite, pattern: RegExp): Suite {
+  return { ...suite, tests: suite.tests.filter(({ name }) => pattern.test(`${suite.name}/${name}`)) };
+}
+
+async function runOnCluster(
+  suites: Suite[],
+  settings: Settings,
+  io: TestIo,
+): Promise<readonly SuiteResult[]> {
+  const session = new Session(kubeconfigOf(settings), io.clock, io.signal);
+  const output = showProgress(io.stderr);
+  try {
+    return await new LiveRunner(session, output).run(suites, settings.scale);
+  } finally {
+    session.admin.close();
+    output.done();
+  }
+}

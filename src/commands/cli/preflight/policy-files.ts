@@ -1,0 +1,31 @@
+/** `lockwarden preflight -o policies`: the recommended policies as files, with tests that they pass. */
+import { existsSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { usageError } from '../../../runtime/errors.ts';
+import type { PreflightReport } from '../../history/preflight-report.ts';
+import { policyFile, recommendedPolicies } from '../../inspect/preflight/policies.ts';
+
+const folder = 'lockwarden-policies';
+
+/** Also called before a long watch. @throws LockwardenError if the folder exists, because it may contain the user's edits */
+export function refuseExisting(): void {
+  if (!existsSync(folder)) return;
+  throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
+}
+
+/** Writes the files. Resolves to a message with the next steps. */
+export async function writePolicies(report: PreflightReport): Promise<string> {
+  refuseExisting();
+  const { policies, suite } = recommendedPolicies(report);
+  await mkdir(folder);
+  await writeFile(join(folder, policyFile), policies);
+  await writeFile(join(folder, 'suite.locktest.yaml'), suite);
+  return `${report.conclusion.sentence}
+
+The recommended policies are in ${folder}. Read them, then test and apply them:
+
+  lockwarden test ${folder}
+  kubectl apply -f ${join(folder, policyFile)}
+`;
+}

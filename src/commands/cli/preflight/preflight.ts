@@ -1,0 +1,105 @@
+/**
+ * `lockwarden preflight`: judges a cluster's locks before lockwarden is installed, from a watch or an audit log. It reports which policy to
+ * start with and who would be denied. It writes nothing to the cluster.
+ */
+import { createKubeClient } from '../../../api-server/client.ts';
+import { namespaceOf } from '../../../replica/config.ts';
+import { span } from '../../../core/span.ts';
+import { usageError } from '../../../runtime/errors.ts';
+import type { HistoryOptions } from '../../history/history.ts';
+import type { PreflightReport } from '../../history/preflight-report.ts';
+import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { durationMs } from '../../../policy/duration.ts';
+import { printData } from '../../../text/print/data.ts';
+import { takesColour, widthOf } from '../../../text/print/terminal.ts';
+import { readLogs } from '../../inspect/preflight/read-logs.ts';
+import { watchCluster } from '../../inspect/preflight/watch-cluster.ts';
+import { exitFound, processIo, type Io } from '../io.ts';
+import { Progress } from '../progress.ts';
+import { printLeftOut, sourceToJudge } from '../shared/audit-logs.ts';
+import { refuseExisting, writePolicies } from './policy-files.ts';
+import { preflightTable } from './table.ts';
+
+export interface PreflightOptions extends ClusterFlags {
+  /** All namespaces by default. */
+  readonly namespace?: string;
+  readonly allNamespaces?: boolean;
+  /** How long to watch: a duration such as `1m`. */
+  readonly for: string;
+  /** Files, or `-` for standard input. If set, no cluster is contacted. */
+  readonly auditLog?: string | readonly string[];
+  readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
+  /** lockwarden's own namespace, whose locks are not judged. */
+  readonly lockwardenNamespace: string;
+}
+
+type Namespaces = Pick<HistoryOptions, 'namespace' | 'ownNamespace'>;
+
+/**
+ * Prints the report. Resolves to the exit code: 0 if nothing would be denied, 3 if something would be.
+ *
+ * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
+ */
+export async function preflight(options: PreflightOptions, io: Io = processIo()): Promise<number> {
+  const { output, auditLog } = options;
+  if (output === 'policies') refuseExisting();
+  const namespace =
+    options.allNamespaces === true || options.namespace === undefined ? null : namespaceOf(options.namespace);
+  const scope = { namespace, ownNamespace: namespaceOf(options.lockwardenNamespace) };
+  const report = await (auditLog === undefined
+    ? fromCluster(options, scope, io)
+    : fromLogs([auditLog].flat(), output, scope, io));
+  if (output === 'policies') io.stdout.write(await writePolicies(report));
+  else if (output === 'json' || output === 'yaml') io.stdout.write(printData(report, output));
+  else {
+    const layout = {
+      wide: output === 'wide',
+      colour: takesColour(io.stdout, io.env),
+      width: widthOf(io.stdout),
+    };
+    io.stdout.write(preflightTable(report, layout));
+  }
+  return report.conclusion.denied === 0 ? 0 : exitFound;
+}
+
+async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io): Promise<PreflightReport> {
+  const forMs = watchTimeOf(options.for);
+  const client = createKubeClient(kubeconfigOf(options));
+  const timer = new AbortController();
+  const startMs = io.clock.monotonicMs();
+  const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);
+  const progress = new Progress(io.stderr, 'looking at locks');
+  try {
+    return await watchCluster({ ...scope, client, clock: io.clock }, ({ locks, counts }) => {
+      progress.begin(() => {
+        return `${span(elapsedMs())} of ${span(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
+      });
+      return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
+    });
+  } finally {
+    timer.abort();
+    progress.end();
+    client.close();
+  }
+}
+
+async function fromLogs(
+  files: readonly string[],
+  output: string,
+  scope: Namespaces,
+  io: Io,
+): Promise<PreflightReport> {
+  const { report, read, history } = await readLogs(sourceToJudge(files, io), scope);
+  printLeftOut(read, history, output, io);
+  return report;
+}
+
+/** LIMIT: three weeks fit into a timer. For longer periods, use `Audit` and the log. */
+const forMsMax = 21 * 24 * 3_600_000;
+
+function watchTimeOf(text: string): number {
+  const ms = durationMs(text);
+  if (ms !== null && ms > 0 && ms <= forMsMax) return ms;
+  const advice = 'give a duration such as 30s, 5m or 24h, of 504h at most';
+  throw usageError(`--for does not take \`${text}\`: ${advice}`);
+}

@@ -1,0 +1,138 @@
+/** Prints a preflight report for people. Pure. */
+import { counted } from '../../../text/print/words.ts';
+import { cellMax, clockCell, durationCell, holderCell, nothing } from '../../../text/print/cells.ts';
+import { span } from '../../../core/span.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import type { LockReport } from '../../history/lock-report.ts';
+import { countWarnings, type Offence } from '../../history/verdicts.ts';
+import type { PreflightReport } from '../../history/preflight-report.ts';
+import { printable } from '../../../text/print/text.ts';
+import { painter, type Paint } from '../../../text/print/terminal.ts';
+import type { WatchReport } from '../../inspect/preflight/watch-cluster.ts';
+import { findingLines, unguardedLine } from '../shared/finding-text.ts';
+import { lostLeaders } from '../shared/incident-text.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
+
+export interface Layout {
+  /** A wide table also has the unguarded locks, and more columns. */
+  readonly wide: boolean;
+  readonly colour: boolean;
+  readonly width: number;
+}
+
+export function preflightTable(report: Report, { wide, colour, width }: Layout): string {
+  const paint = painter(colour);
+  const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
+  const isShown = (lock: LockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
+  const table = wide
+    ? new Table([...columnsWith((holder) => holder), ...wideColumns])
+    : new Table(columnsWith(holderCell), {
+        fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
+      });
+  const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
+  return paragraphs([
+    summary(report, paint),
+    table.print(locks.filter(isShown)),
+    locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
+    findingLines(risks, paint).join('\n'),
+    unguardedLine(locks.filter((lock) => !isShown(lock))),
+    ...lostLeaders(report.incidents, colour),
+    caveatsParagraph(caveats),
+    suggestedPolicies && suggestion('Policies for a start', suggestedPolicies),
+    strictPolicies && strictSuggestion(strictPolicies, wide),
+    nextStep(report),
+  ]);
+}
+
+type Report = PreflightReport & Partial<Pick<WatchReport, 'isInstalled'>>;
+
+function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
+  if (isInstalled === true)
+    return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has judged.';
+  const hasPolicies = locks.some(({ guarded }) => guarded);
+  const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
+  return `${policies}Next: ${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
+}
+
+function summary({ source, conclusion, policies, locks }: PreflightReport, paint: Paint): string {
+  const style = conclusion.denied > 0 ? 'red' : conclusion.startWith === 'defaults' ? 'green' : 'yellow';
+  const own = `${counted(policies.length, 'policy', 'policies')} of the cluster`;
+  const judgedBy = policies.length === 0 ? 'the built-in defaults' : own;
+  const scope = source.namespace === null ? 'all namespaces' : `the namespace ${source.namespace}`;
+  const seen =
+    source.kind === 'watch'
+      ? `Seen in ${span(source.watchedMs)} of ${scope} at ${source.server}`
+      : seenInLog(`${printable(source.name, cellMax)} for ${scope}`, source);
+  const atRisk = locks.filter(({ findings }) => findings.length > 0).length;
+  const risk = `${counted(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
+  const verdicts = [paint(style, conclusion.verdict), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
+  return `${verdicts.join(' ')}\n${seen}; judged by ${judgedBy}.`;
+}
+
+const columnsWith = (cellOf: typeof holderCell): readonly Column<LockReport>[] => [
+  ['LOCK', describeLock],
+  ['HOLDER', ({ holder, exists }) => (exists ? cellOf(holder ?? 'nobody') : 'gone')],
+  ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? nothing))],
+  ['LEASE', ({ leaseDurationMs }) => durationCell(leaseDurationMs)],
+  ['CHANGES', ({ holderChanges }) => String(holderChanges)],
+  ['VERDICT', verdict],
+];
+
+const wideColumns: readonly Column<LockReport>[] = [
+  ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
+  ['WRITES', ({ writes }) => String(writes)],
+  ['LONGEST GAP', ({ longestGapMs }) => durationCell(longestGapMs)],
+  ['CALLS', ({ calls }) => (calls.renewals === 0 ? nothing : `${calls.asked}/${calls.renewals}`)],
+  ['DELETED', ({ deletions }) => String(deletions)],
+  ['UNSEEN', ({ unseen }) => String(unseen)],
+  ['POLICIES', ({ policies }) => (policies.length === 0 ? nothing : policies.join(','))],
+  ['AGENTS', ({ agents }) => (agents.length === 0 ? nothing : agents.join(','))],
+];
+
+function verdict({
+  guarded,
+  denied,
+  nextTakeoverDenied,
+  needsPolicy,
+  offences,
+  findings,
+}: LockReport): string {
+  const risks = findings.map(({ code }) => code).join(',');
+  if (!guarded) return risks || 'not judged';
+  if (denied > 0) return `${denied} would be denied`;
+  if (nextTakeoverDenied) return 'next takeover denied';
+  if (needsPolicy) return 'needs a policy';
+  const warnings = countWarnings(offences);
+  return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
+}
+
+function offenceLines(lock: LockReport, paint: Paint): readonly string[] {
+  const lines = [
+    ...lock.offences
+      .filter(({ enforcement }) => enforcement !== 'Audit')
+      .map((each) => offenceLine(each, paint)),
+    ...lock.remarks.map((remark) => `  ${paint('yellow', 'note')} ${printable(remark)}`),
+  ];
+  return lines.length === 0 ? [] : [paint('bold', describeLock(lock)), ...lines];
+}
+
+function offenceLine(offence: Offence, paint: Paint): string {
+  const { enforcement, count, by, message, lastAt, onlyIfPodRan } = offence;
+  const what = enforcement === 'Deny' ? paint('red', 'denied') : paint('yellow', 'warned');
+  const last = wholeSeconds(lastAt);
+  const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
+  const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
+  return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;
+}
+
+function suggestion(title: string, yaml: string): string {
+  return `${title}, to be read before they are applied:\n\n${yaml}`;
+}
+
+function strictSuggestion(yaml: string, wide: boolean): string {
+  if (wide) return suggestion('Policies for locks that the profile Strict fits', yaml);
+  return 'Some locks of client-go could be held to the profile Strict (-o wide shows the policies).';
+}

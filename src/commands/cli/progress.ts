@@ -1,0 +1,29 @@
+/** Shows the progress of a long command. */
+import { showProgress, type ProgressStream } from '../../text/print/progress.ts';
+
+/** A progress line. It is shown only on a terminal, so that redirected output has only the report. */
+export class Progress {
+  readonly #stream: ProgressStream;
+  readonly #prefix: string;
+  #end: () => void = () => undefined;
+
+  constructor(stream: ProgressStream, prefix: string) {
+    this.#stream = stream;
+    this.#prefix = prefix;
+  }
+
+  begin(line: () => string): void {
+    if (this.#stream.isTTY !== true) return;
+    const { progress, intervalMs, done } = showProgress(this.#stream);
+    progress(this.#prefix);
+    const timer = setInterval(() => progress(`${this.#prefix}: ${line()}`), intervalMs);
+    this.#end = () => {
+      clearInterval(timer);
+      done();
+    };
+  }
+
+  end(): void {
+    this.#end();
+  }
+}

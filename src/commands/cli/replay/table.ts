@@ -1,0 +1,116 @@
+/** Prints a replay report as a table, JSON, YAML or CSV. Pure. */
+import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { printData } from '../../../text/print/data.ts';
+import { counted } from '../../../text/print/words.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import { notJudgedReasons } from '../../history/caveats.ts';
+import type { ReplayReport } from '../../history/replay-report.ts';
+import type { PastRecord } from '../../history/past-records.ts';
+import { lostLeaders } from '../shared/incident-text.ts';
+import type { Rejection } from '../../inspect/logs/entry.ts';
+import { writerOf } from '../../inspect/logs/rejections.ts';
+import { recordMessages } from '../../../reports/records/record.ts';
+import { printable } from '../../../text/print/text.ts';
+import { cellMax, nothing } from '../../../text/print/cells.ts';
+import { bounds, outcomeStyle, rejectionsCsv, type ReviewFormat } from '../shared/rejection-table.ts';
+import { painter } from '../../../text/print/terminal.ts';
+import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
+
+type NotJudged = ReplayReport['notJudged'];
+
+/** Prints a report, with a final newline. */
+export function renderReplay(
+  report: ReplayReport,
+  format: ReviewFormat,
+  { colour, width }: { readonly colour: boolean; readonly width: number },
+): string {
+  const { records, fenced, notJudged, limits: caveats } = report;
+  if (format === 'json' || format === 'yaml') return printData(report, format);
+  if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
+  const fit = { width, shorten: ['WHO'], omit: ['FIRST', 'LAST', 'WHO'] };
+  const table =
+    format === 'wide'
+      ? new Table([...columns, ...wideColumns], { colour })
+      : new Table(columns, { colour, fit });
+  return paragraphs([
+    summary(report, colour),
+    table.print(records),
+    fenced === 0 ? '' : `Fences met ${counted(fenced, 'late write')} of old leaders.`,
+    ...lostLeaders(report.incidents, colour),
+    notJudgedParagraph(notJudged),
+    caveatsParagraph(caveats),
+    nextStep(report),
+  ]);
+}
+
+/** Formats a record as a line of lockwarden's log, which `lockwarden review` reads. */
+export function logLine(record: PastRecord): string {
+  const level = record.enforcement === 'Deny' ? 'warn' : 'info';
+  const msg = recordMessages[record.enforcement];
+  return `${JSON.stringify({ level, time: record.lastSeen, ...record, agent: undefined, manager: undefined, msg })}\n`;
+}
+
+function rejectionOf(record: PastRecord): Rejection {
+  const [atMs, lastMs] = [Date.parse(record.firstSeen), Date.parse(record.lastSeen)];
+  return { kind: 'rejection', atMs, lastMs, record };
+}
+
+function summary({ judged, wouldBe, dryRuns, source, policies }: ReplayReport, colour: boolean): string {
+  const { refused, warned, recorded } = wouldBe;
+  const style = refused > 0 ? 'red' : warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
+  const dry = dryRuns === 0 ? '' : `; ${counted(dryRuns, 'was a dry run', 'were dry runs')}`;
+  const sentence =
+    judged === 0
+      ? 'No write to a lock could be judged, so this log does not show what would be refused.'
+      : `${counted(judged, 'write to a lock', 'writes to locks')} judged: ${refused} would have been refused, ${warned} warned about, ${recorded} recorded${dry}.`;
+  const by = policies.length === 0 ? 'the built-in defaults' : counted(policies.length, 'policy', 'policies');
+  const [first = '', ...others] = source.files.map((file) => printable(file, cellMax));
+  const files = others.length === 0 ? first : counted(source.files.length, 'file', 'files');
+  return `${painter(colour)(style, sentence)}\n${seenInLog(files, source)}; judged by ${by}.`;
+}
+
+function nextStep({ judged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
+  if (judged === 0)
+    return 'Next: give a log of a longer time, or watch the cluster with `lockwarden preflight`.';
+  if (refused + warned + recorded === 0)
+    return 'Next: takeovers are rare, so check that the log covers a rollout before you enforce.';
+  const details = 'Next: add `--records | lockwarden review` to see the details.';
+  return refused === 0 ? details : `${details} Repair these clients, or exempt them with a policy.`;
+}
+
+function notJudgedParagraph(counts: NotJudged): string {
+  const lines = (Object.keys(notJudgedReasons) as (keyof NotJudged)[])
+    .filter((reason) => counts[reason] > 0)
+    .map((reason) => `  ${counts[reason]} ${notJudgedReasons[reason]}`);
+  return lines.length === 0 ? '' : ['Not judged:', ...lines].join('\n');
+}
+
+const outcomes = { Deny: 'refused', Warn: 'warned about', Audit: 'recorded' };
+
+const columns: readonly Column<PastRecord>[] = [
+  ['LOCK', (record) => lockOfRecord(record)],
+  ['REASON', (record) => record.reason],
+  [
+    'WOULD BE',
+    ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
+    (each) => outcomeStyle(rejectionOf(each)),
+  ],
+  ['WHO', (record) => writerOf(record)],
+  ['COUNT', (record) => String(record.count)],
+  ['FIRST', (record) => wholeSeconds(record.firstSeen)],
+  ['LAST', (record) => wholeSeconds(record.lastSeen)],
+];
+
+const wideColumns: readonly Column<PastRecord>[] = [
+  ['RULE', (record) => record.rule],
+  ['POLICY', (record) => record.policy],
+  ['HOLDER', (record) => record.holder ?? nothing],
+  ['WOULD-BE HOLDER', (record) => record.wouldBeHolder ?? nothing],
+  ['REQUESTER', (record) => record.requester || nothing],
+  ['MANAGER', ({ manager }) => manager || nothing],
+  ['AGENT', ({ agent }) => agent || nothing],
+  ['EVIDENCE', (record) => record.evidence],
+  ['ELAPSED', (record) => bounds(record.elapsedMinMs, record.elapsedMaxMs)],
+  ['REMAINING', (record) => bounds(record.remainingMinMs, record.remainingMaxMs)],
+  ['UID', (record) => record.reviewUid || nothing],
+];

@@ -1,0 +1,70 @@
+/** Prints the result of `lockwarden review` for people. Pure. */
+import type { Rejection } from '../../inspect/logs/entry.ts';
+import type { PeriodReading } from '../../inspect/review/read-period.ts';
+import { countWrites, outcomeOf } from '../../inspect/logs/rejections.ts';
+import { counted } from '../../../text/print/words.ts';
+import { coverageLines, isComplete } from '../../../reports/records/coverage.ts';
+import { rejectionTable, type TableLayout } from '../shared/rejection-table.ts';
+import { paragraphs } from '../shared/report-text.ts';
+
+export interface RejectionList {
+  /** All that match, oldest first, and the newest of them. */
+  readonly matches: readonly Rejection[];
+  readonly shown: readonly Rejection[];
+  /** The number of older matches that are not shown. */
+  readonly leftOut: number;
+  readonly reading: PeriodReading;
+  /** The flag that names the source; null for files. */
+  readonly source: '--cluster' | '--live' | null;
+  /** The namespace that was asked about, if nothing matches and it is known not to exist. */
+  readonly missingNamespace: string | null;
+}
+
+export function listText(list: RejectionList, layout: TableLayout): string {
+  const { shown, leftOut, reading } = list;
+  const older = leftOut === 0 ? '' : `\n${leftOut} older ones are left out: --limit, --since`;
+  return paragraphs([
+    headLines(list).join('\n'),
+    shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
+    nextStep(list, isComplete(reading.coverage), layout),
+  ]);
+}
+
+/** The verdict, and the part of the period that it is about. */
+export function headLines(list: RejectionList): readonly string[] {
+  const missing =
+    list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
+  return [verdict(list) + missing, ...coverageLines(list.reading.coverage)];
+}
+
+function verdict({ matches, reading }: RejectionList): string {
+  if (matches.length > 0) {
+    const outcomes = [...Map.groupBy(matches, outcomeOf)].map(
+      ([name, each]) => `${countWrites(each)} ${name}`,
+    );
+    return `${counted(countWrites(matches), 'write')} broke a rule: ${outcomes.join(', ')}.`;
+  }
+  const others = reading.rejections + reading.summarised.length;
+  const none =
+    others === 0 ? 'No rejections were found' : `No rejection matches, of ${others} that were found`;
+  if (isComplete(reading.coverage)) return `${none}.`;
+  return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
+}
+
+function nextStep(
+  { shown, source, missingNamespace }: RejectionList,
+  isSeen: boolean,
+  { width }: TableLayout,
+): string {
+  if (missingNamespace !== null) return 'Check the name after -n.';
+  const newest = shown.at(-1)?.record.reviewUid ?? '';
+  if (/^[\w-]+$/.test(newest)) {
+    const more = width === null ? '' : ' (-o wide has all UIDs)';
+    return `To explain the last one: lockwarden review show ${newest.slice(0, 13)} ${source ?? 'FILE'}${more}`;
+  }
+  if (shown.length > 0) return 'To explain one: lockwarden review show UID (-o wide has the UIDs)';
+  if (source !== '--cluster') return 'To see what the cluster has kept: lockwarden review --cluster';
+  return isSeen
+    ? 'To see whether enforcing is safe: lockwarden review --may-enforce'
+    : 'To see whether lockwarden watches now: lockwarden status';
+}

@@ -1,0 +1,142 @@
+/** Prints the answer to `lockwarden review --may-enforce` for people. Pure. */
+import { span } from '../../../core/span.ts';
+import { policyDocument } from '../../history/exception.ts';
+import {
+  isSeenEnough,
+  namespacePolicy,
+  type EnforcementAnswer,
+  type HeldBack,
+  type WouldBeRefused,
+} from '../../inspect/review/may-enforce.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
+import { enforcementLabel, isUnguardedNamespace } from '../../../policy/built-in.ts';
+import { Table, type Column } from '../../../text/print/table.ts';
+import { painter } from '../../../text/print/terminal.ts';
+import { counted, instant, listed } from '../../../text/print/words.ts';
+import { coverageLines, isComplete, lengthOf } from '../../../reports/records/coverage.ts';
+import { paragraphs } from '../shared/report-text.ts';
+
+export interface AnswerLayout {
+  readonly colour: boolean;
+  /** Null: the wide table. */
+  readonly width: number | null;
+  readonly ownNamespace: string;
+}
+
+const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
+
+const columns: readonly Column<WouldBeRefused>[] = [
+  ['LOCK', ({ lock }) => lock],
+  ['WHO', ({ requester }) => shortUsername(requester)],
+  ['REASON', ({ reasons }) => reasons.join(',')],
+  ['COUNT', ({ count }) => String(count)],
+];
+const wideColumns: readonly Column<WouldBeRefused>[] = [
+  ...columns,
+  ['FIRST', ({ firstSeen }) => instant(Date.parse(firstSeen))],
+  ['LAST', ({ lastSeen }) => instant(Date.parse(lastSeen))],
+  ['UID', ({ reviewUid }) => reviewUid],
+];
+
+export function answerText(answer: EnforcementAnswer, { colour, width, ownNamespace }: AnswerLayout): string {
+  const { coverage, changesJudged, refused } = answer;
+  const judged = changesJudged === 0 ? 'no change' : `at least ${counted(changesJudged, 'change')}`;
+  const age: Column<WouldBeRefused> = [
+    'LAST',
+    (row) => `${roughly(coverage.toMs - Date.parse(row.lastSeen))} ago`,
+  ];
+  const table =
+    width === null
+      ? new Table(wideColumns, { textMax: Infinity })
+      : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
+  return paragraphs([
+    [
+      painter(colour)(styles[answer.answer], verdict(answer)),
+      ...coverageLines(coverage),
+      `Judged: ${judged} of holder.`,
+    ].join('\n'),
+    table.print(refused).trimEnd(),
+    policiesOf(answer).trimEnd(),
+    nextStep(answer, ownNamespace),
+  ]);
+}
+
+/** The policies for the next step: the exceptions, or else the one that enforces a namespace. */
+function policiesOf({ answer, namespace, policies, heldBackBy }: EnforcementAnswer): string {
+  const isDue =
+    answer === 'yes' && namespace !== null && !isUnguardedNamespace(namespace) && !isEnforcing(heldBackBy);
+  return isDue ? policyDocument(namespacePolicy(namespace)) : policies;
+}
+
+export function verdict({
+  answer,
+  namespace,
+  refused,
+  coverage,
+  heldBackBy,
+  namespaceExists,
+}: EnforcementAnswer): string {
+  const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
+  if (answer === 'yes')
+    return `Yes: enforcing in ${where} would have refused nobody${isComplete(coverage) ? '' : ' in the time that was seen'}.`;
+  if (answer === 'no') {
+    const writers = counted(new Set(refused.map(({ requester }) => requester)).size, 'writer');
+    const locks = counted(new Set(refused.map(({ lock }) => lock)).size, 'lock');
+    return `No: enforcing in ${where} would have refused ${writers} on ${locks}.`;
+  }
+  if (!namespaceExists) return `Not known: ${where} does not exist.`;
+  if (!isSeenEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
+  if (heldBackBy === null) return 'Not known: you may not read the policies.';
+  return `Not known yet: no guarded lock in ${where} has changed hands.`;
+}
+
+function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
+  const { coverage, heldBackBy, refused, namespace } = answer;
+  if (answer.answer === 'no')
+    return refused.every(({ hasPolicy }) => hasPolicy)
+      ? 'Repair the clients in the table, or allow them: repeat this with `-o policies | kubectl apply -f -`.'
+      : 'Repair the clients in the table. Not all can pass by a new policy: see `lockwarden explain LOCK`.';
+  if (answer.answer === 'yes' && heldBackBy !== null) {
+    if (namespace !== null && isUnguardedNamespace(namespace))
+      return 'In this namespace, enforce only locks that you name: see policies/control-plane-guard.';
+    if (isEnforcing(heldBackBy))
+      return 'Enforcement is already on. `lockwarden status` shows whether it works.';
+    return namespace === null
+      ? howToEnforce(heldBackBy, ownNamespace)
+      : 'To enforce, apply this policy with `kubectl apply`.';
+  }
+  if (!answer.namespaceExists) return 'Check the name after -n.';
+  if (isSeenEnough(coverage))
+    return heldBackBy === null
+      ? 'Ask somebody who may list policies and namespaces.'
+      : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
+  const last = coverage.seen.at(-1);
+  if (last === undefined && namespace !== null && isUnguardedNamespace(namespace))
+    return 'lockwarden judges this namespace only if a policy names it: see policies/kube-system-observe.';
+  if (last?.toMs !== coverage.toMs)
+    return 'The present is not seen either. Run `lockwarden status` to find out why.';
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(lengthOf([last]))}\`.`;
+  return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
+    ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
+    : later;
+}
+
+/** Rounded down to its largest unit, as `--since` takes it. */
+function roughly(ms: number): string {
+  return span(Math.max(1_000, ms)).split(' ')[0] ?? '';
+}
+
+function isEnforcing(heldBack: HeldBack | null): boolean {
+  return heldBack?.byDefault === null && heldBack.policies.length === 0;
+}
+
+function howToEnforce({ byDefault, policies }: HeldBack, ownNamespace: string): string {
+  const steps = [
+    ...(policies.length > 0 ? [`set \`enforcement: Deny\` in ${listed(policies)}`] : []),
+    ...(byDefault === 'flag' ? ['remove --enforcement from the replicas (the Helm value auditOnly)'] : []),
+    ...(byDefault === 'label'
+      ? [`run \`kubectl label namespace ${ownNamespace} ${enforcementLabel}-\``]
+      : []),
+  ];
+  return `To enforce, ${steps.join(', and ')}.`;
+}

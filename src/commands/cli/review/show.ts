@@ -1,0 +1,64 @@
+/** `lockwarden review show`: explains one rejection. */
+import { LockwardenError, usageError } from '../../../runtime/errors.ts';
+import { findRejection, type FoundRejection } from '../../inspect/review/find-rejection.ts';
+import { storyOf, type Story } from '../shared/story.ts';
+import { printData } from '../../../text/print/data.ts';
+import { painter, takesColour } from '../../../text/print/terminal.ts';
+import { capitalised } from '../../../text/print/words.ts';
+import {
+  processReviewIo,
+  sourceIoOf,
+  sourcesOf,
+  type ReviewIo,
+  type ReviewSourceOptions,
+} from '../shared/review-io.ts';
+import { wrapped } from '../shared/wrap.ts';
+
+export interface ShowOptions extends ReviewSourceOptions {
+  readonly uid: string;
+  readonly output: 'text' | 'json' | 'yaml' | 'policies';
+}
+
+/** LIMIT: the first 32 bits of a uid distinguish a night's refusals. Four characters are accepted to save typing. */
+const uidLengthMin = 4;
+/** LIMIT: the longest title and two spaces. */
+const margin = 11;
+/** LIMIT: shorter or longer lines are hard to read. */
+const [lineMin, lineMax] = [30, 110];
+
+const withoutPolicy = {
+  passes: 'this write needs no policy, because enforcing would not refuse it',
+  none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
+};
+
+/** @throws LockwardenError unless exactly one review's uid starts with `options.uid` */
+export async function reviewShow(options: ShowOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+  const { uid, output } = options;
+  if (uid.length < uidLengthMin) {
+    const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
+    throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
+  }
+  const { rejection, ofLock, ...wayOut } = await findRejection(uid, sourcesOf(options), sourceIoOf(io));
+  const found = { ...storyOf(rejection, ofLock), ...wayOut };
+  if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
+  else if (output !== 'policies') io.stdout.write(printData(found, output));
+  else if (found.wayOut === 'policy') io.stdout.write(found.policy);
+  else throw new LockwardenError('StorageFailed', withoutPolicy[found.wayOut]);
+  return 0;
+}
+
+/** The text around the policy is in comments, so that all of it can be pasted into a file. */
+function wayOutText({ wayOut, policy }: Pick<FoundRejection, 'wayOut' | 'policy'>): string {
+  if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
+  return `${policy}# If the write was right, repeat this command with \`-o policies | kubectl apply -f -\`.\n`;
+}
+
+function renderStory({ headline, chapters }: Story, { stdout, env }: ReviewIo): string {
+  const paint = painter(takesColour(stdout, env));
+  const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
+  const blocks = chapters.map(({ title, sentences, lines = [] }) => {
+    const body = [...wrapped(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];
+    return paint('bold', title.padEnd(margin)) + body.join(`\n${' '.repeat(margin)}`);
+  });
+  return `${paint('bold', headline)}\n\n${blocks.join('\n')}\n`;
+}

@@ -1,0 +1,110 @@
+/** The flags of `serve` and `start`. */
+import { enforcements } from '../../../core/reasons.ts';
+import { logLevels } from '../../../reports/records/log-level.ts';
+import { booleanFlag, defaultOwnNamespace, flag, withWords, type CliCommand } from '../command.ts';
+
+/** Defaults that are only mentioned in a description are applied in src/replica/config.ts. */
+function withServeFlags(command: CliCommand): CliCommand {
+  const general = [
+    flag('--port <port>', 'HTTPS port for reviews').default('9443'),
+    flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
+    flag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
+    flag('--bind-address <ip>', 'address to listen on; if none is given, also all IPv6 addresses').default(
+      '0.0.0.0',
+    ),
+    flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
+    withWords(
+      flag(
+        '--enforcement <enforcement>',
+        'how to handle violations, unless a policy or namespace label sets it; by default Deny',
+      ),
+      enforcements,
+    ),
+    booleanFlag('--inspect-renewals', 'review plain renewals too').default(false),
+    booleanFlag(
+      '--stand-in',
+      'let the API server refuse premature takeovers by itself while lockwarden is down',
+    ).default(true),
+    booleanFlag(
+      '--generate-policies',
+      'write the ValidatingAdmissionPolicies for --stand-in; use false if you apply the output of `lockwarden render`',
+    ).default(true),
+    booleanFlag('--fences', 'write the ValidatingAdmissionPolicies for LockFences').default(false),
+    booleanFlag(
+      '--canary-fails-open',
+      'register the canary with failurePolicy Ignore, as Gardener requires',
+    ).default(false),
+    withWords(flag('--log-level <level>', 'lowest level that is logged'), logLevels).default('info'),
+  ];
+  const replicas = [
+    booleanFlag(
+      '--leader-elect',
+      'elect one replica to manage certificates and registration; by default true, unless --webhook-url is given',
+    ),
+    flag(
+      '--leader-elect-lease-duration <duration>',
+      'how long others wait to replace a silent leader; by default 15s',
+    ),
+    flag(
+      '--leader-elect-renew-deadline <duration>',
+      'how long a leader tries to renew its lease; by default 10s',
+    ),
+    flag('--leader-elect-retry-period <duration>', 'pause between two attempts; by default 2s'),
+    flag('--replica-name <name>', 'name of this replica; by default the host name'),
+    flag(
+      '--shutdown-grace-period <duration>',
+      'time to drain connections; by default 100s, or 2500ms without election',
+    ),
+  ].map((option) => option.helpGroup('Replicas (durations such as 15s):'));
+  const certificates = [
+    flag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); by default 8760h'),
+    flag('--certificate-validity <duration>', 'lifetime of a serving certificate; by default 720h'),
+    flag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; by default 30s'),
+    flag('--retire-after <duration>', 'how long a replaced CA stays trusted; by default 24h'),
+    flag('--tls-secret <name>', 'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them'),
+    flag('--tls-dir <folder>', 'use tls.crt, tls.key and ca.crt from a folder, such as a mounted Secret'),
+    flag('--client-ca-file <file>', 'require a client certificate from one of these CAs on the webhook port'),
+  ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
+
+  command.clusterFlags();
+  command.addOption(
+    flag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
+  );
+  for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
+  // Only the default includes IPv6. A user who gives 0.0.0.0 may have no firewall for it.
+  return command.hook('preAction', () => {
+    if (command.getOptionValueSource('bindAddress') === 'default')
+      command.setOptionValueWithSource('bindAddress', '::', 'implied');
+  });
+}
+
+const serveHelp = `
+Examples:
+  lockwarden serve --kubeconfig ~/.kube/config --context dev --port 9443 --webhook-url https://127.0.0.1:9443
+  LOCKWARDEN_LOG_LEVEL=debug lockwarden serve
+
+Replicas behind the Service \`lockwarden\` elect a leader, which rotates certificates and maintains the
+ValidatingWebhookConfiguration \`lockwarden\`. It remains after they stop. A standalone process (--webhook-url) deletes
+it on exit; if that process was killed, run: kubectl delete validatingwebhookconfiguration lockwarden`;
+
+const startHelp = `
+Examples:
+  lockwarden start                      run a short demo on an embedded kube-apiserver, and keep it running
+  lockwarden start --once               exit after the demo, with 0 only if every step succeeded
+  lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
+                                        guard that cluster
+
+The embedded cluster is always guarded with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
+
+export function addServing(program: CliCommand): void {
+  withServeFlags(program.command('serve'))
+    .description('Serve the admission webhook and register it with the cluster.')
+    .addHelpText('after', serveHelp)
+    .runs(async () => (await import('./serve.ts')).serve);
+
+  withServeFlags(program.command('start'))
+    .description('Guard the cluster of --kubeconfig, or try lockwarden on an embedded one.')
+    .option('--once', 'exit after the demo on the embedded control plane', false)
+    .addHelpText('after', startHelp)
+    .runs(async () => (await import('./start.ts')).start);
+}

@@ -1,0 +1,43 @@
+/** `lockwarden serve`: runs the server until the process is stopped. */
+import { systemClock } from '../../../runtime/clock.ts';
+import { serveConfigOf, type ServeOptions } from '../../../replica/config.ts';
+import { Server } from '../../../replica/serve/server.ts';
+import { createLogging } from '../../../reports/records/logger.ts';
+import { createMetrics } from '../../../replica/metrics/metrics.ts';
+import { untilSignalled } from '../signals.ts';
+
+const standardOutput = 1;
+/** LIMIT: long enough for standard error to drain. The log is already flushed. */
+const lingerMs = 250;
+
+/** Serves until SIGTERM or SIGINT; a second signal stops it immediately. Resolves to the exit code. */
+export async function serve(options: ServeOptions): Promise<number> {
+  const config = serveConfigOf(options);
+  const clock = systemClock();
+  const metrics = createMetrics(clock, { processMetrics: true });
+  const logging = createLogging({
+    level: config.logLevel,
+    fd: standardOutput,
+    pretty: process.stdout.isTTY,
+    onDrop: () => metrics.logLinesDropped.inc(),
+  });
+  const { log } = logging;
+  process.once('exit', () => logging.flush());
+  try {
+    const server = new Server(config, { log, clock, metrics });
+    const { first, second } = untilSignalled();
+    try {
+      const signal = await Promise.race([server.start().then(() => first), first]);
+      log.info({ signal }, 'stopping');
+    } finally {
+      void second.then(() => server.stop());
+      await server.stop();
+    }
+    log.info({}, 'stopped');
+    return 0;
+  } finally {
+    await logging.close();
+    // Anything still pending is waiting for an unresponsive API server, and must not keep the process alive.
+    setTimeout(() => process.exit(), lingerMs).unref();
+  }
+}

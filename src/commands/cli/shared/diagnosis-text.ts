@@ -1,0 +1,123 @@
+/** Prints a diagnosis for people. Pure. */
+import type { Incident, OtherFailures } from '../../../reports/diagnosis/incident.ts';
+import { lockInWords } from '../../../reports/diagnosis/lock-names.ts';
+import type { Source } from '../../inspect/logs/log-evidence.ts';
+import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
+import { printable } from '../../../text/print/text.ts';
+import { counted, instant } from '../../../text/print/words.ts';
+import { coverageLines, isComplete, type Coverage } from '../../../reports/records/coverage.ts';
+import { incidentParagraphs, summaryOf, timeText } from './incident-text.ts';
+
+/** LIMIT: a few lines show a pattern; `-o json` has all. */
+const linesMax = 10;
+
+/** Null: all of them. */
+interface Asked {
+  readonly name: string | null;
+  readonly namespace: string | null;
+  /** Also print the sources, and the remedy of every lock. */
+  readonly isWide?: boolean;
+}
+
+export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
+  const { incidents, otherFailures, writers, sources, coverage, caveats } = report;
+  const { isWide = false } = asked;
+  const isAnswered = incidents.some(({ cause }) => cause !== 'Released');
+  const remedied = lastRemedies(incidents);
+  const stepped = isWide ? remedied : remedied.slice(-1);
+  const paragraphs = [
+    verdictOf(report, asked),
+    ...incidentParagraphs(incidents, colour, stepped),
+    listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
+    listOf(
+      'Writers, where the audit log has no objects:',
+      writers.map(
+        ({ lock, writer, fromMs, toMs, writes }) =>
+          `${lock}: ${writer}, ${counted(writes, 'write')} from ${instant(fromMs)} to ${instant(toMs)}`,
+      ),
+    ),
+    [
+      isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
+      // A result without incidents means little without the time that it covers.
+      ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
+    ].join('\n'),
+    listOf('Not known:', caveats, Infinity),
+    isAnswered ? moreRemedies(remedied.length - stepped.length) : `Next: ${nextStep(report)}`,
+  ];
+  return `${paragraphs
+    .map((each) => each.trim())
+    .filter((each) => each !== '')
+    .join('\n\n')}\n`;
+}
+
+/** For each lock, the incident whose remedy outlasts most, and of those the last. */
+function lastRemedies(incidents: readonly Incident[]): readonly Incident[] {
+  const rank = ({ remedy }: Incident): number => remedy?.durations?.renewDeadlineMs ?? 0;
+  const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
+  const last = new Map(ranked.map((each) => [each.lock, each]));
+  return ranked.filter((each) => last.get(each.lock) === each);
+}
+
+function moreRemedies(count: number): string {
+  return count === 0
+    ? ''
+    : `Next: name a lock, or add -o wide, for the steps for ${counted(count, 'other lock')}.`;
+}
+
+function verdictOf(
+  { incidents, otherFailures, sinceMs, coverage, hasLock }: DiagnosisReport,
+  { name, namespace }: Asked,
+): string {
+  const place = namespace === null ? '' : ` in ${namespace}`;
+  const scope = `${place}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
+  const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
+  if (incidents.some(({ cause }) => cause !== 'Released'))
+    return `${summaryOf(incidents)}${scope}.${incidents.some(({ time }) => timeText(time) !== null) ? ' Times are UTC.' : ''}`;
+  if (failed > 0)
+    return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
+  const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
+  if (hasLock === 'no' && incidents.length === 0)
+    return `There is no ${lock}${place}, and no incident of one is known.`;
+  if (hasLock === 'unknown' && incidents.length === 0)
+    return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
+  const isPartly = sinceMs !== null && coverage !== null && !isComplete(coverage);
+  return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+}
+
+/** Without lockwarden, a cluster shows single incidents, but proves no period free of them. */
+function seenLines(coverage: Coverage): readonly string[] {
+  const { seen, fromMs, toMs } = coverage;
+  return seen.length > 0 || fromMs >= toMs
+    ? coverageLines(coverage)
+    : [
+        `Seen: only single records from ${instant(fromMs)} to ${instant(toMs)}, so there may be more incidents.`,
+      ];
+}
+
+function nextStep({ otherFailures, coverage, caveats, hasLock }: DiagnosisReport): string {
+  if (otherFailures.length > 0) return 'if requests still fail, correct what their error names.';
+  if (hasLock === 'no') return '`lockwarden locks -A` lists the locks that exist.';
+  if (hasLock === 'unknown') return 'ask for the missing rights, or try again.';
+  const isSeen = caveats.length === 0 && (coverage === null || isComplete(coverage));
+  return isSeen
+    ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'
+    : 'to see what is not known, give the logs of that time with --log or --audit-log.';
+}
+
+function failuresText({ lock, count, first, last, message }: OtherFailures): string {
+  const [from, to] = [timeText(first), timeText(last)];
+  const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
+  return `${lockInWords(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
+}
+
+function sourceText({ name, lines, electionLines, otherLines }: Source): string {
+  const other = otherLines === 0 ? '' : `, ${otherLines} more that may tell a cause`;
+  return `${name}: ${counted(lines, 'line')}, ${electionLines} about an election${other}`;
+}
+
+function listOf(title: string, lines: readonly string[], max = linesMax): string {
+  const left = lines.length > max ? [`${lines.length - max} more are left out: -o json`] : [];
+  return lines.length === 0
+    ? ''
+    : [title, ...[...left, ...lines.slice(-max)].map((line) => `  ${printable(line)}`)].join('\n');
+}

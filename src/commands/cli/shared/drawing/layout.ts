@@ -1,0 +1,98 @@
+/** The layout of both the text and the HTML timeline: lanes for holders, ticks at round times, and captions. */
+import { span as duration } from '../../../../core/span.ts';
+import { counted, instant } from '../../../../text/print/words.ts';
+import type { Rejection } from '../../../inspect/logs/entry.ts';
+import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';
+import { lengthOf, type Period } from '../../../../reports/records/coverage.ts';
+import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
+
+interface Lane {
+  readonly label: string;
+  readonly kind: Span['kind'];
+  readonly spans: readonly Span[];
+}
+
+/** LIMIT: more lanes are unreadable. Further holders still appear in the list. */
+const lanesMax = 12;
+
+/** One lane for each of the longest holders, by first appearance. Then one each for the other holders, free spans and unknown spans. */
+export function lanesOf(timeline: Timeline): readonly Lane[] {
+  const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
+  const holders = [...Map.groupBy(held, holderOf)].map(([label, spans]): Lane => ({
+    label,
+    kind: 'held',
+    spans,
+  }));
+  const longest = holders.toSorted((a, b) => lengthOf(b.spans) - lengthOf(a.spans)).slice(0, lanesMax);
+  const others = holders.filter((lane) => !longest.includes(lane));
+  const lanes: Lane[] = [
+    ...holders.filter((lane) => longest.includes(lane)),
+    { label: `${others.length} others`, kind: 'held', spans: others.flatMap(({ spans }) => spans) },
+    { label: 'nobody', kind: 'free', spans: free },
+    { label: 'not known', kind: 'unknown', spans: unknown },
+  ];
+  return lanes.filter(({ spans }) => spans.length > 0);
+}
+
+/** The position of a time in the period, from 0 to 1. */
+export function positionOf({ fromMs, toMs }: Period, atMs: number): number {
+  return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
+}
+
+export function visibleRejections({ rejections, fromMs, toMs }: Timeline): readonly Rejection[] {
+  return rejections.filter(({ atMs, lastMs }) => lastMs >= fromMs && atMs <= toMs);
+}
+
+const [second, minute, hour, day] = [1_000, 60_000, 3_600_000, 86_400_000];
+const tickSteps = [
+  ...[1, 2, 5, 10, 15, 30].map((each) => each * second),
+  ...[1, 2, 5, 10, 15, 30].map((each) => each * minute),
+  ...[1, 2, 3, 6, 12].map((each) => each * hour),
+  ...[1, 2, 7, 14, 30, 90].map((each) => each * day),
+];
+
+/** Round times (UTC) within the period, about `countMax` at most. */
+export function* ticksOf(
+  { fromMs, toMs }: Period,
+  countMax: number,
+): Iterable<[atMs: number, label: string]> {
+  const stepMinMs = (toMs - fromMs) / countMax;
+  const stepMs = tickSteps.find((each) => each >= stepMinMs) ?? Math.ceil(stepMinMs / day) * day;
+  for (let atMs = Math.ceil(fromMs / stepMs) * stepMs; atMs <= toMs; atMs += stepMs) {
+    const time = new Date(atMs).toISOString();
+    yield [atMs, stepMs >= day ? time.slice(5, 10) : time.slice(11, stepMs >= minute ? 16 : 19)];
+  }
+}
+
+/** `-` means that the span reaches the border of the drawing and the time is unknown. */
+export function timesOf(span: Span, timeline: Timeline): Record<'from' | 'to' | 'length', string> {
+  const { kind, fromMs, toMs, isFromKnown, isToKnown } = span;
+  const hasStart = isFromKnown || fromMs > timeline.fromMs;
+  const hasEnd = isToKnown || toMs < timeline.toMs;
+  const end = timeline.isLive && toMs === timeline.toMs ? 'now' : instant(toMs);
+  return {
+    from: hasStart ? `${isFromKnown || kind === 'unknown' ? '' : '<='}${instant(fromMs)}` : '-',
+    to: hasEnd ? `${isToKnown || kind === 'unknown' ? '' : '>='}${end}` : '-',
+    length: hasStart && hasEnd ? duration(toMs - fromMs) : '-',
+  };
+}
+
+export function holderOf({ kind, holder, cause }: Span): string {
+  if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
+  return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
+}
+
+export function summaryOf({ spans, rejections, fromMs, toMs }: Timeline): string {
+  const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
+  const freeMs = lengthOf(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
+  const refused = countWrites(
+    rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
+  );
+  return [
+    duration(toMs - fromMs),
+    counted(new Set(held.map(holderOf)).size, 'holder'),
+    `${refused} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been refused' : 'refused'}`,
+    ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
+    ...(lengthOf(unknown) > 0 ? [`not known for ${duration(lengthOf(unknown))}`] : []),
+  ].join(', ');
+}

@@ -1,0 +1,52 @@
+/** Prints the findings of locks for people. Locks with the same evidence share a line, and each remedy is given once. Pure. */
+import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
+import type { LockFinding } from '../../history/lock-findings.ts';
+import type { Paint, Style } from '../../../text/print/terminal.ts';
+import { counted } from '../../../text/print/words.ts';
+
+/** LIMIT: three names of 60 characters fit on a screen; the table has the others. */
+const namedMax = 3;
+
+export interface NamedFindings {
+  readonly name: string;
+  readonly findings: readonly LockFinding[];
+}
+
+/** The most severe findings come first. */
+export function findingLines(locks: readonly NamedFindings[], paint: Paint): readonly string[] {
+  const all = locks.flatMap(({ name, findings }) => findings.map((finding) => ({ name, ...finding })));
+  return findingCodes.flatMap((code) => {
+    const found = all.filter((each) => each.code === code);
+    const lines = [...Map.groupBy(found, ({ message }) => message)].map(([message, group]) => {
+      const painted = paint(styleOf(code), code);
+      return group.length <= namedMax
+        ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
+        : `${painted} on each of ${counted(group.length, 'lock')}: ${message}`;
+    });
+    return [...lines, ...remedyLines(found[0]), ...policyLines(found)];
+  });
+}
+
+export function remedyLines(finding: LockFinding | undefined): readonly string[] {
+  return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
+}
+
+/** The policies are not indented, so that they can be copied. */
+export function policyLines(findings: readonly LockFinding[]): readonly string[] {
+  const policies = findings.flatMap(({ policy }) => policy ?? []);
+  return policies.length === 0 ? [] : ['', policies.join('---\n')];
+}
+
+/** Red means that nobody leads, or several do. */
+export function styleOf(code: FindingCode): Style {
+  return ['expired', 'no-candidate', 'shared-identity', 'pod-gone'].includes(code) ? 'red' : 'yellow';
+}
+
+/** One line for all locks that are unguarded on purpose; empty if there are none. */
+export function unguardedLine(locks: readonly { readonly namespace: string }[]): string {
+  if (locks.length === 0) return '';
+  const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];
+  const places = groups.slice(0, namedMax + 1).map(([namespace, { length }]) => `${length} in ${namespace}`);
+  const more = groups.length > places.length ? ', and more' : '';
+  return `Unguarded on purpose (-o wide lists them): ${places.join(', ')}${more}.`;
+}

@@ -1,0 +1,132 @@
+/** Prints incidents for people. Those with a common cause are shown together. Pure. */
+import { leaderlessOf, type Incident } from '../../../reports/diagnosis/incident.ts';
+import { lockInWords } from '../../../reports/diagnosis/lock-names.ts';
+import { priceOfDurations } from '../../../reports/diagnosis/remedy/durations.ts';
+import { isUndated } from '../../../reports/diagnosis/timing.ts';
+import { painter, type Style } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { counted, instant } from '../../../text/print/words.ts';
+
+/** LIMIT: a few lines show a pattern; `-o json` has all. */
+const linesMax = 8;
+/** LIMIT: nobody reads more. Beyond it, all incidents of one cause share a paragraph. */
+const paragraphsMax = 25;
+
+/** A paragraph for each group: faults in the order of their latest incident, then the orderly handovers. `stepped` get their remedy's steps. */
+export function incidentParagraphs(
+  incidents: readonly Incident[],
+  colour: boolean,
+  stepped: readonly Incident[] = [],
+): readonly string[] {
+  const grouped = (keyOf: (each: Incident) => string): Incident[][] => [
+    ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
+  ];
+  const orderOf = (group: readonly Incident[]): string => {
+    const { cause, time = '', ledAgain } = group.at(-1) ?? {};
+    // A theft and the end of the thief's term may begin in the same second.
+    return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
+  };
+  const all = grouped(({ group }) => group);
+  const groups = all.length <= paragraphsMax ? all : grouped(() => '');
+  return groups
+    .sort((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1))
+    .map((group) => paragraphOf(group, colour, new Set(stepped)));
+}
+
+/** Null for a log without times. */
+export function timeText(time: string): string | null {
+  const ms = Date.parse(time);
+  return isUndated(ms) ? null : instant(ms);
+}
+
+function adviceLine({ cause, advice, remedy }: Incident): string {
+  // The advice ends with the summary of the remedy, which gets a line of its own.
+  const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
+  return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
+}
+
+function summaryLines(remedy: Incident['remedy'], price = ''): readonly string[] {
+  if (remedy?.summary == null) return [];
+  return [
+    remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${price}`,
+  ];
+}
+
+/** The whole remedy of each of `stepped`, or else the durations for the last incident. */
+function remedyLines(group: readonly Incident[], stepped: ReadonlySet<Incident>): readonly string[] {
+  const shown = group.filter((each) => stepped.has(each));
+  if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${priceOfDurations}`);
+  const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
+  return shown.flatMap(({ lock, remedy }) => [
+    ...(hasOneLock ? [] : [`For ${lockInWords(lock)}:`]),
+    ...summaryLines(remedy),
+    // A command stands on lines of its own, so that it can be copied.
+    ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
+      `${index + 1}. ${text}`,
+      ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
+    ]),
+  ]);
+}
+
+function paragraphOf(group: readonly Incident[], colour: boolean, stepped: ReadonlySet<Incident>): string {
+  const last = group.at(-1);
+  if (last === undefined) return '';
+  const { cause } = last;
+  const style: Style =
+    cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
+  const count =
+    group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
+  const locks = new Set(group.map(({ lock }) => lock));
+  const isOneGroup = group.every((each) => each.group === last.group);
+  const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
+  const lineOf = (each: Incident): string => {
+    const parts = [each.lock === subject ? null : lockInWords(each.lock), leaderlessOf(each)];
+    return `${timeText(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
+  };
+  const since = timeText(group[0]?.time ?? last.time);
+  const details =
+    cause === 'Released'
+      ? []
+      : [
+          ...(group.length === 1 ? [] : ['The last one:']),
+          ...last.evidence.map((each) => `- ${each}`),
+          adviceLine(last),
+          ...remedyLines(group, stepped),
+        ];
+  const lines = [
+    ...(group.length > linesMax
+      ? [
+          `${group.length - linesMax} earlier ones${since === null ? '' : ` since ${since}`} are left out: -o json`,
+        ]
+      : []),
+    ...group
+      .slice(-linesMax)
+      .map(lineOf)
+      .filter((line) => line !== ''),
+    ...details,
+  ];
+  const title = `${painter(colour)(style, cause)}: ${printable(subject === last.lock ? lockInWords(subject) : subject)}${count}`;
+  return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
+}
+
+/** The paragraphs for the report of another command; none if no leader was lost. */
+export function lostLeaders(incidents: readonly Incident[] = [], colour = false): readonly string[] {
+  if (incidents.length === 0) return [];
+  const paragraphs = incidentParagraphs(incidents, colour);
+  const more =
+    paragraphs.length > linesMax
+      ? ` The latest ${linesMax} causes follow; \`lockwarden diagnose\` shows all.`
+      : '';
+  return [`Leaders were lost: ${summaryOf(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
+}
+
+export function summaryOf(incidents: readonly Incident[]): string {
+  const faults = incidents.filter(({ cause }) => cause !== 'Released');
+  const handovers = incidents.length - faults.length;
+  const locks = new Set(faults.map(({ lock }) => lock)).size;
+  const found =
+    faults.length === 0
+      ? 'No incident'
+      : `${counted(faults.length, 'incident')} on ${counted(locks, 'lock')}`;
+  return handovers === 0 ? found : `${found}, and ${counted(handovers, 'orderly handover')}`;
+}

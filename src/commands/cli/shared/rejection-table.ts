@@ -1,0 +1,131 @@
+/** Prints rejections as a table, JSON, YAML or CSV. Pure. */
+import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { printItem } from '../../../text/print/data.ts';
+import { instant } from '../../../text/print/words.ts';
+import { durationCell, nothing } from '../../../text/print/cells.ts';
+import { Table, type Column, type TableOptions } from '../../../text/print/table.ts';
+import type { Rejection } from '../../inspect/logs/entry.ts';
+import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/logs/rejections.ts';
+import { printable } from '../../../text/print/text.ts';
+import { painter, type Style } from '../../../text/print/terminal.ts';
+
+export type ReviewFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
+
+export interface TableLayout {
+  readonly colour: boolean;
+  /** The width of the terminal; null: the wide table. */
+  readonly width: number | null;
+}
+
+type SizedColumn = readonly [title: string, cell: (rejection: Rejection) => string, width: number];
+
+/** The number is the column's fixed width with `--follow`. */
+const table: readonly SizedColumn[] = [
+  ['TIME', ({ atMs }) => instant(atMs), 20],
+  ['LOCK', ({ record }) => lockOfRecord(record), 22],
+  ['HOLDER', ({ record }) => record.holder ?? nothing, 24],
+  ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? nothing, 24],
+  ['WHO', ({ record }) => writerOf(record), 16],
+  ['REASON', ({ record }) => record.reason, 19],
+  ['OUTCOME', outcomeOf, 8],
+  ['COUNT', ({ record }) => String(record.count), 5],
+];
+
+const wide: readonly SizedColumn[] = [
+  ...table,
+  ['LAST', ({ lastMs }) => instant(lastMs), 20],
+  ['RULE', ({ record }) => record.rule, 4],
+  ['POLICY', ({ record }) => record.policy, 24],
+  ['EVIDENCE', ({ record }) => record.evidence, 8],
+  ['ELAPSED', ({ record }) => bounds(record.elapsedMinMs, record.elapsedMaxMs), 16],
+  ['REMAINING', ({ record }) => bounds(record.remainingMinMs, record.remainingMaxMs), 16],
+  ['REPLICA', ({ record }) => record.instance || nothing, 24],
+  ['UID', ({ record }) => record.reviewUid || nothing, 36],
+];
+
+/** The pod that wrote matters most. The holders are left out if a terminal has no room for them. */
+const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
+
+export function rejectionsCsv(rejections: readonly Rejection[]): string {
+  return csvHeader + rejections.map(csvRow).join('');
+}
+
+/** The table alone, without a final newline. */
+export function rejectionTable(rows: readonly Rejection[], { colour, width }: TableLayout): string {
+  const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
+    const styled = columns.map(([title, cell]): Column<Rejection> =>
+      cell === outcomeOf ? [title, cell, outcomeStyle] : [title, cell],
+    );
+    return new Table(styled, options).print(rows).trimEnd();
+  };
+  if (width === null) return print(wide, { colour, textMax: Infinity });
+  const fits = (columns: readonly SizedColumn[]): boolean =>
+    print(columns, {})
+      .split('\n')
+      .every((line) => line.length <= width);
+  const columns = [table, table.filter(([title]) => title !== 'HOLDER'), narrow].find(fits) ?? tight(rows);
+  return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
+}
+
+/** Makes room for the lock and the writer. The period above the table has the whole date. */
+function tight(rows: readonly Rejection[]): readonly SizedColumn[] {
+  const days = new Set(rows.map(({ atMs }) => instant(atMs).slice(0, 'YYYY-MM-DD'.length)));
+  const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
+  const time: SizedColumn = ['TIME', ({ atMs }) => instant(atMs).slice(from), 0];
+  const hasRepeats = rows.some(({ record }) => record.count > 1);
+  return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
+}
+
+/** The printer for `--follow`. Its columns have fixed widths, because the header is printed before any row is known. */
+export function streamPrinter(
+  format: ReviewFormat,
+  colour: boolean,
+): { header: string; row: (rejection: Rejection) => string } {
+  if (format === 'csv') return { header: csvHeader, row: csvRow };
+  if (format === 'json' || format === 'yaml')
+    return { header: '', row: ({ record }) => printItem(record, format) };
+  const paint = painter(colour);
+  const columns = format === 'wide' ? wide : narrow;
+  const titles = columns.map(([title, , width]) => title.padEnd(width));
+  const row = (rejection: Rejection): string => {
+    const cells = columns.map(([, cell, width]) => {
+      const text = printable(cell(rejection)).padEnd(width);
+      return cell === outcomeOf ? paint(outcomeStyle(rejection), text) : text;
+    });
+    return `${cells.join('  ').trimEnd()}\n`;
+  };
+  return { header: `${paint('bold', titles.join('  ').trimEnd())}\n`, row };
+}
+
+export function outcomeStyle({ record }: Pick<Rejection, 'record'>): Style {
+  return outcomeStyles[record.enforcement];
+}
+
+/** Formats a range of durations, such as `1s..2s` or `>=1s`. */
+export function bounds(min: number | null, max: number | null): string {
+  if (min === null) return nothing;
+  const [from, to] = [durationCell(min), durationCell(max)];
+  if (max === null) return `>=${from}`;
+  return from === to ? from : `${from}..${to}`;
+}
+
+const csvHeader =
+  'firstSeen,lastSeen,count,enforcement,lockKind,namespace,name,lockUid,operation,transition,holder,' +
+  'wouldBeHolder,requester,pod,podUid,rule,reason,alsoViolated,policy,detail,evidence,elapsedMinMs,' +
+  'elapsedMaxMs,leaseDurationMs,remainingMinMs,remainingMaxMs,dryRun,instance,reviewUid\r\n';
+const csvKeys = csvHeader.trimEnd().split(',');
+
+function csvRow({ record }: Pick<Rejection, 'record'>): string {
+  return `${csvKeys.map((key) => csvCell(record[key])).join(',')}\r\n`;
+}
+
+/**
+ * Spreadsheets treat cells that start with certain characters as formulas, so these get an apostrophe. Only text is quoted.
+ * SOURCE: https://owasp.org/www-community/attacks/CSV_Injection
+ */
+function csvCell(value: unknown): string {
+  const text = Array.isArray(value) ? value.join(' ') : value;
+  if (typeof text !== 'string') return text === null ? '' : JSON.stringify(text);
+  const safe = /^[\s'"]*[=+\-@|%＝＋－＠]/.test(text) ? `'${text}` : text;
+  return `"${safe.replaceAll('"', '""')}"`;
+}

@@ -1,0 +1,28 @@
+/** The parts that the tables of `replay` and `preflight` have in common. */
+import { counted, instant } from '../../../text/print/words.ts';
+
+/** Joins the paragraphs that are not empty, with a final newline. */
+export function paragraphs(texts: readonly string[]): string {
+  return texts.flatMap((text) => (text === '' ? [] : `${text.trimEnd()}\n`)).join('\n');
+}
+
+export function caveatsParagraph(caveats: readonly string[]): string {
+  return caveats.length === 0
+    ? ''
+    : ['Bear in mind:', ...caveats.map((caveat) => `  * ${caveat}.`)].join('\n');
+}
+
+interface LogExtent {
+  readonly lines: number;
+  readonly from: number | string | null;
+  readonly to: number | string | null;
+}
+
+export function seenInLog(name: string, { lines, from, to }: LogExtent): string {
+  const period = from === null || to === null ? '' : `, from ${wholeSeconds(from)} to ${wholeSeconds(to)}`;
+  return `Seen in ${counted(lines, 'line')} of ${name}${period}`;
+}
+
+export function wholeSeconds(time: number | string): string {
+  return instant(new Date(time).getTime());
+}

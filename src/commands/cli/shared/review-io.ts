@@ -1,0 +1,55 @@
+/** The options and I/O that the `lockwarden review` commands share. */
+import { addAbortSignal } from 'node:stream';
+import { namespaceOf } from '../../../replica/config.ts';
+import { usageError } from '../../../runtime/errors.ts';
+import type { LogSources, SourceIo } from '../../inspect/logs/sources/options.ts';
+import { durationMs } from '../../../policy/duration.ts';
+import { printable } from '../../../text/print/text.ts';
+import { processIo, type Io } from '../io.ts';
+
+/** Selects the logs or replicas to read. flags.ts describes each option. */
+export interface ReviewSourceOptions extends Omit<LogSources, 'sinceMs'> {
+  readonly since?: string;
+}
+
+export interface ReviewIo extends Omit<Io, 'stdin'> {
+  /** Ends early when `signal` aborts. */
+  readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
+  readonly stdinIsTerminal: boolean;
+}
+
+export function processReviewIo(): ReviewIo {
+  return { ...processIo(), stdin: readStdin, stdinIsTerminal: process.stdin.isTTY };
+}
+
+async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, void> {
+  try {
+    yield* addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>;
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+/** LIMIT: a year; no log is kept for longer, and the API server takes whole seconds in 64 bits. */
+const sinceMsMax = 366 * 24 * 3_600_000;
+
+/** `--since` in milliseconds, or null if it was not given. */
+export function parseSince(text: string | undefined): number | null {
+  if (text === undefined) return null;
+  const days = /^(\d{1,3})d$/.exec(text)?.[1];
+  const ms = days === undefined ? durationMs(text) : Number(days) * 24 * 3_600_000;
+  if (ms !== null && ms > 0 && ms <= sinceMsMax) return ms;
+  throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
+}
+
+/** @throws LockwardenError for an invalid namespace or duration */
+export function sourcesOf({ since, ...options }: ReviewSourceOptions): LogSources {
+  const namespace = options.namespace === undefined ? undefined : namespaceOf(options.namespace);
+  const lockwardenNamespace = namespaceOf(options.lockwardenNamespace);
+  return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
+}
+
+/** Caveats go to standard error, so that they are seen with every output format. */
+export function sourceIoOf(io: ReviewIo): SourceIo {
+  return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
+}

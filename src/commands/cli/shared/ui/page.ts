@@ -1,0 +1,322 @@
+/**
+ * The pages of `lockwarden ui`: all locks, and one of them. Pure.
+ *
+ * INVARIANT: every text goes through `escape`: names and identities are untrusted.
+ */
+import { span } from '../../../../core/span.ts';
+import { findingCodes } from '../../../history/finding-codes.ts';
+import { problemsOf as seriousFindings } from '../../../history/lock-rows.ts';
+import { counted, instant } from '../../../../text/print/words.ts';
+import { drawCoverage, drawFigure, drawLegend, drawStrip, escape, spanTable } from '../drawing/html.ts';
+import { lanesOf, visibleRejections } from '../drawing/layout.ts';
+import type { LockName, Rejection } from '../../../inspect/logs/entry.ts';
+import { outcomeOf, outcomes, writerOf } from '../../../inspect/logs/rejections.ts';
+import { storyOf } from '../story.ts';
+import type { Timeline } from '../../../inspect/logs/timeline.ts';
+import { coverageOf, type Period } from '../../../../reports/records/coverage.ts';
+import { banner, withCode } from './banner.ts';
+import type { ShownLock, Snapshot } from '../../../inspect/ui/live-locks.ts';
+import { periodOf, redrawEveryMs, timelineIn, windowDefault, windowMs, windows } from './period.ts';
+
+/** LIMIT: a few screens; the next page has more. */
+const pageLength = 50;
+/** LIMIT: `lockwarden review` shows the remaining refusals of a lock. */
+const refusalsMax = 100;
+
+/** LIMIT: pods of one application have names that differ in the last 5 characters: these are never cut off. */
+const tailLength = 8;
+
+/** The filters in the page's address. Unknown values are ignored. */
+interface Query {
+  readonly lock: string;
+  readonly holder: string;
+  readonly problem: string;
+  readonly window: string;
+  readonly page: number;
+}
+
+function parseQuery(params: URLSearchParams): Query {
+  const text = (key: string): string => (params.get(key) ?? '').trim();
+  return {
+    lock: text('lock').toLowerCase(),
+    holder: text('holder').toLowerCase(),
+    problem: text('problem'),
+    window: Object.hasOwn(windows, text('for')) ? text('for') : windowDefault,
+    page: Math.max(1, Math.floor(Number(text('page'))) || 1),
+  };
+}
+
+function urlOf(path: string, query: Query, more: Readonly<Record<string, string>> = {}): string {
+  const { window, page, ...filters } = query;
+  const when = window === windowDefault ? '' : window;
+  const all = { ...filters, for: when, page: page === 1 ? '' : String(page), ...more };
+  const params = new URLSearchParams(Object.entries(all).filter(([, value]) => value !== '')).toString();
+  return params === '' ? path : `${path}?${params}`;
+}
+
+function pathOf({ lockKind, namespace, name }: LockName): string {
+  return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
+}
+
+/** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
+function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Query): readonly string[] {
+  const sinceMs = nowMs - windowMs(query.window);
+  const found = entries.map(
+    (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomes[each.record.enforcement],
+  );
+  const violations = Object.values(outcomes).filter((each) => found.includes(each));
+  return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
+}
+
+/** The number of problems, as `lockwarden status` counts them. A refusal is none: it shows that protection works. */
+const countProblems = ({ lock: { row } }: LockWithProblems): number =>
+  row === null ? 0 : seriousFindings(row).length;
+
+const isNoteworthy = (problem: string): boolean => problem !== 'unguarded';
+
+interface LockWithProblems {
+  readonly lock: ShownLock;
+  readonly problems: readonly string[];
+}
+
+/** The page of all locks that match the filters, those with problems first. */
+export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
+  const query = parseQuery(params);
+  const searched = snapshot.locks
+    .filter((lock) => matchesSearch(lock, query))
+    .map((lock): LockWithProblems => ({ lock, problems: problemsOf(lock, snapshot, query) }));
+  const matching = searched
+    .filter((found) => hasProblem(found, query.problem))
+    .sort(
+      (a, b) =>
+        countProblems(b) - countProblems(a) ||
+        b.problems.filter(isNoteworthy).length - a.problems.filter(isNoteworthy).length,
+    );
+  const pages = Math.max(1, Math.ceil(matching.length / pageLength));
+  const page = Math.min(query.page, pages);
+  const shown = matching.slice((page - 1) * pageLength, page * pageLength);
+  const period = periodOf(
+    shown.map(({ lock }) => lock),
+    query.window,
+    snapshot.nowMs,
+  );
+  const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, period, query)).join('\n');
+  const title = titleOf(searched);
+  return document(
+    title,
+    snapshot,
+    `${filters(query)}
+<div id="live">
+<h1>${title}</h1>
+${problemLinks(searched, query)}
+${seenIn(snapshot, query)}
+${notes(snapshot)}
+<div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${span(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
+<ol class="locks">
+${rows}
+</ol>
+${matching.length === 0 ? '<p class="empty">No lock matches these filters.</p>' : ''}
+${pager(matching.length, page, pages, query)}
+</div>
+<footer><kbd>/</kbd> search <kbd>j</kbd> <kbd>k</kbd> next and previous <kbd>Enter</kbd> open <kbd>Esc</kbd> back</footer>`,
+  );
+}
+
+function titleOf(found: readonly LockWithProblems[]): string {
+  const locks = found.filter(({ lock }) => lock.row !== null).length;
+  const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
+  if (locks === 0) return 'No locks';
+  return `${counted(locks, 'lock')}, ${problems === 0 ? 'no problems' : counted(problems, 'problem')}`;
+}
+
+function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
+  if (!`${namespace}/${name}`.toLowerCase().includes(query.lock)) return false;
+  if (query.holder === '') return true;
+  const holders = entries.flatMap(({ kind, record }) => [
+    record.holder,
+    kind === 'rejection' ? record.wouldBeHolder : null,
+  ]);
+  return [now.holder, ...holders].some((each) => each?.toLowerCase().includes(query.holder));
+}
+
+function hasProblem(found: LockWithProblems, problem: string): boolean {
+  if (problem === '') return true;
+  return problem === 'any' ? countProblems(found) > 0 : found.problems.includes(problem);
+}
+
+function filters({ lock, holder, problem, window }: Query): string {
+  const input = (label: string, name: string, value: string, example: string): string =>
+    `<label>${label} <input name="${name}" type="search" value="${escape(value)}" placeholder="${example}" autocomplete="off" spellcheck="false"></label>`;
+  const times = Object.entries(windows).map(
+    ([key, [, name]]) => `<option value="${key}"${key === window ? ' selected' : ''}>${name}</option>`,
+  );
+  return `<form role="search">
+${input('Namespace or lock', 'lock', lock, 'team/orders')}
+${input('Holder', 'holder', holder, 'orders-0')}
+<label>Time <select name="for">${times.join('')}</select></label>
+<input name="problem" type="hidden" value="${escape(problem)}">
+<button>Show</button>
+</form>`;
+}
+
+/** A filter link for each problem, with the number of affected locks. */
+function problemLinks(found: readonly LockWithProblems[], query: Query): string {
+  const links = ['', 'any', ...Object.values(outcomes), ...findingCodes].map((problem) => {
+    const name = problem === 'any' ? 'any problem' : problem || 'all';
+    const count = found.filter((each) => hasProblem(each, problem)).length;
+    const current = problem === query.problem;
+    if (count === 0 && !current && problem !== '') return '';
+    const address = urlOf('/', { ...query, problem, page: 1 });
+    return `<a class="${problem}" href="${escape(address)}"${current ? ' aria-current="true"' : ''}>${name} <b>${count}</b></a>`;
+  });
+  return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
+}
+
+/** The part of the chosen time window for which refusals are known. */
+function seenIn({ seen, nowMs }: Snapshot, { window }: Query): string {
+  const toMs = nowMs - (nowMs % redrawEveryMs);
+  return drawCoverage(coverageOf({ fromMs: toMs - windowMs(window), toMs }, seen));
+}
+
+function notes({ caveats }: Snapshot): string {
+  if (caveats.length === 0) return '';
+  const items = caveats.map((caveat) => `<li>${escape(caveat)}</li>`).join('');
+  return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
+}
+
+function lockRow(lock: ShownLock, problems: readonly string[], period: Period, query: Query): string {
+  const { lockKind, namespace, name, now, row } = lock;
+  const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
+  const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
+  return `<li><a href="${escape(urlOf(pathOf(lock), query))}">
+<span class="name"><b>${escape(name)}</b><small>${escape(lockKind.toLowerCase())} in ${escape(namespace)}</small></span>
+<span class="holder${now.holder === null ? ' none' : ''}" title="${escape(holder)}"><span>${escape(holder.slice(0, -tailLength))}</span><span>${escape(holder.slice(-tailLength))}</span></span>
+<span class="chips">${chips}</span>
+${drawStrip(timelineIn(lock, period))}</a></li>`;
+}
+
+function pager(count: number, page: number, pages: number, query: Query): string {
+  if (pages === 1) return '';
+  const link = (to: number, text: string, rel: string): string =>
+    to < 1 || to > pages
+      ? ''
+      : `<a rel="${rel}" href="${escape(urlOf('/', { ...query, page: to }))}">${text}</a>`;
+  const first = (page - 1) * pageLength + 1;
+  const last = Math.min(count, page * pageLength);
+  return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
+}
+
+/** The page of one lock, with its history and the selected refusal (by default the newest). Null if there is no such lock. */
+export function lockPage(snapshot: Snapshot, path: string, params: URLSearchParams): string | null {
+  const lock = snapshot.locks.find((each) => pathOf(each) === path);
+  if (lock === undefined) return null;
+  const query = parseQuery(params);
+  const history = timelineIn(lock, periodOf([lock], query.window, snapshot.nowMs));
+  const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
+  const refusals = history.rejections.toReversed();
+  const selected = refusals.find(({ record }) => record.reviewUid === params.get('refusal')) ?? refusals[0];
+  return document(
+    `${lock.name} in ${lock.namespace}`,
+    snapshot,
+    `<p class="back"><a rel="up" href="${escape(urlOf('/', query))}">All locks</a></p>
+<div id="live">
+<h1>${escape(lock.name)} <small>${escape(lock.lockKind.toLowerCase())} in ${escape(lock.namespace)}</small></h1>
+<p class="state">${stateOf(lock, snapshot)}</p>
+${findings(lock)}
+${seenIn(snapshot, query)}
+${notes(snapshot)}
+<div class="wide">${drawFigure(history, linkTo)}</div>
+${narrowFigure(history)}
+${selected === undefined ? '<p class="none">No refusals in the time that was seen.</p>' : refusalSection(refusals, selected, lock, linkTo)}
+<h2>Holders</h2>
+${spanTable(history)}
+</div>`,
+  );
+}
+
+/** The drawing for a phone: each lane has its label above it, so nothing scrolls out of view. */
+function narrowFigure(history: Timeline): string {
+  const lanes = lanesOf(history).map(
+    ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
+  );
+  const refusals =
+    visibleRejections(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
+  const items = [...lanes, ...refusals].map(
+    ([label, lane]) => `<li><small>${escape(label)}</small>${drawStrip(lane)}</li>`,
+  );
+  const scale = `<p><span>${span(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
+  return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
+}
+
+function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: Snapshot): string {
+  if (row === null) return 'This lock does not exist any more.';
+  if (holder === null) return 'Nobody holds this lock.';
+  const since =
+    sinceMs === null ? '' : ` since ${instant(sinceMs)}, for ${span(Math.max(0, nowMs - sinceMs))}`;
+  const lease = row.leaseDurationMs === null ? '' : ` Its lease lasts ${span(row.leaseDurationMs)}.`;
+  return `Held by <b>${escape(holder)}</b>${since}.${lease}`;
+}
+
+function findings({ row }: ShownLock): string {
+  const items = row?.findings.map(
+    ({ code, message }) => `<li><i class="${code}">${code}</i> ${escape(message)}</li>`,
+  );
+  return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
+}
+
+function refusalSection(
+  refusals: readonly Rejection[],
+  selected: Rejection,
+  { entries }: ShownLock,
+  linkTo: (reviewUid: string) => string,
+): string {
+  const items = refusals.slice(0, refusalsMax).map((each) => {
+    const { record, atMs } = each;
+    const current = each === selected ? ' aria-current="true"' : '';
+    const times = record.count === 1 ? '' : `, ${record.count} times`;
+    return `<li><a href="${escape(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escape(record.reason)}</b><small>${instant(atMs)}<br>${escape(`${outcomeOf(each)}${times}, by ${writerOf(record)}`)}</small></a></li>`;
+  });
+  const { chapters } = storyOf(selected, entries);
+  const definitions = chapters.map(({ title, sentences, lines = [] }) => {
+    // The first sentence of the rule is enough. The others quote the specification, and repeat the chapters before it.
+    const text =
+      title === 'Rule'
+        ? `${withCode(sentences[0] ?? '')} (${escape(selected.record.rule)})`
+        : sentences.map(withCode).join(' ');
+    return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre>${escape(line)}</pre>`).join('')}</dd>`;
+  });
+  return `<section class="refusals"><ol>${items.join('')}</ol>
+<article id="story"><h2>${escape(selected.record.reason)} <small>${outcomeOf(selected)}, ${instant(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
+}
+
+/** A padlock. */
+const logo =
+  '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
+
+function document(title: string, { context, protection }: Snapshot, body: string): string {
+  return `<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark">
+<title>${escape(title)} - lockwarden</title>
+<link rel="icon" href="data:image/svg+xml,${encodeURIComponent(logo)}">
+<link rel="stylesheet" href="/style.css">
+<script src="/live.js" defer></script>
+</head>
+<body>
+<header><a href="/">${logo}lockwarden</a><span class="context">${escape(context)}</span><span id="status" role="status"></span></header>
+<main>
+${banner(protection)}
+${body}
+</main>
+</body>
+</html>
+`;
+}
+
+export function notFoundPage(snapshot: Snapshot): string {
+  const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
+  return document('Not found', snapshot, body);
+}

@@ -1,0 +1,53 @@
+/** The time range that a page draws. Pure. */
+import { timelineOf, type Timeline } from '../../../inspect/logs/timeline.ts';
+import type { Period } from '../../../../reports/records/coverage.ts';
+import { pastMs, type ShownLock } from '../../../inspect/ui/live-locks.ts';
+
+/** By their name in the address. `auto` is at most an hour, and begins with the oldest event in it. */
+export const windows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
+  auto: [3_600_000, 'Fit to events'],
+  '5m': [300_000, 'Last 5 minutes'],
+  '15m': [900_000, 'Last 15 minutes'],
+  '1h': [3_600_000, 'Last hour'],
+  '6h': [21_600_000, 'Last 6 hours'],
+  '24h': [pastMs, 'Last 24 hours'],
+};
+export const windowDefault = 'auto';
+
+export const windowMs = (window: string): number => windows[window]?.[0] ?? pastMs;
+
+/** LIMIT: a drawing that moves more often is distracting. */
+export const redrawEveryMs = 5_000;
+/** LIMIT: a fitted range grows in steps of this size, so that its scale is steady. */
+const stepMs = 30_000;
+/** LIMIT: the API server cuts the creation time to seconds, and the log has the time of the review before it. */
+const creationSlackMs = 3_000;
+
+export function periodOf(locks: readonly ShownLock[], window: string, nowMs: number): Period {
+  const toMs = Math.ceil(nowMs / redrawEveryMs) * redrawEveryMs;
+  const fromMs = toMs - windowMs(window);
+  const oldestMs = locks
+    .flatMap(({ createdMs, now, entries }) => [
+      createdMs,
+      now.sinceMs,
+      now.expiredMs,
+      ...entries.map(({ atMs }) => atMs),
+    ])
+    .reduce<number>(
+      (oldest, atMs) => (atMs != null && atMs >= fromMs ? Math.min(oldest, atMs) : oldest),
+      Infinity,
+    );
+  if (window !== 'auto' || oldestMs === Infinity) return { fromMs, toMs };
+  const steps = Math.ceil((Math.max(0, toMs - oldestMs) + redrawEveryMs) / stepMs);
+  return { fromMs: Math.max(fromMs, toMs - steps * stepMs), toMs };
+}
+
+/** Nothing is drawn before a lock was created, unless the logs show an earlier object of that name. */
+export function timelineIn(
+  { entries, now, observed, createdMs = null, ...lock }: ShownLock,
+  period: Period,
+): Timeline {
+  const isFirst = createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
+  const fromMs = isFirst ? Math.max(period.fromMs, createdMs) : period.fromMs;
+  return { ...timelineOf(lock, entries, { ...period, fromMs }, now, observed), fromMs: period.fromMs };
+}

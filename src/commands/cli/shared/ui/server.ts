@@ -1,0 +1,80 @@
+/** Serves the live page of `ui` and `start`, with the permissions of the user's kubeconfig. */
+import { createServer, type IncomingMessage } from 'node:http';
+import { portOf } from '../../../../replica/config.ts';
+import { messageOf } from '../../../../runtime/errors.ts';
+import { printable } from '../../../../text/print/text.ts';
+import { listenOn } from '../../../../replica/webhook/listen.ts';
+import { sourceIoOf, sourcesOf, type ReviewIo, type ReviewSourceOptions } from '../review-io.ts';
+import { script, style } from './assets.ts';
+import { LiveLocks } from '../../../inspect/ui/live-locks.ts';
+import { lockPage, locksPage, notFoundPage } from './page.ts';
+
+export interface UiOptions extends Omit<ReviewSourceOptions, 'cluster' | 'previous' | 'since'> {
+  readonly port: string;
+}
+
+export interface ServedUi {
+  readonly url: string;
+  /** Rejects when no locks can be watched any more. */
+  readonly watching: Promise<unknown>;
+  stop(): Promise<void>;
+}
+
+/** Refusals are read from the logs of the cluster, unless files or `live` name another source. */
+export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Promise<ServedUi> {
+  const portNumber = portOf('--port', port);
+  const cluster = options.files.length === 0 && options.live !== true;
+  const locks = await LiveLocks.start(sourcesOf({ ...options, cluster, previous: false }), sourceIoOf(io));
+  const server = createServer((request, response) => {
+    answer(locks, request).then(
+      ([status, type, body]) =>
+        response.writeHead(status, { ...headers, 'Content-Type': `text/${type}; charset=utf-8` }).end(body),
+      (error: unknown) => {
+        io.stderr.write(`lockwarden: ${printable(messageOf(error))}\n`);
+        response.writeHead(500, headers).end();
+      },
+    );
+  });
+  const stop = async (): Promise<void> => {
+    server.close();
+    server.closeAllConnections();
+    await locks.stop();
+  };
+  try {
+    const url = `http://${loopback}:${await listenOn(server, portNumber, loopback, '--port')}/`;
+    return { url, watching: locks.watching, stop };
+  } catch (error) {
+    await stop();
+    throw error;
+  }
+}
+
+const loopback = '127.0.0.1';
+
+/** Prevents DNS rebinding: another site cannot send one of these Host headers. Any port is accepted, to allow tunnels. */
+const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
+
+const headers = {
+  'Cache-Control': 'no-store',
+  'Content-Security-Policy':
+    "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
+  'Cross-Origin-Opener-Policy': 'same-origin',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Referrer-Policy': 'no-referrer',
+  'X-Content-Type-Options': 'nosniff',
+};
+
+type Answer = readonly [status: number, type: string, body: string];
+
+async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answer> {
+  if (!ownHosts.test(request.headers.host ?? ''))
+    return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
+  if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
+  const [path = '/', query = ''] = (request.url ?? '/').split('?', 2);
+  if (path === '/style.css') return [200, 'css', style];
+  if (path === '/live.js') return [200, 'javascript', script];
+  const params = new URLSearchParams(query);
+  const snapshot = await locks.snapshot();
+  const page = path === '/' ? locksPage(snapshot, params) : lockPage(snapshot, path, params);
+  return page === null ? [404, 'html', notFoundPage(snapshot)] : [200, 'html', page];
+}

@@ -1,0 +1,175 @@
+/** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
+import { describedLock } from '../../../core/lock.ts';
+import { span } from '../../../core/span.ts';
+import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
+import type { ClusterStatus } from '../../inspect/status/report.ts';
+import { describeFailure } from '../../../enforcement/judge/failures.ts';
+import { describeCounts, noLocks, protectionOrder } from '../../../enforcement/judge/protection.ts';
+import { addOnCommand } from '../../../policy/add-ons.ts';
+import { painter, type Style } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { counted } from '../../../text/print/words.ts';
+import { problemsOf, statusVerdict } from '../shared/status-verdict.ts';
+import { wrapped } from '../shared/wrap.ts';
+
+/** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
+type Topic = readonly [title: string, texts: readonly string[], style?: Style | undefined];
+
+/** LIMIT: a message about a lock includes the holder's identity, which can be arbitrarily long. */
+const textMax = 900;
+/** LIMIT: more would push the first line off the screen; `-o json` has them all. */
+const listedMax = 5;
+const titleWidth = 'Certificates  '.length;
+
+const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
+  Ready: 'ready to refuse early takeovers of Leases while lockwarden is down',
+  Awake: 'awake: it refuses early takeovers of Leases until lockwarden is back',
+  Off: 'off: it refuses nothing while lockwarden is down',
+  Missing: 'missing: it was deleted, so it refuses nothing while lockwarden is down',
+  Unknown: 'not known',
+};
+
+export function statusTable(status: ClusterStatus, colour: boolean, width: number): string {
+  const paint = painter(colour);
+  const { headline, style, next } = statusVerdict(status);
+  const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
+    texts
+      .flatMap((text) => wrapped(printable(text, textMax), width - titleWidth))
+      .map(
+        (line, index) =>
+          (index === 0 ? title : '').padEnd(titleWidth) + (topicStyle ? paint(topicStyle, line) : line),
+      ),
+  );
+  return [paint(style, printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
+}
+
+/** A cause that explains everything else is reported alone. */
+function topicsOf(status: ClusterStatus): readonly Topic[] {
+  const { state, protection, lockedOut, limits, certificates } = status;
+  const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
+  const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
+  const unread: Topic = ['Not read', firstOf(limits, 1)];
+  if (state === 'Unread') return [['Not read', firstOf([protection.sentence, ...limits], 1)]];
+  if (state === 'Elsewhere') return [cause];
+  if (state === 'NotInstalled' || state === 'Starting')
+    return [cause, failing, ['Locks', lockLines(status)], unread];
+  const replicas = status.replicas.map(
+    ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
+  );
+  const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInLine(status)];
+  const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
+  const hasCertificates =
+    certificates.isKnown && (status.called || replicas.length > 0) && state !== 'TurnedOff';
+  return [
+    ['No leader', firstOf(lockedOut.map(({ lock, message }) => `${lock}: ${message}`)), 'red'],
+    cause,
+    failing,
+    [
+      'Bypassed',
+      firstOf(status.bypasses.map(({ lock, at, message }) => `${lock}: at ${at}, ${message}`)),
+      'red',
+    ],
+    ['Locks', lockLines(status)],
+    ['Exposed', exposureLines(status), 'yellow'],
+    ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
+    ['Policies', firstOf(policyLines(status)), 'red'],
+    ['Webhook', webhookLines(status)],
+    ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],
+    ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
+    ['Replicas', replicas],
+    [
+      'Certificates',
+      !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
+      certificates.ok ? undefined : 'yellow',
+    ],
+    unread,
+  ];
+}
+
+/** Replicas share their rights and their namespace, so they usually fail alike. */
+function failureLines({ failures }: ClusterStatus): readonly string[] {
+  return [...Map.groupBy(failures, describeFailure)].map(
+    ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
+  );
+}
+
+function standInLine({ switch: standIn, apiServers }: ClusterStatus): string {
+  const kind = standIn === 'Ready' || standIn === 'Awake' ? apiServers?.gap?.kind : undefined;
+  if (kind === 'ClocksDiffer') return 'its tolerance is longer by the difference between the clocks';
+  if (kind === 'Uncalled' && standIn === 'Awake')
+    return 'awake: it refuses early takeovers of Leases until every API server calls lockwarden';
+  return standInStates[standIn];
+}
+
+function serverLines({ apiServers }: ClusterStatus): readonly string[] {
+  if (apiServers === null) return [];
+  const { count, proven, gap } = apiServers;
+  const why = gap === null || gap.kind === 'Unproven' ? [] : [gap.why];
+  return [`${proven} of ${count} proven to call lockwarden`, ...why];
+}
+
+function webhookLines({
+  called,
+  lastProof,
+  state,
+  switch: standIn,
+  apiServers,
+}: ClusterStatus): readonly string[] {
+  // In the other states, the first line says this.
+  if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
+  // The heartbeat is then released, or follows another clock.
+  if (letsTheftsPass(apiServers?.gap ?? null)) return [];
+  const age = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  return standIn === 'Awake'
+    ? [`a replica answers, but the last heartbeat was ${age}`]
+    : [`an API server called it ${age}`];
+}
+
+function lockLines({
+  protection: { locks, leftOut, addOns, leaseless, isCertain },
+  locks: { count, isComplete },
+}: ClusterStatus): readonly string[] {
+  if (count === 0) return [isComplete ? 'none yet' : 'not known'];
+  if (!isCertain) return [`${count}, whose protection is not known`];
+  const rest = noLocks();
+  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
+  const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
+  const onPurpose = `${meant} left out on purpose, such as those of nodes and of the control plane`;
+  const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
+  const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
+  return [
+    describeCounts(rest),
+    addOnLine(addOns),
+    untimed === 0 ? '' : withoutLease,
+    meant === 0 ? '' : onPurpose,
+  ].filter((line) => line !== '');
+}
+
+function addOnLine(locks: readonly string[]): string {
+  if (locks.length === 0) return '';
+  const names = firstOf(locks.map((lock) => describedLock(lock).name)).join(', ');
+  return `${counted(locks.length, 'of an add-on', 'of add-ons')} not protected (see \`${addOnCommand}\`): ${names}`;
+}
+
+function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
+  // The headline has said that the default is mild.
+  const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
+  return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
+    const because = cause === 'ReplicaFails' ? 'of that failure' : why;
+    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+    return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${because}`;
+  });
+}
+
+function policyLines({ invalidPolicies, riskyPolicies }: ClusterStatus): readonly string[] {
+  return [
+    ...riskyPolicies.map(({ policy, message }) => `${policy} can lock out: ${message}`),
+    ...invalidPolicies.map(({ policy, faults }) => `${policy} is invalid: ${faults.join('; ')}`),
+  ];
+}
+
+function firstOf(texts: readonly string[], max = listedMax): readonly string[] {
+  return texts.length <= max
+    ? texts
+    : [...texts.slice(0, max), `and ${texts.length - max} more (see -o json)`];
+}

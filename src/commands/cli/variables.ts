@@ -1,0 +1,29 @@
+/** Makes an error name the variable that a value came from. The code that checks values knows only the flags. */
+import type { Command } from 'commander';
+import { LockwardenError } from '../../runtime/errors.ts';
+
+/** Returns any error that is not about a setting as it is. */
+export function namingVariables(error: unknown, command: Command): unknown {
+  if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
+    return error;
+  const variables = new Map<string | undefined, string | undefined>();
+  for (const option of command.options) {
+    const key = option.attributeName();
+    if (command.getOptionValueSource(key) !== 'env') continue;
+    variables.set(option.long, option.envVar).set(option.short, option.envVar);
+    // One function checks all namespaces, and calls each of them `--namespace`.
+    const isQuoted = error.message.includes(`\`${String(command.getOptionValue(key))}\``);
+    if (key === 'lockwardenNamespace' && isQuoted) variables.set('--namespace', option.envVar);
+  }
+  // Text in backticks is the user's input, or a command.
+  const message = error.message.replaceAll(/`[^`]*`|[\w-]+/g, (word) => variables.get(word) ?? word);
+  return new LockwardenError(error.code, message, { cause: error });
+}
+
+/** Commander's own message about an invalid variable begins with the flag. */
+export function withoutFlagOfVariable(message: string): string {
+  return message.replace(
+    /^error: option '[^']*' value '([^']*)' from env '(\w+)' is invalid/,
+    'error: $2 does not take `$1`',
+  );
+}

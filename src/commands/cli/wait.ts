@@ -1,0 +1,58 @@
+/** `--wait` and `--timeout`: waits for something in a cluster, and shows what it waits for. */
+import type { Clock } from '../../runtime/clock.ts';
+import { KubeError } from '../../api-server/errors.ts';
+import { span } from '../../core/span.ts';
+import { usageError } from '../../runtime/errors.ts';
+import { durationMs } from '../../policy/duration.ts';
+import { printable } from '../../text/print/text.ts';
+import type { ShownProgress } from '../../text/print/progress.ts';
+
+export interface Waiting {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly sleep: (ms: number) => Promise<unknown>;
+  readonly shown: ShownProgress;
+  readonly timeoutMs: number;
+}
+
+/** LIMIT: a step takes a second or more, and a poll costs six small reads. */
+const pollMs = 500;
+/** LIMIT: names and reasons fit on one line. */
+const lineMax = 400;
+
+/**
+ * Calls `check` until nothing is missing. `check` resolves to what is missing, or to null.
+ *
+ * @returns null, or what was still missing at the timeout
+ */
+export async function waitUntil(
+  check: () => Promise<string | null>,
+  { clock, sleep, shown, timeoutMs }: Waiting,
+): Promise<string | null> {
+  const startedMs = clock.monotonicMs();
+  let last = { missing: '', atMs: startedMs };
+  for (;;) {
+    const { missing, waitMs } = await check().then((missing) => ({ missing, waitMs: pollMs }), unreachable);
+    const atMs = clock.monotonicMs();
+    if (missing === null || atMs - startedMs >= timeoutMs) return missing;
+    const line = `waiting for ${printable(missing, lineMax)}`;
+    const isNew = missing !== last.missing;
+    if (isNew || atMs - last.atMs >= shown.intervalMs) {
+      shown.progress(isNew ? line : `${line} (${span(atMs - startedMs)})`);
+      last = { missing, atMs };
+    }
+    await sleep(Math.min(waitMs, Math.max(pollMs, startedMs + timeoutMs - atMs)));
+  }
+}
+
+/** A brief API outage does not end the wait. A missing permission does, because waiting will not fix it. */
+function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
+  if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
+  return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
+}
+
+/** @throws LockwardenError if `text` is not a duration */
+export function timeoutOf(text: string): number {
+  const ms = durationMs(text);
+  if (ms !== null) return ms;
+  throw usageError(`--timeout does not take \`${text}\`: give a duration such as 30s or 5m`);
+}

@@ -1,0 +1,45 @@
+/** The events of an audit log that each command needs. Most events are of no interest, and are recognised without being parsed. */
+import { asText, fieldsOf, type JsonObject } from '../../core/locks/json.ts';
+import { isWriteVerb, lockKindIn } from './audit-event.ts';
+import type { Request } from './audit-line.ts';
+
+export interface EventFilter {
+  /** A test of a line in any layout. It must pass every line that has a matching event. */
+  readonly mayMatch: (line: string) => boolean;
+  readonly matches: (request: Request) => boolean;
+}
+
+export function requestIn({ verb, user, objectRef, responseStatus }: JsonObject): Request {
+  const { apiGroup, resource, subresource } = fieldsOf(objectRef);
+  return {
+    verb: asText(verb),
+    username: asText(fieldsOf(user)['username']),
+    apiGroup: asText(apiGroup),
+    resource: asText(resource),
+    subresource: asText(subresource),
+    code: Number(fieldsOf(responseStatus)['code'] ?? NaN),
+  };
+}
+
+// INVARIANT: these find a JSON string that starts with one of the words, in any layout. The closing quote is omitted, because it is
+// escaped if the event is a string inside another object. No encoder escapes letters.
+const lockResource = /"(?:leases|configmaps|endpoints)/;
+const podRemoval = /"(?:delete|eviction)/;
+
+/** Writes to kinds of locks, reads of them that failed, and deletions and evictions of pods. */
+export const lockAndPodEvents: EventFilter = {
+  mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
+  matches: (request) => {
+    const { verb, resource, subresource, code } = request;
+    if (resource === 'pods') return verb.startsWith('delete') || subresource === 'eviction';
+    return lockKindIn(request) !== null && (isWriteVerb(verb) || code >= 400);
+  },
+};
+
+/** The requests of one user. */
+export function eventsOfUser(username: string): EventFilter {
+  return {
+    mayMatch: (line) => line.includes(`"${username}`),
+    matches: (request) => request.username === username,
+  };
+}

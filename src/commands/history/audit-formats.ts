@@ -1,0 +1,138 @@
+/** Recognises audit events in the forms in which they are exported, and converts them to `audit.k8s.io/v1`. Never throws. */
+import { cellsOf } from '../../text/input/csv.ts';
+import { numberOf } from '../../text/input/spellings.ts';
+import { at, isObject, listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { isAuditEvent } from './audit-event.ts';
+
+/** The events that a record holds: one, or the rows of a table. Null if it is something else. */
+export function eventsOfRecord(value: JsonObject): readonly JsonObject[] | null {
+  if (isAuditEvent(value)) return [value];
+  const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
+  return event === null ? fromTable(value) : [event];
+}
+
+const fields = [
+  ...[
+    'level',
+    'auditID',
+    'stage',
+    'requestURI',
+    'verb',
+    'user',
+    'impersonatedUser',
+    'userAgent',
+    'objectRef',
+  ],
+  ...['responseStatus', 'requestObject', 'responseObject', 'requestReceivedTimestamp', 'stageTimestamp'],
+  'annotations',
+];
+
+/** SOURCE: https://learn.microsoft.com/azure/azure-monitor/reference/tables/aksaudit */
+const fieldsByColumn: ReadonlyMap<string, string> = new Map([
+  ...fields.map((field) => [field.toLowerCase(), field] as const),
+  ['requestreceivedtime', 'requestReceivedTimestamp'],
+  ['stagereceivedtime', 'stageTimestamp'],
+]);
+
+/** The Azure portal adds the time zone to the name of a column: `StageReceivedTime [UTC]`. */
+function fieldOf(column: string): string | undefined {
+  return fieldsByColumn.get((column.split(' [')[0] ?? '').replaceAll(/[\s_]/g, '').toLowerCase());
+}
+
+function namesEvents(columns: readonly string[]): boolean {
+  const found = columns.map(fieldOf);
+  return found.includes('auditID') && found.includes('stage');
+}
+
+/** A row of a table, such as Azure's AKSAudit. */
+function fromRow(row: JsonObject): JsonObject | null {
+  if (row['kind'] !== undefined || !namesEvents(Object.keys(row))) return null;
+  const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
+  return Object.fromEntries(cells);
+}
+
+function rowOf(columns: readonly string[], cells: readonly unknown[]): JsonObject {
+  return Object.fromEntries(columns.map((column, index) => [fieldOf(column) ?? column, cells[index]]));
+}
+
+/** SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format */
+function fromTable(table: JsonObject): readonly JsonObject[] | null {
+  const columns = listAt(table, 'columns').map((column) => textAt(column, 'name'));
+  if (!namesEvents(columns)) return null;
+  return listAt(table, 'rows').map((cells) => rowOf(columns, Array.isArray(cells) ? cells : []));
+}
+
+/** Reads the lines that follow the header of a CSV file. Null for a line with another number of cells. */
+export type CsvReader = (line: string) => JsonObject | null;
+
+/** Null unless the line is the header of a table of audit events. */
+export function csvReaderFor(header: string): CsvReader | null {
+  if (!/audit.?id/i.test(header)) return null;
+  const separator = [',', ';', '\t'].find((each) => namesEvents(cellsOf(header, each)));
+  if (separator === undefined) return null;
+  const columns = cellsOf(header, separator);
+  return (line) => {
+    const cells = cellsOf(line, separator);
+    return cells.length === columns.length && line !== header ? rowOf(columns, cells) : null;
+  };
+}
+
+/** Marks the events that were converted from Cloud Logging. */
+export const googleApiVersion = 'google.cloud.audit';
+
+/** SOURCE: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */
+const statusByGrpcCode = [
+  200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
+];
+
+/** `coordination.k8s.io/v1/namespaces/team/leases/orders`; the core group is called `core`. */
+const googleResource = /^([^/]+)\/[^/]+\/(?:namespaces\/([^/]+)\/)?([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?/;
+
+/** An entry of Cloud Logging. SOURCE: https://cloud.google.com/kubernetes-engine/docs/how-to/audit-logging */
+function fromGoogle(entry: JsonObject): JsonObject | null {
+  const payload = entry['protoPayload'];
+  if (textAt(payload, 'serviceName') !== 'k8s.io') return null;
+  const [, group, namespace, resource, name, subresource] =
+    googleResource.exec(textAt(payload, 'resourceName')) ?? [];
+  const verb = textAt(payload, 'methodName').split('.').at(-1);
+  const status = statusByGrpcCode[numberOf(at(payload, 'status', 'code')) ?? 0] ?? 500;
+  const isUnfinished = at(entry, 'operation', 'first') === true && at(entry, 'operation', 'last') !== true;
+  return {
+    apiVersion: googleApiVersion,
+    auditID: textAt(entry, 'operation', 'id') || textAt(entry, 'insertId'),
+    stage: isUnfinished ? 'ResponseStarted' : 'ResponseComplete',
+    verb,
+    user: { username: textAt(payload, 'authenticationInfo', 'principalEmail') },
+    sourceIPs: [textAt(payload, 'requestMetadata', 'callerIp')],
+    // An entry has no URI, and marks a dry run with a label.
+    requestURI: textAt(entry, 'labels', 'command.gke.io/dryRun') === '' ? '' : '?dryRun=All',
+    userAgent: textAt(payload, 'requestMetadata', 'callerSuppliedUserAgent'),
+    objectRef: { apiGroup: group === 'core' ? '' : group, namespace, resource, name, subresource },
+    responseStatus: { code: status, message: textAt(payload, 'status', 'message') },
+    requestObject: at(payload, 'request'),
+    responseObject: at(payload, 'response'),
+    requestReceivedTimestamp: entry['timestamp'],
+    annotations: entry['labels'],
+  };
+}
+
+/** The short format of this project's client recordings. */
+function fromRecording(value: JsonObject): JsonObject | null {
+  const { objectRef, uri, code, request, response, ...rest } = value;
+  const [arrived, done] = [textAt(value, 'at'), textAt(value, 'done')];
+  if ('kind' in value || arrived === '' || done === '' || !isObject(objectRef)) return null;
+  return {
+    ...rest,
+    level: 'RequestResponse',
+    stage: 'ResponseComplete',
+    // Recordings have no request ID. No two requests for one object arrive in the same microsecond.
+    auditID: `${arrived} ${textAt(objectRef, 'name')}`,
+    objectRef,
+    requestURI: uri,
+    responseStatus: { code, message: textAt(response, 'message') },
+    requestObject: request,
+    responseObject: response,
+    requestReceivedTimestamp: arrived,
+    stageTimestamp: done,
+  };
+}

@@ -1,0 +1,64 @@
+/**
+ * Reads a few fields of a line in the API server's own layout, at a tenth of the cost of parsing it. Go writes fields in the order of
+ * their type, and a quote inside a string is escaped, so a key and its punctuation cannot be imitated by a value.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/apis/audit/v1/types.go (Event, ObjectReference)
+ */
+import { instantOf } from '../../core/locks/recorded-time.ts';
+
+/** The fields of an event that filters and the sort order depend on. Absent text is empty. */
+export interface Outline extends Request {
+  readonly level: string;
+  readonly requestReceivedTimestamp: string;
+  readonly stageTimestamp: string;
+}
+
+export interface Request {
+  readonly verb: string;
+  readonly username: string;
+  readonly apiGroup: string;
+  readonly resource: string;
+  readonly subresource: string;
+  /** NaN before the response. */
+  readonly code: number;
+}
+
+const start =
+  /\{"kind":"Event","apiVersion":"audit\.k8s\.io\/v1","level":"(Metadata|Request|RequestResponse)","auditID":"[^"]*","stage":"\w+","requestURI":"[^"]*","verb":"(\w+)","user":\{(?:"username":"([^"\\]*)"|\})/y;
+const objectRef =
+  /Ref":\{"resource":"([\w.-]+)"(?:,"namespace":"[^"]*")?(?:,"name":"[^"]*")?(?:,"uid":"[^"]*")?(?:,"apiGroup":"([\w.-]*)")?(?:,"apiVersion":"[^"]*")?(?:,"resourceVersion":"[^"]*")?(?:,"subresource":"([\w/.-]*)")?\},(?:"responseStatus":\{"metadata":\{\},(?:"status":"Success",)?"code":(\d+)\}|"requestReceivedTimestamp")/y;
+const times =
+  /ReceivedTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)","stageTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)"(?:\}$|,"annotations":\{)/y;
+/** A crash leaves half an event with the next one on the same line, and some exports join events. */
+const anotherEvent = /auditID\\*"/g;
+
+/** Null unless the line is exactly one whole event about an object, without a message in its status. Others need the tolerant reader. */
+export function outlineOf(line: string): Outline | null {
+  const head = matchAt(start, line, 0);
+  if (head === null || matchAt(anotherEvent, line, start.lastIndex) !== null) return null;
+  // A search is fastest if it begins with a rare character.
+  const target = matchAt(objectRef, line, line.indexOf('Ref":{'));
+  const tail = matchAt(times, line, line.lastIndexOf('ReceivedTimestamp":"'));
+  if (target === null || tail === null) return null;
+  const isEnded = times.lastIndex === line.length || line.endsWith('}}');
+  if (!isEnded || line.includes('/truncated"', times.lastIndex)) return null;
+  const [, level = '', verb = '', username = ''] = head;
+  const [, resource = '', apiGroup = '', subresource = '', code] = target;
+  const [, requestReceivedTimestamp = '', stageTimestamp = ''] = tail;
+  if (instantOf(stageTimestamp) === null) return null;
+  return {
+    level,
+    verb,
+    username,
+    apiGroup,
+    resource,
+    subresource,
+    code: Number(code),
+    requestReceivedTimestamp,
+    stageTimestamp,
+  };
+}
+
+function matchAt(pattern: RegExp, text: string, index: number): RegExpExecArray | null {
+  pattern.lastIndex = index;
+  return index === -1 ? null : pattern.exec(text);
+}

@@ -1,0 +1,155 @@
+/** The one reader of audit logs. They may be rotated, exported in any order, or come from several API servers. */
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { LockwardenError, usageError } from '../../runtime/errors.ts';
+import { nameOf, readLog, unreadable } from '../../text/input/files.ts';
+import { piecesByChunk } from '../../text/input/log-pieces.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { isWriteVerb } from './audit-event.ts';
+import { requestIn, type EventFilter } from './audit-filters.ts';
+import { inStorageOrder, UnparsedLine, type AuditEntry } from './audit-order.ts';
+import { AuditReader, ReadCounts } from './audit-reader.ts';
+
+/** LIMIT: about 500 events per read. Smaller reads cost time, and larger ones gain nothing. */
+const highWaterMark = 2 ** 20;
+/** LIMIT: enough writes to include every Lease of a small cluster. An audit policy may give namespaces different levels. */
+const sampleSize = 500;
+
+export interface AuditSource {
+  /** `-` is standard input. */
+  readonly files: readonly string[];
+  readonly stdin: () => AsyncIterable<Buffer>;
+  /** Shows the work while it lasts. `begin` gets a function that describes the current state. */
+  readonly progress?: { begin(describe: () => string): void; end(): void };
+  /** Called once if the first writes to Leases are all logged without their objects, so that a user need not wait for the end. */
+  readonly onMetadataOnly?: () => void;
+}
+
+/**
+ * Passes the matching events to `onEvent` as an API server writes them, in the order in which their writes were stored. So it does not
+ * matter how they are split across files, or in which order they are given.
+ *
+ * @throws LockwardenError if a file cannot be read, or if none is an audit log
+ */
+export async function readAuditLogs(
+  source: AuditSource,
+  filter: EventFilter,
+  onEvent: (event: JsonObject) => void,
+  counts = new ReadCounts(),
+): Promise<ReadCounts> {
+  const work = await Work.begin(source);
+  const late = new AuditReader(counts, filter);
+  try {
+    await inStorageOrder(entriesOf(source, work, counts, filter), {
+      parse: (text, lineNumber) => late.eventsInLine(text, lineNumber),
+      onRepeated: () => (counts.skipped.repeated += 1),
+      onEvent: (event) => {
+        work.checked += 1;
+        onEvent(event);
+      },
+    });
+  } finally {
+    source.progress?.end();
+  }
+  return counts;
+}
+
+/** Yields the matching events in the order of the files, repeated ones too. This needs no temporary file. @throws as `readAuditLogs` does */
+export async function* auditEvents(
+  source: AuditSource,
+  filter: EventFilter,
+  counts: ReadCounts,
+): AsyncGenerator<JsonObject, void, void> {
+  const work = await Work.begin(source);
+  const late = new AuditReader(counts, filter);
+  try {
+    for await (const entries of entriesOf(source, work, counts, filter))
+      for (const entry of entries)
+        yield* entry instanceof UnparsedLine ? late.eventsInLine(entry.text, entry.lineNumber) : [entry];
+  } finally {
+    source.progress?.end();
+  }
+}
+
+export function unusable(files: readonly string[], why: string): LockwardenError {
+  const names = files.map((file) => `\`${nameOf(file)}\``).join(', ');
+  return new LockwardenError('StorageFailed', `the audit log ${names} cannot be used: ${why}`);
+}
+
+async function* entriesOf(
+  { files, stdin, onMetadataOnly }: AuditSource,
+  work: Work,
+  counts: ReadCounts,
+  filter: EventFilter,
+): AsyncGenerator<readonly AuditEntry[], void, void> {
+  const { wrongFiles } = counts;
+  const levels: unknown[] = [];
+  for (const file of files) {
+    const reader = new AuditReader(counts, filter);
+    const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark });
+    for await (const pieces of piecesByChunk(readLog(file, work.counted(chunks)))) {
+      const entries = pieces.flatMap((piece) => reader.entriesIn(piece));
+      work.found += entries.length;
+      if (levels.length < sampleSize) {
+        levels.push(...entries.flatMap(levelOfLeaseWrite).slice(0, sampleSize));
+        if (levels.length >= sampleSize && levels.every((level) => level === 'Metadata')) onMetadataOnly?.();
+      }
+      yield entries;
+    }
+    const { whyNothing } = reader.format;
+    if (whyNothing !== null) wrongFiles.push(`\`${nameOf(file)}\` holds no audit events: ${whyNothing}`);
+  }
+  if (wrongFiles.length === files.length) throw new LockwardenError('StorageFailed', wrongFiles.join('; '));
+}
+
+function levelOfLeaseWrite(entry: AuditEntry): readonly unknown[] {
+  const { resource, verb, level } =
+    entry instanceof UnparsedLine ? entry.outline : { ...requestIn(entry), level: entry['level'] };
+  return resource === 'leases' && isWriteVerb(verb) ? [level] : [];
+}
+
+/** How far the reading has come. Events are checked only after all files were read, because the last line may be the oldest. */
+class Work {
+  found = 0;
+  checked = 0;
+  #bytes = 0;
+  readonly #bytesTotal: number;
+
+  private constructor(bytesTotal: number) {
+    this.#bytesTotal = bytesTotal;
+  }
+
+  static async begin({ files, progress }: AuditSource): Promise<Work> {
+    if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
+    const sizes = await Promise.all(files.map(sizeOf));
+    const work = new Work(sizes.reduce((sum, size) => sum + size, 0));
+    progress?.begin(() => work.#describe());
+    return work;
+  }
+
+  async *counted(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of chunks) {
+      this.#bytes += chunk.length;
+      yield chunk;
+    }
+  }
+
+  /** Compressed files count with their compressed size. */
+  #describe(): string {
+    const share = (part: number, whole: number): string => `(${Math.floor((100 * part) / whole)} %)`;
+    if (this.checked > 0)
+      return `checked ${this.checked} of ${this.found} events ${share(this.checked, this.found)}`;
+    const [read, total] = [this.#bytes, this.#bytesTotal].map((bytes) => Math.round(bytes / 2 ** 20));
+    if (!(this.#bytesTotal > 0)) return `read ${String(read)} MiB`;
+    return `read ${String(read)} of ${String(total)} MiB ${share(this.#bytes, this.#bytesTotal)}`;
+  }
+}
+
+/** NaN for standard input, whose size is unknown. */
+async function sizeOf(file: string): Promise<number> {
+  if (file === '-') return NaN;
+  const { size } = await stat(file).catch((error: unknown) => {
+    throw unreadable(file, error, 'StorageFailed');
+  });
+  return size;
+}

@@ -1,0 +1,193 @@
+/** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
+import type { ResourceVersion } from '../../core/resource-version.ts';
+import { sortLines } from '../../text/input/sort-lines.ts';
+import { asText, fieldsOf, isObject, listAt, metadataOf, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { instantOf } from '../../core/locks/recorded-time.ts';
+import { readVersion } from '../../core/locks/version.ts';
+import { isTruncated } from './audit-event.ts';
+import type { Outline } from './audit-line.ts';
+import { levels } from './audit-repair.ts';
+
+/** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
+const windowMs = 5_000;
+/** LIMIT: 5,000 nodes renew their Leases 2,500 times in that window. */
+const windowEventsMax = 4_096;
+
+/** A line with one event about a Lease, which is parsed only after sorting. */
+export class UnparsedLine {
+  readonly text: string;
+  readonly outline: Outline;
+  readonly lineNumber: number;
+
+  constructor(text: string, outline: Outline, lineNumber: number) {
+    this.text = text;
+    this.outline = outline;
+    this.lineNumber = lineNumber;
+  }
+}
+
+/** An event must have been repaired, so that its times sort as text. */
+export type AuditEntry = JsonObject | UnparsedLine;
+
+export interface OrderSink {
+  /** Returns the repaired events of an `UnparsedLine`. */
+  readonly parse: (text: string, lineNumber: number) => readonly JsonObject[];
+  readonly onEvent: (event: JsonObject) => void;
+  readonly onRepeated: () => void;
+}
+
+/** @throws LockwardenError if the disk is needed and fails */
+export async function inStorageOrder(
+  batches: AsyncIterable<readonly AuditEntry[]>,
+  { parse, onEvent, onRepeated }: OrderSink,
+): Promise<void> {
+  const window = new VersionWindow(onEvent);
+  const seen = new Copies();
+  for await (const lines of sortLines(linesOf(batches)))
+    for (const line of lines) {
+      const start = line.indexOf('{');
+      const [times, text] = [line.slice(0, line.indexOf(' ')), line.slice(start)];
+      const lineNumber = Number(line.slice(line.indexOf('#') + 1, start));
+      for (const event of lineNumber === 0 ? [JSON.parse(text) as JsonObject] : parse(text, lineNumber))
+        if (seen.isRepeated(event, times)) onRepeated();
+        else window.push(event);
+    }
+  window.flush();
+}
+
+/** Two backends may log one request at different levels. The copy with less content would make the state of its lock unknown. */
+class Copies {
+  readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
+  #times = '';
+  /** Copies have the same times. Few events do, so the first is looked at only if a second follows. */
+  #first: JsonObject | null = null;
+
+  /** Events must come in the order of their times, and then of their ranks. */
+  isRepeated(event: JsonObject, times: string): boolean {
+    if (times !== this.#times || this.#requests.size >= windowEventsMax) {
+      if (this.#requests.size > 0) this.#requests.clear();
+      [this.#times, this.#first] = [times, event];
+      return false;
+    }
+    if (this.#first !== null) this.#add(this.#first);
+    this.#first = null;
+    return !this.#add(event);
+  }
+
+  /** Returns whether the event is new. */
+  #add(event: JsonObject): boolean {
+    // A client may choose the audit ID, so that alone does not identify a request.
+    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
+    const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
+    this.#requests.set(key, first);
+    const isNew = first.rank === rankOf(event) && !first.versions.has(versionOf(event));
+    first.versions.add(versionOf(event));
+    return isNew;
+  }
+}
+
+/** One digit, which is lower for more content. */
+function rankOf(event: JsonObject): number {
+  return rankOfLevel(isTruncated(event) ? levels[0] : event['level']);
+}
+
+function rankOfLevel(level: unknown): number {
+  return levels.length - levels.indexOf(level);
+}
+
+/**
+ * Lines of the form `TIMES RANK POSITION#NUMBER{…}`. So between events with the same times, the rank decides, and then the position in the
+ * input. Only an unparsed line has a number.
+ */
+async function* linesOf(batches: AsyncIterable<readonly AuditEntry[]>): AsyncGenerator<readonly string[]> {
+  let position = 0;
+  for await (const entries of batches)
+    yield entries.map((entry) => {
+      position += 1;
+      const place = String(position).padStart(12, '0');
+      if (entry instanceof UnparsedLine) {
+        const { stageTimestamp, requestReceivedTimestamp, level } = entry.outline;
+        return `${stageTimestamp}${requestReceivedTimestamp} ${rankOfLevel(level)}${place}#${entry.lineNumber}${entry.text}`;
+      }
+      const times = `${textAt(entry, 'stageTimestamp')}${textAt(entry, 'requestReceivedTimestamp')}`;
+      const { requestObject, responseObject } = entry;
+      const bodies = {
+        requestObject: withoutData(requestObject),
+        responseObject: withoutData(responseObject),
+      };
+      return `${times} ${rankOf(entry)}${place}#${JSON.stringify({ ...entry, ...bodies })}`;
+    });
+}
+
+/** The data of ConfigMaps is large and may be confidential, so it is kept off the disk. */
+function withoutData(object: unknown): unknown {
+  if (!isObject(object)) return object;
+  const items = 'items' in object ? listAt(object, 'items').map(withoutData) : undefined;
+  return { ...object, data: undefined, binaryData: undefined, items };
+}
+
+function objectKeyOf({ objectRef, responseObject }: JsonObject): string {
+  const { resource, namespace, name } = fieldsOf(objectRef);
+  return `${asText(resource)}/${asText(namespace)}/${asText(name) || asText(metadataOf(responseObject)['name'])}`;
+}
+
+/** The version that a write stored. Zero for any other event. */
+function versionOf({ verb, responseObject }: JsonObject): ResourceVersion {
+  return verb === 'create' || verb === 'update' || verb === 'patch' ? (readVersion(responseObject) ?? 0) : 0;
+}
+
+interface Slot {
+  event: JsonObject;
+  version: ResourceVersion;
+  readonly key: string;
+  readonly atMs: number;
+  /** The previous write to the same object, while it is in the window. */
+  previous: Slot | undefined;
+}
+
+/** Times only suggest the order of two writes to one object. Their resource versions prove it, so writes swap places by those. */
+class VersionWindow {
+  readonly #slots: Slot[] = [];
+  readonly #newest = new Map<string, Slot>();
+  readonly #onLeave: (event: JsonObject) => void;
+
+  constructor(onLeave: (event: JsonObject) => void) {
+    this.#onLeave = onLeave;
+  }
+
+  push(event: JsonObject): void {
+    const [key, version] = [objectKeyOf(event), versionOf(event)];
+    const atMs = instantOf(asText(event['stageTimestamp'])) ?? NaN;
+    const added: Slot = { event, version, key, atMs, previous: undefined };
+    this.#slots.push(added);
+    if (version !== 0) {
+      added.previous = this.#newest.get(key);
+      this.#newest.set(key, added);
+      moveBack(added);
+    }
+    this.#takeWhile((oldest) => oldest.atMs < atMs - windowMs || this.#slots.length > windowEventsMax);
+  }
+
+  flush(): void {
+    this.#takeWhile(() => true);
+  }
+
+  #takeWhile(isDue: (oldest: Slot) => boolean): void {
+    for (let [slot] = this.#slots; slot !== undefined && isDue(slot); [slot] = this.#slots) {
+      this.#slots.shift();
+      if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
+      // No write moves back past version zero.
+      [slot.version, slot.previous] = [0, undefined];
+      this.#onLeave(slot.event);
+    }
+  }
+}
+
+function moveBack(added: Slot): void {
+  for (let slot = added; slot.previous !== undefined && slot.previous.version > slot.version;) {
+    const { previous } = slot;
+    [slot.event, previous.event] = [previous.event, slot.event];
+    [slot.version, previous.version] = [previous.version, slot.version];
+    slot = previous;
+  }
+}

@@ -1,0 +1,212 @@
+/** Extracts events and writes to locks from the pieces of an audit log, and counts unusable input. Never throws, whatever the log contains. */
+import { refusalMark } from '../../enforcement/fence/expressions.ts';
+import { isObject, type JsonObject } from '../../core/locks/json.ts';
+import type { Piece } from '../../text/input/log-pieces.ts';
+import { recordsIn } from '../../text/input/log-records.ts';
+import { FormatDetector } from '../../text/input/looks-like.ts';
+import { timeOf } from '../../text/input/spellings.ts';
+import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
+import { requestIn, type EventFilter } from './audit-filters.ts';
+import { csvReaderFor, eventsOfRecord, googleApiVersion, type CsvReader } from './audit-formats.ts';
+import { outlineOf } from './audit-line.ts';
+import { UnparsedLine, type AuditEntry } from './audit-order.ts';
+import { repaired, withRequestRepaired } from './audit-repair.ts';
+
+/** SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/ */
+const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
+/** LIMIT: more than all real combinations of resource and level. The level comes from the log, so it may be any text. */
+const levelsMax = 32;
+
+/** Statistics of the input, shared by the readers of all files. */
+export class ReadCounts {
+  /** A line may hold several events. */
+  lines = 0;
+  /** Skipped lines and events. `cut` counts incomplete last lines, as in a log that is still being written. */
+  readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
+  /** Events of interest that an export has damaged, and what is wrong with the first. They are among `notEvents`. */
+  readonly damaged = { count: 0, why: '' };
+  /** Writes to lock kinds that failed. */
+  readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
+  /** Late writes of old leaders, to any resource, that fences refused, warned about or recorded. */
+  fenced = 0;
+  /** Writes to lock kinds that were logged without usable objects, by resource and audit level. */
+  readonly withoutObjects = new Map<string, number>();
+  /** Whether there were entries of Cloud Logging. */
+  isFromGke = false;
+  /** One message for each file without audit events. */
+  readonly wrongFiles: string[] = [];
+  #firstDamagedLine = Infinity;
+  /** As the API server writes times, so they compare as text. */
+  #firstTime = '';
+  #lastTime = '';
+
+  /** The times of the first and last event in Unix milliseconds, skipped ones included. Null if no event has a time. */
+  get span(): { readonly fromMs: number; readonly toMs: number } | null {
+    if (this.#lastTime === '') return null;
+    return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
+  }
+
+  addTime(time: string): void {
+    if (time > this.#lastTime) this.#lastTime = time;
+    if (time < this.#firstTime || this.#firstTime === '') this.#firstTime = time;
+  }
+
+  /** Lines are not parsed in the order of the files, so the first is found by its number. */
+  addDamaged(why: string, lineNumber: number): void {
+    this.damaged.count += 1;
+    if (lineNumber >= this.#firstDamagedLine) return;
+    this.#firstDamagedLine = lineNumber;
+    this.damaged.why = why;
+  }
+}
+
+const hasEventMarks = (line: string): boolean => line.includes('audit.k8s.io/') && line.includes('auditID');
+
+/** The time of an unparsed event. Its key has as many backslashes as `auditID`, unlike the same text inside a value. */
+function stageTimeIn(line: string): string | undefined {
+  const quote = /auditID(\\*")/.exec(line)?.[1] ?? '"';
+  const keyAt = line.lastIndexOf(`stageTimestamp${quote}`);
+  return keyAt === -1 ? undefined : line.slice(keyAt, keyAt + 100).split(quote)[2];
+}
+
+/** Reads the pieces of one file. */
+export class AuditReader {
+  readonly format = new FormatDetector('an audit log of an API server');
+  readonly #counts: ReadCounts;
+  readonly #filter: EventFilter;
+  #csv: CsvReader | null = null;
+  #hasBinaryPart = false;
+
+  constructor(counts: ReadCounts, filter: EventFilter) {
+    this.#counts = counts;
+    this.#filter = filter;
+  }
+
+  /**
+   * Like `eventsIn`, with a short way for lines in the API server's own layout. Those of no interest are only counted. Those about
+   * Leases are passed on unparsed, because they would be written as text again for sorting.
+   */
+  entriesIn(piece: Piece): readonly AuditEntry[] {
+    if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
+    const text = piece.bytes.toString('utf8');
+    const outline = text.includes(refusalMark) ? null : outlineOf(text);
+    if (outline === null) return this.#eventsInText(text, true);
+    const isWanted = this.#filter.matches(outline);
+    // The data of other kinds must be removed before it reaches the disk.
+    if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
+    this.#counts.addTime(outline.stageTimestamp);
+    if (!isWanted) return this.#skipLine('other');
+    this.#counts.lines += 1;
+    return [new UnparsedLine(text, outline, this.#counts.lines)];
+  }
+
+  /** The events that match the filter, as an API server writes them, whatever the export has made of them. */
+  eventsIn(piece: Piece): readonly JsonObject[] {
+    if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
+    this.format.skippedLongLine();
+    return this.#skipLine('tooLong');
+  }
+
+  /** The events of a line that is counted already. */
+  eventsInLine(text: string, lineNumber: number, complete = true): readonly JsonObject[] {
+    const events = this.#parse(text);
+    if (typeof events === 'string') {
+      this.format.foundNothingIn(text);
+      this.#addTime(stageTimeIn(text));
+      if (this.#beginsBinaryPart(text)) this.#counts.addDamaged(binaryPart, lineNumber);
+      else if (complete && hasEventMarks(text) && this.#filter.mayMatch(text))
+        this.#counts.addDamaged(brokenLine(text), lineNumber);
+      this.#counts.skipped[events === 'torn' && !complete ? 'cut' : 'notEvents'] += 1;
+      return [];
+    }
+    this.format.found();
+    if (text.includes(refusalMark)) this.#counts.fenced += events.filter(isFenced).length;
+    return events.flatMap((event) => this.#select(withRequestRepaired(event), lineNumber));
+  }
+
+  #eventsInText(text: string, complete: boolean): readonly JsonObject[] {
+    if (complete && hasEventMarks(text) && !text.includes(refusalMark) && !this.#filter.mayMatch(text)) {
+      this.format.found();
+      this.#addTime(stageTimeIn(text));
+      return this.#skipLine('other');
+    }
+    if (text.trim() === '') return [];
+    this.#counts.lines += 1;
+    return this.eventsInLine(text, this.#counts.lines, complete);
+  }
+
+  #addTime(written: unknown): void {
+    const time = timeOf(written);
+    if (time !== null) this.#counts.addTime(time.text);
+  }
+
+  /** A compressed or UTF-16 file was appended to a plain one. A run of zeros alone is what a rotation or a crash leaves. */
+  #beginsBinaryPart(text: string): boolean {
+    if (this.#hasBinaryPart || !this.format.hasRecords) return false;
+    this.#hasBinaryPart = /[^\0]\0+[^\0]/.test(text);
+    return this.#hasBinaryPart;
+  }
+
+  #parse(text: string): readonly JsonObject[] | 'torn' | 'none' {
+    const row = this.#csv?.(text) ?? null;
+    if (row !== null) return [row];
+    const found = recordsIn(text, (value) => eventsOfRecord(value) !== null);
+    if (typeof found !== 'string') return found.flatMap(({ value }) => eventsOfRecord(value) ?? []);
+    const csv = csvReaderFor(text);
+    this.#csv = csv ?? this.#csv;
+    return csv === null ? found : [];
+  }
+
+  #select(given: JsonObject, lineNumber: number): readonly JsonObject[] {
+    const { skipped } = this.#counts;
+    this.#counts.isFromGke ||= given['apiVersion'] === googleApiVersion;
+    this.#addTime(given['stageTimestamp'] ?? given['requestReceivedTimestamp']);
+    const isFlat =
+      !isObject(given['objectRef']) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));
+    if (!isFlat && !this.#filter.matches(requestIn(given))) {
+      skipped.other += 1;
+      return [];
+    }
+    const event = isFlat ? 'the fields were flattened; export the original message' : repaired(given);
+    if (typeof event !== 'string') return [event];
+    skipped.notEvents += 1;
+    this.#counts.addDamaged(event, lineNumber);
+    return [];
+  }
+
+  #skipLine(reason: keyof ReadCounts['skipped']): [] {
+    this.#counts.lines += 1;
+    this.#counts.skipped[reason] += 1;
+    return [];
+  }
+}
+
+const binaryPart =
+  'the log goes on as binary data; if a compressed or UTF-16 file was appended, give it by itself, or else remove those lines';
+
+function brokenLine(text: string): string {
+  const id = /auditID\W+([\w-]{1,64})/.exec(text)?.[1] ?? '';
+  return `the JSON is cut off or was changed (audit ID \`${id}\`); export it again, or remove that line`;
+}
+
+/** The mark alone may also be in an Event or a condition in which a controller quotes the refusal. */
+function isFenced({ annotations = '' }: JsonObject): boolean {
+  const text = JSON.stringify(annotations);
+  return text.includes(failureAnnotation) && text.includes(refusalMark);
+}
+
+/** The writes to locks in an event of `AuditReader.eventsIn`. Counts the event if it has none that can be judged. */
+export function writesIn(event: JsonObject, counts: ReadCounts): readonly LoggedWrite[] {
+  const { skipped, failed, withoutObjects } = counts;
+  const result = readAuditEvent(event);
+  if (typeof result === 'string') {
+    if (result === 'other' || result === 'unfinished' || result === 'notEvents') skipped[result] += 1;
+    else failed[result] += 1;
+    return [];
+  }
+  for (const { loggedAs } of result.filter((write) => write.shows === 'nothing')) {
+    const key = withoutObjects.size < levelsMax || withoutObjects.has(loggedAs) ? loggedAs : 'others';
+    withoutObjects.set(key, (withoutObjects.get(key) ?? 0) + 1);
+  }
+  return result.filter(({ lock }) => lock !== null);
+}

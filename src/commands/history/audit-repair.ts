@@ -1,0 +1,140 @@
+/** Undoes what log shippers and databases do to the values of an audit event. Never throws. */
+import { quoted } from '../../text/input/manifests.ts';
+import { numberOf, timeOf } from '../../text/input/spellings.ts';
+import { at, isObject, listAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { isLockWrite } from './audit-event.ts';
+
+type Repair = (value: unknown) => unknown;
+
+/** Repairs some fields of an object, which may have been stored as JSON text. Few events need repair, so only those are copied. */
+function fields(repairs: Readonly<Record<string, Repair>>): Repair {
+  const entries = Object.entries(repairs).map(([key, repair]) => ({ key, repair }));
+  return (given) => {
+    const value = typeof given === 'string' ? parseJson(given) : given;
+    if (!isObject(value)) return value;
+    let result = value;
+    for (const { key, repair } of entries) {
+      const before = value[key];
+      const after = before === undefined ? before : repair(before);
+      if (after !== before) result = { ...result, [key]: after };
+    }
+    return result;
+  };
+}
+
+const each =
+  (repair: Repair): Repair =>
+  (value) =>
+    Array.isArray(value) && value.some((item) => repair(item) !== item) ? value.map(repair) : value;
+
+const number: Repair = (value) => numberOf(value) ?? value;
+const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
+const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
+const hasLength = (time: unknown, length: number): boolean =>
+  typeof time === 'string' && time.length === length && time[10] === 'T' && time.endsWith('Z');
+const microTime: Repair = (value) =>
+  hasLength(value, 27) && String(value)[19] === '.' ? value : (timeOf(value)?.text ?? value);
+const secondTime: Repair = (value) =>
+  hasLength(value, 20) ? value : (timeOf(value)?.text.replace(/\.\d+/, '') ?? value);
+
+/** Shippers replace the dots in keys for Elasticsearch. The prefix of a key is a DNS name, so it had no underscores. */
+const prefixedKeys =
+  (repair: Repair): Repair =>
+  (given) => {
+    const value = typeof given === 'string' ? parseJson(given) : given;
+    if (!isObject(value)) return value;
+    const isIntact = (key: string): boolean => !key.includes('_') && repair(value[key]) === value[key];
+    if (Object.keys(value).every(isIntact)) return value;
+    const restore = (key: string): string => key.replace(/^[^/]*\//, (prefix) => prefix.replaceAll('_', '.'));
+    return Object.fromEntries(Object.entries(value).map(([key, entry]) => [restore(key), repair(entry)]));
+  };
+
+const objectFields = {
+  metadata: fields({
+    name: text,
+    namespace: text,
+    resourceVersion: text,
+    creationTimestamp: secondTime,
+    deletionTimestamp: secondTime,
+    annotations: prefixedKeys(text),
+    managedFields: each(fields({ time: secondTime })),
+  }),
+  spec: fields({
+    holderIdentity: text,
+    leaseDurationSeconds: number,
+    leaseTransitions: number,
+    acquireTime: microTime,
+    renewTime: microTime,
+  }),
+};
+const body = fields({ ...objectFields, items: each(fields(objectFields)) });
+const user = fields({ groups: list, extra: prefixedKeys(list) });
+
+/** The fields that tell whether an event is of interest. */
+export const withRequestRepaired = fields({
+  user,
+  impersonatedUser: user,
+  objectRef: fields({ name: text, namespace: text }),
+  responseStatus: fields({ code: number }),
+}) as (event: JsonObject) => JsonObject;
+
+const withContentRepaired = fields({
+  requestObject: body,
+  responseObject: body,
+  annotations: prefixedKeys(text),
+}) as (event: JsonObject) => JsonObject;
+
+/** From the least content to the most. */
+export const levels: readonly unknown[] = ['Metadata', 'Request', 'RequestResponse'];
+
+/** Repairs the other fields. Both times are then as the API server writes them. Returns a clause if the event cannot be used. */
+export function repaired(given: JsonObject): JsonObject | string {
+  const event = withContentRepaired(given);
+  const written = event['requestReceivedTimestamp'];
+  const arrived = timeOf(written);
+  if (written === undefined) return '`requestReceivedTimestamp` is missing; export all fields';
+  const advice = 'export times in RFC 3339, such as 2026-03-01T12:00:00.000Z';
+  if (arrived === null) return `the time ${quoted(written)} is ambiguous or invalid; ${advice}`;
+  if (arrived.isAssumed && contradictsStamps(event, arrived.text))
+    return `the time ${quoted(written)} has no offset, and is not in UTC; ${advice}`;
+  if (textAt(event, 'stage') === '') return '`stage` is missing; export all fields';
+  if (hasOnlyCutObjects(given, event))
+    return 'the objects are text that was cut off; raise the shipper’s limit for fields';
+  if (event['stage'] === 'ResponseComplete' && typeof at(event, 'responseStatus', 'code') !== 'number')
+    return '`responseStatus.code` is missing; export all fields';
+  const level = levels.includes(event['level']) ? event['level'] : levelOf(event);
+  const stageTimestamp = (timeOf(event['stageTimestamp']) ?? arrived).text;
+  if (level === event['level'] && arrived.text === written && stageTimestamp === event['stageTimestamp'])
+    return event;
+  return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
+}
+
+/** Shippers put their own severity into `level`. The objects show what it was. */
+function levelOf({ requestObject, responseObject }: JsonObject): string {
+  if (isObject(responseObject)) return 'RequestResponse';
+  return isObject(requestObject) ? 'Request' : 'Metadata';
+}
+
+/** Whether JSON text that cannot be parsed is all that is left of a lock. Large pods and ConfigMaps are often cut, and hide no theft. */
+function hasOnlyCutObjects(given: JsonObject, event: JsonObject): boolean {
+  const keys = ['requestObject', 'responseObject'];
+  const isLease = textAt(event, 'objectRef', 'resource') === 'leases';
+  const isOfLock = (text: string): boolean =>
+    text.startsWith('{') && (isLease || text.includes(leaderAnnotation));
+  const isCut = keys.some((key) => isOfLock(textAt(given, key))) && !keys.some((key) => isObject(event[key]));
+  return isCut && isLockWrite(event);
+}
+
+/** LIMIT: less than any time zone's distance from UTC, and more than any request takes. */
+const zoneMsMin = 10 * 60_000;
+
+/** An update that changes an object stamps it with the API server's time, which is in UTC. */
+function contradictsStamps(event: JsonObject, time: string): boolean {
+  const [before, after] = ['requestObject', 'responseObject'].map((key) =>
+    textAt(event, key, 'metadata', 'resourceVersion'),
+  );
+  const stamps = listAt(event, 'responseObject', 'metadata', 'managedFields');
+  if (event['verb'] !== 'update' || before === after || stamps.length === 0) return false;
+  return stamps.every((stamp) => Math.abs(Date.parse(textAt(stamp, 'time')) - Date.parse(time)) > zoneMsMin);
+}

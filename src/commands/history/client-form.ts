@@ -1,0 +1,96 @@
+/**
+ * Identifies the client library of a lock by its user agent and the form of its records. Used only for reports, never for decisions.
+ * The forms are those of the recordings in test/fixtures/wire.
+ */
+import { at, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { nodeNamespace } from '../../policy/built-in.ts';
+import type { LockRecord, LockRef } from '../../core/lock.ts';
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+
+/** How a client's candidates decide that a lease has run out; null if unknown. */
+type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
+
+export interface ClientForm {
+  readonly name: string;
+  /** `name`: identified by user agent or field manager. `form`: guessed from the record, which other clients may write alike. */
+  readonly by: 'name' | 'form';
+  readonly judgesBy: JudgesBy;
+}
+
+/** The evidence for identifying a client. */
+export interface ClientTraits {
+  readonly lock: LockRef;
+  /** The object while it was held. */
+  readonly object: JsonObject;
+  readonly record: LockRecord;
+  /** User agents and field managers of those who took or renewed it. */
+  readonly agents: Iterable<string>;
+  /** Whether at least three renew times were seen, all with only millisecond precision. */
+  readonly onlyMilliseconds: boolean;
+}
+
+/** Patterns for user agents and field managers. The API server derives a field manager from the user agent, up to the first slash. */
+const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[] = [
+  { agent: /^fabric8-kubernetes-client/, name: 'fabric8 (Java)', judgesBy: 'the recorded time' },
+  { agent: /^Kubernetes Java Client/, name: 'official Java client', judgesBy: 'what it observed' },
+  { agent: /^OpenAPI-Generator/, name: 'official Python client', judgesBy: 'what it observed' },
+  { agent: /^kube-lease-manager-/, name: 'kube-lease-manager (Rust)', judgesBy: 'the recorded time' },
+  { agent: /^controller-runtime(\/|$)/, name: 'controller-runtime', judgesBy: 'what it observed' },
+  // SOURCE: https://github.com/kubernetes/client-go/blob/master/rest/config.go (buildUserAgent)
+  { agent: /^[^/]+\/\S+ \([^)]*\) kubernetes\/\S+/, name: 'client-go', judgesBy: 'what it observed' },
+];
+
+/** Null if the traits match no known client. */
+export function clientFormOf(traits: ClientTraits): ClientForm | null {
+  const special = specialForm(traits);
+  if (special !== null) return special;
+  for (const agent of traits.agents) {
+    const known = knownAgents.find((each) => each.agent.test(agent));
+    if (known !== undefined) return { name: known.name, by: 'name', judgesBy: known.judgesBy };
+  }
+  return byRecord(traits);
+}
+
+/** Anybody who may write the lock can set this label, so it only leads to advice. */
+export function isCamel(object: unknown): boolean {
+  return textAt(object, 'metadata', 'labels', 'provider') === 'camel';
+}
+
+function form(name: string, judgesBy: JudgesBy = 'other rules'): ClientForm {
+  return { name, by: 'form', judgesBy };
+}
+
+/** Clients with their own election rules, regardless of the library that they use. */
+function specialForm({ lock, object, record }: ClientTraits): ClientForm | null {
+  if (textAt(object, 'spec', 'strategy') !== '')
+    return form('coordinated leader election', 'the recorded time');
+  const istio =
+    at(object, 'metadata', 'annotations', 'leader.istio.io/holder-key') !== undefined ||
+    at(annotationOf(object), 'holderKey') !== undefined;
+  if (istio || (lock.namespace === 'istio-system' && lock.name.startsWith('istio-'))) return form('Istio');
+  if (isCamel(object)) return form('Apache Camel');
+  if (lock.namespace === nodeNamespace && record.holder === lock.name) return form('kubelet heartbeat', null);
+  // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
+  if (textAt(object, 'metadata', 'labels', 'apiserver.kubernetes.io/identity') !== '')
+    return form('API server heartbeat', null);
+  return null;
+}
+
+function byRecord({ lock, object, record, onlyMilliseconds }: ClientTraits): ClientForm | null {
+  const annotated = annotationOf(object);
+  if (at(annotated, 'leaseDuration') !== undefined) return form('fabric8 (Java)', 'the recorded time');
+  if (textAt(annotated, 'leaseDurationSeconds') !== '')
+    return form('official Python client', 'what it observed');
+  if (record.renewTime === null)
+    return record.acquireTime === null ? null : form('heartbeat in the acquire time (Pekko, Akka)', null);
+  if (record.transitions === null) return form('counts no transitions (Python, JavaScript, Elixir)', null);
+  if (onlyMilliseconds && lock.kind === 'Lease') return form('official Java client', 'what it observed');
+  return record.leaseDurationMs === null || record.acquireTime === null
+    ? null
+    : form('client-go', 'what it observed');
+}
+
+function annotationOf(object: JsonObject): unknown {
+  const text = textAt(object, 'metadata', 'annotations', leaderAnnotation);
+  return text === '' ? undefined : parseJson(text);
+}

@@ -1,0 +1,285 @@
+/**
+ * The engine of `preflight` and `replay`. It judges past writes from a watch or an audit log with the webhook's own decision and
+ * memory code. It has no clock and does no I/O: all times come from the writes.
+ *
+ * INVARIANT: every judged write really happened, whatever the verdict. So a write that would have been denied is remembered as stored,
+ * and later writes are judged on the state that lockwarden would have with `enforcement: Audit`.
+ */
+import { decide } from '../../core/decide.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { Facts } from '../../core/facts.ts';
+import type { LockRef, LockWrite } from '../../core/lock.ts';
+import { strict } from '../../core/reasons.ts';
+import { overridden, type Settings } from '../../core/settings.ts';
+import { recordOf, writtenEntry } from '../../core/stamps.ts';
+import { transitionOf } from '../../core/transition.ts';
+import { mayBeLock } from '../../core/locks/registry.ts';
+import { builtInSettings } from '../../policy/built-in.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { kinds } from '../../core/locks/lock-object.ts';
+import { matchingWebhooks, webhooksFor } from '../policy-tests/model/webhooks.ts';
+import { printable } from '../../text/print/text.ts';
+import { rejectionRecord } from '../../reports/records/record.ts';
+import type { LoggedWrite } from './audit-event.ts';
+import { LockStore } from './lock-store.ts';
+import { PastRecords, replayInstance } from './past-records.ts';
+import { continued, routineOf } from './routine.ts';
+import {
+  isOutdated,
+  lockWriteOf,
+  stateAfter,
+  stateBefore,
+  type Change,
+  type SeenWrite,
+} from './seen-write.ts';
+
+export interface HistoryOptions {
+  /** The policies in force, and the labels of namespaces. */
+  readonly store: PolicyStore;
+  readonly ownNamespace: string;
+  /** Only writes in this namespace are judged; null: all namespaces. */
+  readonly namespace: string | null;
+  /** Skips the work that only `preflight` needs, and takes the short way for routine renewals. Default: false. */
+  readonly onlyViolations?: boolean;
+  readonly locksMax?: number;
+  readonly recordsMax?: number;
+}
+
+/** LIMIT: evaluating the match conditions takes milliseconds per renewal, and the renewals of one lock are all alike. */
+const sampledRenewalsMax = 16;
+/** LIMIT: about 8 KiB each. A cluster of 5,000 nodes has 5,000 heartbeat Leases and far fewer elections. */
+const locksMaxDefault = 20_000;
+/** LIMIT: about 2 KiB each. Nobody reads more records than this. */
+const recordsMaxDefault = 10_000;
+/** LIMIT: a user agent is a program name, version and platform. Longer ones are not meant to be read. */
+const agentMax = 256;
+
+const auditAll = Object.fromEntries(
+  Object.keys(strict).map((reason) => [reason, 'Audit']),
+) as Settings['enforcement'];
+
+/** Turns off the rules about requesters. A watch does not show the requester, so every write would violate them. */
+const anyRequester: Partial<Settings> = {
+  deletion: 'Tombstone',
+  candidates: { usernames: null, holder: 'Any', holderCondition: null },
+  conditions: [],
+};
+
+interface Case {
+  readonly write: LockWrite;
+  readonly change: Change;
+  readonly facts: Facts;
+  readonly settings: Settings;
+}
+
+export class History {
+  readonly options: HistoryOptions;
+  readonly locks: LockStore;
+  readonly records: PastRecords;
+  readonly counts = {
+    /** Writes to locks, judged or not. */
+    writes: 0,
+    /** Writes to locks outside the requested namespace. */
+    elsewhere: 0,
+    /** Plain renewals and dry runs included. */
+    judged: 0,
+    dryRuns: 0,
+    /** Judged writes whose object had no stamps in the log. */
+    withoutStamps: 0,
+    /** Judged writes for which the log has only the request body. */
+    sentOnly: 0,
+    /** How often lockwarden would have asked whether a holder's pod still runs. */
+    podLookups: 0,
+  };
+  /** `firstSeen` and `gap`: the state before the write is unknown. `late`: a newer state came first. `unguarded`: the lock has no settings. */
+  readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
+  /** The times of the first and last write of an audit log, in Unix milliseconds. */
+  readonly span: { from: number | null; to: number | null } = { from: null, to: null };
+  readonly #webhooks: ReturnType<typeof webhooksFor>;
+
+  constructor(options: HistoryOptions) {
+    this.options = options;
+    this.locks = new LockStore(options.locksMax ?? locksMaxDefault);
+    this.records = new PastRecords(options.recordsMax ?? recordsMaxDefault);
+    this.#webhooks = webhooksFor(options.store, options.ownNamespace);
+  }
+
+  /** Processes a write from an audit log, and uses its time as a sample of the API server's clock. */
+  logged(write: LoggedWrite): void {
+    if (write.shows !== 'nothing') {
+      const at = write.arrivedAt;
+      this.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
+      this.wrote(write);
+    } else if (write.lock !== null) this.locks.missedWrite(write.lock);
+  }
+
+  /** Processes a write. Writes should come in storage order, as far as the source knows it. */
+  wrote(seen: SeenWrite): void {
+    const { lock, object, shows } = seen;
+    const known = this.locks.get(lock)?.last ?? null;
+    const objects = shows === 'deleted' && object !== null ? [object] : [object, known?.object];
+    if (!objects.some((each) => mayBeLock(lock.kind, each))) return;
+    const { namespace } = this.options;
+    if (namespace !== null && namespace !== lock.namespace) {
+      this.counts.elsewhere += 1;
+      return;
+    }
+    this.counts.writes += 1;
+    this.span.from = Math.min(this.span.from ?? Infinity, seen.arrivedAt);
+    this.span.to = Math.max(this.span.to ?? -Infinity, seen.storedAt);
+
+    const result = this.#judgeAndStore(seen, known);
+    if (result === 'judged') return;
+    this.notJudged[result] += 1;
+    const history = this.locks.get(lock);
+    if (history !== null && result !== 'unguarded') history.verdicts.unjudged += 1;
+  }
+
+  #judgeAndStore(seen: SeenWrite, known: Change['before']): 'judged' | keyof History['notJudged'] {
+    const { lock, operation, request, arrivedAt } = seen;
+    const settings = this.options.store.effectiveFor(lock)?.settings ?? null;
+    if (isOutdated(seen, known)) return settings === null ? 'unguarded' : 'late';
+    const isStored = request?.dryRun !== true;
+    // If a known lock is created again, its deletion was missed.
+    if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
+    const before = stateBefore(seen, known);
+    const after = stateAfter(seen, known);
+    if (before !== 'unknown' && this.#takeRoutine(seen, { before, after })) return 'judged';
+    if (settings !== null && before !== 'unknown')
+      this.#judge(seen, { before, after }, request === null ? overridden(settings, anyRequester) : settings);
+    if (isStored) this.locks.wrote(seen, after);
+    if (settings === null) return 'unguarded';
+    if (before !== 'unknown') return 'judged';
+    return known === null ? 'firstSeen' : 'gap';
+  }
+
+  /** Remembers a renewal that continues the routine of its lock, without a decision. Returns false for any other write. */
+  #takeRoutine(seen: SeenWrite, change: Change): boolean {
+    const routine = continued(this.locks.get(seen.lock)?.routine ?? null, seen, change);
+    if (routine === null) return false;
+    const history = this.locks.open(seen.lock);
+    const { effect, state } = routine;
+    history.entry.apply(
+      { kind: 'admitted', effect, at: seen.arrivedAt },
+      { kind: 'shown', state, source: 'watch', at: seen.storedAt, serverNow: null },
+    );
+    history.last = change.after;
+    history.routine = routine;
+    this.counts.judged += 1;
+    return true;
+  }
+
+  #judge(seen: SeenWrite, change: Change, settings: Settings): void {
+    const history = this.locks.open(seen.lock);
+    const write = lockWriteOf(seen, change);
+    const facts = this.locks.factsFor(write, seen.arrivedAt);
+    const decision = decideAfterwards(write, facts, settings);
+    const isDenied = decision.outcome === 'Deny';
+    const isNotable = decision.violations.length > 0 || decision.question !== null;
+    const isPlain = isNotable && this.#isPlainRenewal(write, change);
+    this.#count(seen, write);
+
+    // Remember the requester, because later decisions depend on it.
+    if (seen.request !== null) {
+      const { effect } =
+        isDenied && !isPlain
+          ? decideAfterwards(write, facts, { ...settings, enforcement: auditAll })
+          : decision;
+      if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
+    }
+    if (this.options.onlyViolations === true) history.routine = routineOf(seen, change, decision);
+    else this.#compare({ write, change, facts, settings }, decision, isPlain);
+    if (isPlain) return;
+    if (decision.question !== null) this.counts.podLookups += 1;
+    if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
+  }
+
+  /** Counts what other settings would have done with a write, and whether a renewal would reach the webhook. */
+  #compare({ write, change, facts, settings }: Case, decision: Decision, isPlain: boolean): void {
+    const { verdicts } = this.locks.open(write.lock);
+    if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
+      verdicts.calls.renewals += 1;
+      if (this.#reachesWebhook(write.lock, change)) verdicts.calls.asked += 1;
+    }
+    // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
+    if (
+      decision.outcome !== 'Deny' &&
+      decide(write, facts, { ...settings, enforcement: strict }).outcome === 'Deny'
+    )
+      verdicts.deniedByStrict += 1;
+    const defaults = isPlain ? null : builtInSettings(write.lock, this.options.ownNamespace);
+    if (defaults !== null && decideAfterwards(write, facts, defaults).outcome === 'Deny')
+      verdicts.deniedByDefaults += 1;
+  }
+
+  #count({ shows }: SeenWrite, { dryRun, after }: LockWrite): void {
+    this.counts.judged += 1;
+    if (dryRun) this.counts.dryRuns += 1;
+    if (shows === 'sent' || shows === 'patch') this.counts.sentOnly += 1;
+    else if (after?.stamps.count === 0) this.counts.withoutStamps += 1;
+  }
+
+  #recordViolations({ lock, request, arrivedAt }: SeenWrite, write: LockWrite, decision: Decision): void {
+    const manager = managerOf(write);
+    const at = new Date(this.locks.serverTimeAt(arrivedAt)?.min ?? 0).toISOString();
+    const user = request?.requester.username ?? null;
+    this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at, user);
+    const { auditId = '', agent = '' } = request ?? {};
+    const review = { reviewUid: auditId, instance: replayInstance, atMs: Math.floor(arrivedAt) };
+    const record = rejectionRecord(write, decision, review);
+    if (record === null) return;
+    this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
+  }
+
+  /** Whether the API server would have let the write pass without calling lockwarden, so that the decision does not count. */
+  #isPlainRenewal(write: LockWrite, change: Change): boolean {
+    const { lock, before, after } = write;
+    if (before === null || after === null || !['renew', 'unchanged'].includes(transitionOf(write)))
+      return false;
+    if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
+    // The API server saw stamps even if the audit log omits them, so compare the records instead.
+    const [previous, next] = [recordOf(before), recordOf(after)];
+    const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
+    return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
+  }
+
+  /** Evaluates the webhook's match conditions for an update. LIMIT: this takes milliseconds, so call it only if the result matters. */
+  #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: Change): boolean {
+    const request = {
+      operation: 'UPDATE',
+      resource: kinds[kind],
+      namespace,
+      name,
+      object: after?.object ?? null,
+      oldObject: before?.object ?? null,
+      dryRun: false,
+    };
+    return matchingWebhooks(this.#webhooks, request, this.options.store.labelsOf(namespace)).length > 0;
+  }
+}
+
+/**
+ * The webhook's decision for a past write. If it depends on whether the holder's pod was running, assume that it was, and keep the
+ * `question` to show that. This finds every write that might have been denied.
+ */
+function decideAfterwards(write: LockWrite, facts: Facts, settings: Settings): Decision {
+  const decision = decide(write, facts, settings);
+  if (decision.question === null) return decision;
+  const bindings = { ...facts.bindings, holderProcess: 'running' } as const;
+  return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
+}
+
+function describeWriter(request: SeenWrite['request'], manager: string): string {
+  if (request === null) return manager === '' ? 'unknown' : `field manager ${manager}`;
+  const { username, pod } = request.requester;
+  return pod === null ? username : `${username} (pod ${pod.name})`;
+}
+
+/** The field manager whose stamp the write changed; empty if the stamps do not show it. */
+function managerOf({ before, after }: LockWrite): string {
+  if (after === null) return '';
+  const written = writtenEntry(before, after);
+  if (written !== null) return written.manager;
+  const known = new Map(before?.stamps.entries.map((entry) => [entry.key, entry.at]));
+  return after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)?.manager ?? '';
+}

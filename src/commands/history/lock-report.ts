@@ -1,0 +1,127 @@
+/** The part of a preflight report that is about one lock. Pure. */
+import type { LockRef } from '../../core/lock.ts';
+import { seconds } from '../../core/message.ts';
+import type { Settings } from '../../core/settings.ts';
+import type { Interval } from '../../core/time.ts';
+import { whyUnguarded } from '../../policy/built-in.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import type { ClientForm } from './client-form.ts';
+import { camelHabit, refusesCamel } from './exception.ts';
+import type { HistoryOptions } from './history.ts';
+import { foreseenFindings, type LockFinding } from './lock-findings.ts';
+import type { LockHistory } from './lock-history.ts';
+import { printableName } from '../../enforcement/judge/lock-view.ts';
+import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
+import type { Verdicts } from './verdicts.ts';
+
+/** Durations are in milliseconds. Values that were not observed are null. */
+export interface LockReport extends LockRef, Readonly<Omit<Verdicts, 'add'>> {
+  readonly exists: boolean;
+  readonly holder: string | null;
+  /** Whether lockwarden would judge it, and why not. */
+  readonly guarded: boolean;
+  readonly unguardedWhy: string | null;
+  readonly policies: readonly string[];
+  readonly client: ClientForm | null;
+  readonly agents: readonly string[];
+  readonly leaseDurationMs: number | null;
+  readonly writes: number;
+  readonly renewals: number;
+  readonly renewedEveryMs: number | null;
+  readonly longestGapMs: number | null;
+  readonly holderChanges: number;
+  readonly deletions: number;
+  /** How often the source missed writes, or may have. */
+  readonly unseen: number;
+  /** Bounds on the holder's clock minus the API server's; positive: ahead. */
+  readonly clockOffsetMs: Interval | null;
+  /** The holder's clock is so far behind that its next takeover of a lock would be denied. */
+  readonly nextTakeoverDenied: boolean;
+  /** Its program takes live locks by design, and would be denied when it next does. */
+  readonly needsPolicy: boolean;
+  readonly remarks: readonly string[];
+  /** Signs that its election is at risk, with or without lockwarden. */
+  readonly findings: readonly LockFinding[];
+}
+
+export function lockReport(history: LockHistory, { store, ownNamespace }: HistoryOptions): LockReport {
+  const { lock, record, cadence, verdicts } = history;
+  const effective = store.effectiveFor(lock);
+  const needsPolicy =
+    effective !== null && refusesCamel(lock, history.lastHeld?.object, effective.settings, null);
+  return {
+    ...lock,
+    exists: history.last !== null,
+    holder: record?.holder == null ? null : printableName(record.holder),
+    guarded: effective !== null,
+    unguardedWhy: effective === null ? whyUnguarded(lock, ownNamespace) : null,
+    policies: effective?.policies.map(describePolicy) ?? [],
+    client: history.client(),
+    agents: [...history.agents].map(printableName),
+    leaseDurationMs: leaseMsOf(history),
+    writes: history.writes,
+    renewals: cadence.renewals,
+    renewedEveryMs: cadence.typicalMs,
+    longestGapMs: cadence.longestMs,
+    holderChanges: history.holderChanges,
+    deletions: history.deletions,
+    unseen: history.unseen,
+    clockOffsetMs: history.clockOffset(),
+    nextTakeoverDenied: effective !== null && isNextTakeoverDenied(history, effective.settings),
+    unjudged: verdicts.unjudged,
+    denied: verdicts.denied,
+    deniedByDefaults: verdicts.deniedByDefaults,
+    deniedByStrict: verdicts.deniedByStrict,
+    calls: verdicts.calls,
+    offences: verdicts.offences.map((offence) => ({ ...offence, by: offence.by.map(printableName) })),
+    needsPolicy,
+    remarks: effective === null ? [] : remarksAbout(history, effective.settings, needsPolicy),
+    findings: foreseenFindings(history, ownNamespace),
+  };
+}
+
+function leaseMsOf({ lastHeld }: LockHistory): number | null {
+  return lastHeld?.record.leaseDurationMs ?? null;
+}
+
+/**
+ * Whether the holder's clock is so far behind that a new lease would already look expired, which violates S1. That rule does not apply
+ * to renewals, so the problem shows only when the holder next takes a lock.
+ */
+function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
+  const offset = history.clockOffset();
+  const leaseMs = leaseMsOf(history);
+  if (enforcement.StaleRenewTime !== 'Deny' || offset === null || leaseMs === null) return false;
+  return -offset.max >= leaseMs + toleranceMs;
+}
+
+function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boolean): readonly string[] {
+  const record = history.lastHeld?.record ?? null;
+  const { asked, renewals } = history.verdicts.calls;
+  const client = history.client();
+  const clock = clockRemark(history);
+  return [
+    unreadableRemark(history),
+    untimedRemark(record),
+    durationRemark(record, settings.toleranceMs),
+    cadenceRemark(history.cadence, leaseMsOf(history)),
+    clock && withConsequence(clock, history, settings),
+    asked > 0 && `${asked} of the first ${renewals} renewals would be sent to lockwarden, as no plain ones`,
+    needsPolicy && `${camelHabit}: it would be denied without the policy below`,
+    client?.name === 'Istio' &&
+      settings.enforcement.PrematureTakeover === 'Deny' &&
+      `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
+  ].filter((remark) => typeof remark === 'string');
+}
+
+function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
+  if (isNextTakeoverDenied(history, settings)) {
+    const lease = seconds(leaseMsOf(history) ?? 0);
+    return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
+  }
+  if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;
+  const compared = `${clock}, and its candidates compare the recorded time with theirs`;
+  return (history.clockOffset()?.min ?? 0) > 0
+    ? `${compared}: they wait longer than they need to`
+    : `${compared}: they will take a live lock, and be denied; set the clock`;
+}

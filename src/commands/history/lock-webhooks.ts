@@ -1,0 +1,125 @@
+/**
+ * Finds the admission webhooks of other programs that can cost a leader its lock. Pure.
+ * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#webhook-configuration
+ */
+import { labelsOf } from '../../api-server/resource.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { seconds } from '../../core/message.ts';
+import { printableName } from '../../enforcement/judge/lock-view.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { kinds } from '../../core/locks/lock-object.ts';
+import { celVariables, holds } from '../policy-tests/model/expressions.ts';
+import { nameLabel, requirementsOf, selects, type Labels, type LabelSelector } from '../../policy/selector.ts';
+import { listed } from '../../text/print/words.ts';
+
+export interface ForeignWebhook {
+  /** As kubectl names it: `validatingwebhookconfiguration/NAME`. */
+  readonly configuration: string;
+  readonly entry: JsonObject;
+}
+
+export interface RenewedLock {
+  readonly lock: LockRef;
+  readonly object: JsonObject;
+  readonly leaseMs: number;
+  /** Null if the user may not read them. */
+  readonly namespaceLabels: Labels | null;
+}
+
+/**
+ * LIMIT: client-go gives up on a request after half of its renew deadline, which by default is a third of the lease. With a lease of
+ * 15 s and a webhook that hung, a timeout of 3 s kept all leaders, and one of 5 s kept none.
+ */
+const patienceShare = 1 / 3;
+/** LIMIT: one policy engine has several entries. Three names lead to it. */
+const namedMax = 3;
+
+/** Describes the webhooks whose outage would end the holder's term. Null if there are none. */
+export function webhookHazard(webhooks: readonly ForeignWebhook[], renewed: RenewedLock): string | null {
+  const called = webhooks.flatMap((webhook) => calledFor(webhook, renewed) ?? []);
+  const patienceMs = patienceShare * renewed.leaseMs;
+  const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
+  if (alone.length > 0)
+    return `its leader loses it if another webhook hangs: renewals go through ${namesOf(alone)}`;
+  // Mutating webhooks are called one after another, and then all validating ones at once.
+  const { mutating = [], validating = [] } = Object.groupBy(called, ({ isMutating }) =>
+    isMutating ? 'mutating' : 'validating',
+  );
+  const series = [...mutating, ...validating.sort((a, b) => b.timeoutMs - a.timeoutMs).slice(0, 1)];
+  const totalMs = series.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0);
+  if (series.length === 0 || totalMs < patienceMs) return null;
+  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${seconds(totalMs)}: renewals go through ${namesOf(series)}`;
+}
+
+interface CalledWebhook {
+  readonly isMutating: boolean;
+  readonly failsClosed: boolean;
+  readonly timeoutMs: number;
+  readonly description: string;
+}
+
+function namesOf(webhooks: readonly CalledWebhook[]): string {
+  const more = webhooks.length > namedMax ? [`${webhooks.length - namedMax} more`] : [];
+  return listed([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
+}
+
+/** Null if renewals do not reach the webhook. */
+function calledFor({ configuration, entry }: ForeignWebhook, renewed: RenewedLock): CalledWebhook | null {
+  const timeoutMs = 1_000 * Number(at(entry, 'timeoutSeconds') ?? 10);
+  const failsClosed = textAt(entry, 'failurePolicy') !== 'Ignore';
+  if (!listAt(entry, 'rules').some((rule) => coversRenewals(rule, renewed.lock))) return null;
+  if (!selects(objectAt(entry, 'objectSelector'), labelsOf(renewed.object))) return null;
+  const inNamespace = selectsNamespace(objectAt(entry, 'namespaceSelector'), renewed);
+  const conditions = inNamespace === false ? [false] : meetsConditions(entry, renewed);
+  if (conditions.includes(false)) return null;
+  const facts = [
+    configuration,
+    failsClosed ? 'fails closed' : `waits ${seconds(timeoutMs)}, with a lease of ${seconds(renewed.leaseMs)}`,
+    ...(inNamespace === null ? ['its namespaceSelector was not checked'] : []),
+    ...(conditions.includes(null) ? ['its matchConditions were not checked'] : []),
+  ];
+  const description = `${printableName(textAt(entry, 'name'))} (${facts.join('; ')})`;
+  return { isMutating: configuration.startsWith('mutating'), failsClosed, timeoutMs, description };
+}
+
+/** Both PUT and PATCH are the operation UPDATE. `leases/*` includes the resource itself. */
+function coversRenewals(rule: unknown, { kind }: LockRef): boolean {
+  const { group, version, resource } = kinds[kind];
+  const has = (key: string, ...values: readonly string[]): boolean =>
+    ['*', ...values].some((value) => listAt(rule, key).includes(value));
+  return (
+    has('operations', 'UPDATE') &&
+    has('apiGroups', group) &&
+    has('apiVersions', version) &&
+    has('resources', resource, `${resource}/*`, '*/*') &&
+    textAt(rule, 'scope') !== 'Cluster'
+  );
+}
+
+/** Null if that depends on labels that are not known. */
+function selectsNamespace(selector: LabelSelector, { lock, namespaceLabels }: RenewedLock): boolean | null {
+  if (namespaceLabels !== null) return selects(selector, namespaceLabels);
+  const all = requirementsOf(selector);
+  const byName = all.filter(({ key }) => key === nameLabel);
+  if (!selects({ matchExpressions: byName }, { [nameLabel]: lock.namespace })) return false;
+  return byName.length === all.length ? true : null;
+}
+
+/** The result of each condition for a renewal. Null if it asks for more than is known here, such as the user or the authorizer. */
+function meetsConditions(entry: JsonObject, { lock, object }: RenewedLock): readonly (boolean | null)[] {
+  const { kind, namespace, name } = lock;
+  const resource = kinds[kind];
+  const type = { group: resource.group, version: resource.version, kind };
+  const types = { resource, requestResource: resource, kind: type, requestKind: type };
+  const request = { ...types, operation: 'UPDATE', namespace, name, dryRun: false };
+  return listAt(entry, 'matchConditions').map((condition) => {
+    const expression = textAt(condition, 'expression');
+    // A renewal differs from the stored object in a way that is not known here.
+    if (expression.includes('oldObject')) return null;
+    try {
+      return holds(expression, celVariables({ request, object }));
+    } catch {
+      return null;
+    }
+  });
+}

@@ -1,0 +1,103 @@
+/** Groups pods by the names of their workloads, and finds the workload that a lock is named after. Pure. */
+import type { PodRef } from '../../core/facts.ts';
+import { workloadOf } from '../../core/pod-names.ts';
+import { at, listAt, textAt, timeAt } from '../../core/locks/json.ts';
+
+export interface IndexedPod extends PodRef {
+  /** Its name without the part in which replicas differ. */
+  readonly program: string;
+  /** Null if the age of the object says nothing about the process, as with a static pod. */
+  readonly createdMs: number | null;
+  /** The name of its node if its processes know it, else empty. Null: its spec has not been read. */
+  readonly node: string | null;
+}
+
+/** `object` is the Pod, or only its metadata. */
+export function indexedPod({ namespace, name, uid }: PodRef, object: unknown): IndexedPod {
+  const owner = listAt(object, 'metadata', 'ownerReferences').find((each) => textAt(each, 'kind') === 'Node');
+  const suffix = `-${textAt(owner, 'name')}`;
+  return {
+    namespace,
+    name,
+    uid,
+    program: name.endsWith(suffix) ? name.slice(0, -suffix.length) : (workloadOf(name)?.name ?? name),
+    createdMs: owner === undefined ? timeAt(at(object, 'metadata'), 'creationTimestamp') : null,
+    node: knownNodeOf(at(object, 'spec')),
+  };
+}
+
+/** On the host's network, the host name is the node's. Other pods learn it from the downward API. */
+function knownNodeOf(spec: unknown): string | null {
+  const node = textAt(spec, 'nodeName');
+  if (node === '') return null;
+  const isTold = listAt(spec, 'containers')
+    .flatMap((container) => listAt(container, 'env'))
+    .some((variable) => textAt(variable, 'valueFrom', 'fieldRef', 'fieldPath') === 'spec.nodeName');
+  return isTold || at(spec, 'hostNetwork') === true ? node : '';
+}
+
+/** Unrelated programs share these words. */
+const commonWords = new Set(
+  'agent app controller election k8s kube leader lease lock main manager node operator server'.split(' '),
+);
+
+export class PodPrograms {
+  /** By program, and then by namespace and name. */
+  readonly #pods = new Map<string, Map<string, IndexedPod>>();
+  /** The programs with a word in their names, so that a lock is not compared with all of them. */
+  readonly #byWord = new Map<string, Set<string>>();
+
+  put(pod: IndexedPod): void {
+    const { program } = pod;
+    const known = this.#pods.get(program);
+    this.#pods.set(program, (known ?? new Map<string, IndexedPod>()).set(keyOf(pod), pod));
+    for (const word of known === undefined ? tellingWords(program) : [])
+      this.#byWord.set(word, (this.#byWord.get(word) ?? new Set<string>()).add(program));
+  }
+
+  remove(pod: IndexedPod): void {
+    const pods = this.#pods.get(pod.program);
+    pods?.delete(keyOf(pod));
+    if (pods?.size !== 0) return;
+    this.#pods.delete(pod.program);
+    for (const word of tellingWords(pod.program)) {
+      const programs = this.#byWord.get(word);
+      programs?.delete(pod.program);
+      if (programs?.size === 0) this.#byWord.delete(word);
+    }
+  }
+
+  of(program: string): readonly IndexedPod[] {
+    return [...(this.#pods.get(program)?.values() ?? [])];
+  }
+
+  /** The pods of the programs whose names fit one of `names` best. */
+  namedLike(names: readonly string[]): readonly IndexedPod[] {
+    const programs = new Set(
+      names.flatMap(tellingWords).flatMap((word) => [...(this.#byWord.get(word) ?? [])]),
+    );
+    const byFit = Map.groupBy(programs, (program) => Math.max(...names.map((name) => fitOf(program, name))));
+    byFit.delete(0);
+    return (byFit.get(Math.max(...byFit.keys())) ?? []).flatMap((program) => this.of(program));
+  }
+}
+
+/** The length of the shorter name if the other one contains it, else 0. */
+function fitOf(program: string, name: string): number {
+  const [ofProgram, ofName] = [`-${wordsOf(program).join('-')}-`, `-${wordsOf(name).join('-')}-`];
+  if (ofProgram.includes(ofName)) return tellingWords(name).length > 0 ? ofName.length : 0;
+  // The operator of a program is another program.
+  return ofName.includes(ofProgram) && !ofName.includes(`${ofProgram}operator-`) ? ofProgram.length : 0;
+}
+
+function wordsOf(name: string): readonly string[] {
+  return name.toLowerCase().match(/[a-z0-9]+/g) ?? [];
+}
+
+function tellingWords(name: string): readonly string[] {
+  return wordsOf(name).filter((word) => !commonWords.has(word));
+}
+
+function keyOf({ namespace, name }: PodRef): string {
+  return `${namespace}/${name}`;
+}

@@ -1,0 +1,191 @@
+/** Builds the data of a preflight report: results per lock, and a recommendation. Pure. */
+import type { Incident } from '../../reports/diagnosis/incident.ts';
+import type { Settings } from '../../core/settings.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { counted } from '../../text/print/words.ts';
+import type { History } from './history.ts';
+import { lockReport, type LockReport } from './lock-report.ts';
+import { byName } from './lock-rows.ts';
+import { exceptions, strictPolicies } from './suggested-policies.ts';
+import { countWarnings } from './verdicts.ts';
+
+/** `from` and `to` are Unix milliseconds, or null if no write was seen. */
+export type ReportSource =
+  | {
+      readonly kind: 'watch';
+      readonly server: string;
+      readonly namespace: string | null;
+      readonly watchedMs: number;
+      /** The kinds of lock that could be watched. */
+      readonly kinds: readonly string[];
+    }
+  | {
+      readonly kind: 'audit-log';
+      readonly name: string;
+      readonly namespace: string | null;
+      readonly lines: number;
+      readonly from: number | null;
+      readonly to: number | null;
+    };
+
+/** `denied` counts writes, and `deniedLocks` the locks that they affect. */
+interface Conclusion {
+  /** `audit-only`: install with the kustomize component that only records violations. `defaults`: install unchanged. */
+  readonly startWith: 'audit-only' | 'defaults';
+  /** The finding and the advice, in sentences. `sentence` has both. */
+  readonly verdict: string;
+  readonly advice: string;
+  readonly sentence: string;
+  readonly denied: number;
+  readonly deniedLocks: number;
+  readonly warned: number;
+  /** Holder changes of guarded locks. Without any, the takeover rules were not exercised. */
+  readonly holderChanges: number;
+}
+
+export interface PreflightReport {
+  readonly source: ReportSource;
+  readonly conclusion: Conclusion;
+  /** Caveats about missing or skipped input. */
+  readonly limits: readonly string[];
+  readonly policies: readonly string[];
+  readonly locks: readonly LockReport[];
+  /** The leaders that were lost in that time, and why. */
+  readonly incidents?: readonly Incident[];
+  /** Exceptions for clients that would be denied, as YAML that `lockwarden lint` accepts; empty: none is needed. */
+  readonly suggestedPolicies: string;
+  /** Optional policies, as YAML, that set the Strict profile for the locks that it fits. */
+  readonly strictPolicies: string;
+}
+
+const requesterUnknown =
+  'policies ask who writes (`candidates`, `conditions`, `exempt`, `deletion: Deny`), which a watch does not show, so those fields were not tried: an audit log shows it';
+
+const auditOnly = 'Install it audit-only first (docs/install.md)';
+
+type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
+
+/** Reports what has been seen so far. `caveats` are about the source. */
+export function preflightReport(
+  history: History,
+  source: ReportSource,
+  caveats: readonly string[],
+): PreflightReport {
+  const { store, ownNamespace } = history.options;
+  const locks = [...history.locks.all()]
+    .filter(({ lock }) => lock.namespace !== ownNamespace)
+    .map((each) => lockReport(each, history.options))
+    .sort(deniedFirst);
+  const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
+  const policies = [...store.policies].filter(({ inForce }) => inForce !== null);
+  return {
+    source,
+    conclusion: conclusionOf(locks, source),
+    limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
+    policies: policies.map(({ ref }) => describePolicy(ref)),
+    locks,
+    suggestedPolicies: exceptions(locks),
+    strictPolicies: strictPolicies(locks),
+  };
+}
+
+function dependsOnRequester(settings: Settings | undefined): boolean {
+  if (settings === undefined) return false;
+  const { candidates, conditions, deletion, exempt } = settings;
+  const { usernames, holder, holderCondition } = candidates;
+  const limitsCandidates = usernames !== null || holder !== 'Any' || holderCondition !== null;
+  const exempts = exempt.usernames.length + exempt.groups.length > 0;
+  return limitsCandidates || exempts || conditions.length > 0 || deletion === 'Deny';
+}
+
+function deniedFirst(a: LockReport, b: LockReport): number {
+  const rank = ({ guarded, denied }: LockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
+  return rank(a) - rank(b) || byName(a, b);
+}
+
+function conclusionOf(locks: readonly LockReport[], source: ReportSource): Conclusion {
+  const guarded = locks.filter((lock) => lock.guarded);
+  const holderChanges = total(guarded, 'holderChanges');
+  const changes = counted(holderChanges, 'change of holder', 'changes of holder');
+  const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
+  const { verdict, advice } = caution ?? {
+    verdict: `lockwarden would deny nothing that was seen, ${changes} among it.`,
+    advice: 'Install it with the defaults (docs/install.md).',
+  };
+  return {
+    startWith: caution === null ? 'defaults' : 'audit-only',
+    verdict,
+    advice,
+    sentence: `${verdict} ${advice}`,
+    denied: total(guarded, 'denied'),
+    deniedLocks: guarded.filter((lock) => lock.denied > 0).length,
+    warned: countWarnings(guarded.flatMap(({ offences }) => offences)),
+    holderChanges,
+  };
+}
+
+function nothingJudged(lockCount: number, source: ReportSource): Finding {
+  const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
+  if (lockCount > 0)
+    return {
+      verdict: `Nothing that was seen ${place} would be judged: those namespaces are left alone unless a policy gives their names.`,
+      advice: `${auditOnly}.`,
+    };
+  if (source.kind === 'audit-log')
+    return {
+      verdict: `Nothing was seen: the audit log holds no write to a lock ${place}.`,
+      advice: 'Give a log of a time in which elections ran, or watch the cluster.',
+    };
+  if (source.kinds.length === 0)
+    return {
+      verdict: 'Nothing was seen: it was over before the API server had listed any locks.',
+      advice: 'Look for longer.',
+    };
+  return {
+    verdict: `Nothing was seen: there are no locks ${place}, neither Leases nor ConfigMaps or Endpoints with a leader’s annotation.`,
+    advice: 'Look where elections run: `lockwarden locks -A` shows that.',
+  };
+}
+
+/** Null if the defaults are known to fit. */
+function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Finding | null {
+  const denied = locks.filter((lock) => lock.denied > 0);
+  if (denied.length > 0)
+    return {
+      verdict: `lockwarden would have denied ${describeDenials(denied)} on ${counted(denied.length, 'lock')}.`,
+      advice: `${auditOnly}. Repair or exempt those clients, then enforce.`,
+    };
+
+  const start = 'lockwarden would deny nothing that was seen, but';
+  const unexempted = locks.filter((lock) => lock.needsPolicy).length;
+  if (unexempted > 0)
+    return {
+      verdict: `${start} ${counted(unexempted, 'lock belongs', 'locks belong')} to a program that takes live locks by design, and would be denied when it does.`,
+      advice: `${auditOnly}. Apply the suggested policies, then enforce.`,
+    };
+
+  const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
+  if (slowClocks > 0)
+    return {
+      verdict: `${start} ${counted(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime).`,
+      advice: `${auditOnly}. Set the clock, then enforce.`,
+    };
+
+  if (total(locks, 'holderChanges') > 0) return null;
+  const more =
+    source.kind === 'watch' ? 'look for longer (--for 1h)' : 'give a log of a time in which leaders changed';
+  return { verdict: `${start} no lock changed hands.`, advice: `${auditOnly}, or ${more}.` };
+}
+
+function describeDenials(locks: readonly LockReport[]): string {
+  const denials = locks.flatMap(({ offences }) => offences).filter((each) => each.enforcement === 'Deny');
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].join(', ');
+  const count = total(locks, 'denied');
+  return reasons === 'PrematureTakeover'
+    ? counted(count, 'takeover')
+    : `${counted(count, 'write')} (${reasons})`;
+}
+
+function total(locks: readonly LockReport[], key: 'denied' | 'holderChanges'): number {
+  return locks.reduce((sum, lock) => sum + lock[key], 0);
+}

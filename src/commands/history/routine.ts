@@ -1,0 +1,61 @@
+/**
+ * Recognises the renewals that need no decision of their own. The rules ask who renews a live lease, and whether the clocks agree. So a
+ * punctual renewal gets the same decision as the one before it, if both come from the same requester. Pure.
+ */
+import type { Decision, Effect } from '../../core/decision.ts';
+import type { LockState, Requester } from '../../core/lock.ts';
+import { promisedAt, recordOf, writtenEntry } from '../../core/stamps.ts';
+import { isPlainRenewal } from '../../core/locks/renewal.ts';
+import type { Change, SeenWrite } from './seen-write.ts';
+
+/** A punctual renewal that no rule had anything to say about. */
+export interface Routine {
+  readonly state: LockState;
+  readonly requester: Requester;
+  readonly effect: Extract<Effect, { kind: 'asserted' }>;
+}
+
+/** LIMIT: half of the clock error that causes a warning. */
+const punctualMaxMs = 30_000;
+
+/** The routine that a decided write begins, if any. */
+export function routineOf(seen: SeenWrite, change: Change, decision: Decision): Routine | null {
+  const { violations, question, expiry, effect } = decision;
+  if (violations.length > 0 || question !== null || expiry.verdict !== 'live') return null;
+  return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
+}
+
+/** The routine after a write that continues it. Null if the write must be decided. */
+export function continued(routine: Routine | null, seen: SeenWrite, change: Change): Routine | null {
+  if (routine === null || routine.state !== change.before?.state) return null;
+  const next = punctual(seen, change, routine.effect);
+  return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
+}
+
+function punctual(
+  { shows, request, arrivedAt }: SeenWrite,
+  { before, after }: Change,
+  effect: Routine['effect'],
+): Routine | null {
+  if (shows !== 'stored' || request?.dryRun !== false || before === null || after === null) return null;
+  const { state } = after;
+  if (!isPlainRenewal(before.state, state) || writtenEntry(before.state, state) === null) return null;
+  const { leaseDurationMs, renewTime } = recordOf(state) ?? {};
+  const withinMs = Math.min((leaseDurationMs ?? 0) / 3, punctualMaxMs);
+  const isRecent = (each: LockState): boolean =>
+    Math.abs((recordOf(each)?.renewTime?.at ?? Infinity) - arrivedAt) < withinMs &&
+    Math.abs((promisedAt(each) ?? Infinity) - arrivedAt) < withinMs;
+  if (!isRecent(before.state) || !isRecent(state)) return null;
+  const own = { replaces: before.state.version, renewTime: renewTime?.raw ?? null };
+  return { state, requester: request.requester, effect: { ...effect, ...own } };
+}
+
+function isSameRequester(a: Requester, b: Requester): boolean {
+  return (
+    a.username === b.username &&
+    a.pod?.uid === b.pod?.uid &&
+    a.pod?.name === b.pod?.name &&
+    a.groups.length === b.groups.length &&
+    a.groups.every((group, index) => group === b.groups[index])
+  );
+}

@@ -1,0 +1,118 @@
+/** One write as a watch or an audit log shows it, and the state of its lock before and after it. Pure. */
+import type { LockRef, LockState, LockWrite, Requester } from '../../core/lock.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import { asText, metadataOf, type JsonObject } from '../../core/locks/json.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { readVersion } from '../../core/locks/version.ts';
+import { mergePatch } from '../../core/locks/merge-patch.ts';
+import { keepingLast } from './last-result.ts';
+
+export interface SeenWrite {
+  readonly lock: LockRef;
+  readonly operation: LockWrite['operation'];
+  /**
+   * What `object` is. `stored`: the result. `sent`: the request body, without the API server's additions. `patch`: only the changes.
+   * `deleted`: the object that was deleted, or null if the source does not show it.
+   */
+  readonly shows: 'stored' | 'sent' | 'patch' | 'deleted';
+  readonly object: JsonObject | null;
+  /** When the write reached the API server and when it was stored, on the same clock. A watch knows only the latter. */
+  readonly arrivedAt: MonotonicMs;
+  readonly storedAt: MonotonicMs;
+  /** Null for a watch, which shows only results. */
+  readonly request: AuditedRequest | null;
+}
+
+export interface AuditedRequest {
+  readonly auditId: string;
+  readonly requester: Requester;
+  readonly agent: string;
+  /** The resource version that the writer gave as a precondition, or empty. */
+  readonly basedOn: string;
+  readonly dryRun: boolean;
+}
+
+export function watchedWrite(
+  lock: LockRef,
+  operation: LockWrite['operation'],
+  object: JsonObject | null,
+  storedAt: MonotonicMs,
+): SeenWrite {
+  const shows = operation === 'DELETE' ? 'deleted' : 'stored';
+  return { lock, operation, shows, object, arrivedAt: storedAt, storedAt, request: null };
+}
+
+export interface KnownState {
+  /** The parts of the object that a lock is read from. */
+  readonly object: JsonObject;
+  readonly state: LockState;
+  /** Whether this state comes from a request body. It then has no stamps and no resource version. */
+  readonly isSent: boolean;
+}
+
+export interface Change {
+  /** Null for a create. */
+  readonly before: KnownState | null;
+  /** Null if the lock was deleted or its new state is unknown. */
+  readonly after: KnownState | null;
+}
+
+/** Only a Lease keeps more than its metadata, because a ConfigMap may hold a mebibyte of data. */
+export function storedState({ kind }: LockRef, object: JsonObject): KnownState {
+  if (kind === 'Lease') return leaseState(object);
+  return { object: { kind, metadata: object['metadata'] }, state: readLock(kind, object), isSent: false };
+}
+
+const leaseState = keepingLast((object: JsonObject): KnownState => {
+  const kept = { kind: 'Lease', metadata: object['metadata'], spec: object['spec'] };
+  return { object: kept, state: readLock('Lease', object), isSent: false };
+});
+
+/** Whether a write is older than the known state. Merged logs of several API servers may be out of order. */
+export function isOutdated({ shows, object }: SeenWrite, known: KnownState | null): boolean {
+  return shows === 'stored' && (readVersion(object) ?? Infinity) < (known?.state.version ?? 0);
+}
+
+/** `known` is the last known state of the lock. The result is `unknown` if the source has not shown the state before the write. */
+export function stateBefore(seen: SeenWrite, known: KnownState | null): KnownState | null | 'unknown' {
+  if (seen.operation === 'CREATE') return null;
+  if (seen.shows === 'deleted' && seen.object !== null) return storedState(seen.lock, seen.object);
+  if (known === null) return 'unknown';
+  const basedOn = seen.request?.basedOn ?? '';
+  if (known.isSent || seen.shows !== 'stored' || basedOn === '') return known;
+  return basedOn === asText(metadataOf(known.object)['resourceVersion']) ? known : 'unknown';
+}
+
+export function stateAfter({ shows, lock, object }: SeenWrite, known: KnownState | null): KnownState | null {
+  if (shows === 'deleted' || object === null) return null;
+  if (shows === 'stored') return storedState(lock, object);
+  const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
+  if (whole === null) return null;
+  const sent = storedState(lock, whole);
+  // Any stamps and version in a request body are those that the client had read, not those of this write.
+  const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
+  return { ...sent, state, isSent: true };
+}
+
+export const nobody: Requester = { username: '', groups: [], pod: null };
+
+/** The write as the webhook would have seen it. */
+export function lockWriteOf({ lock, operation, request }: SeenWrite, { before, after }: Change): LockWrite {
+  // Stamps on only one side would look as if the writer had removed or forged them.
+  const lacksStamps = before?.isSent === true || after?.isSent === true;
+  const stateOf = (known: KnownState | null): LockState | null =>
+    known && (lacksStamps ? withoutStamps(known.state) : known.state);
+  return {
+    operation,
+    lock,
+    before: stateOf(before),
+    // An object with finalizers still exists after DELETE, but the webhook sees no new state.
+    after: operation === 'DELETE' ? null : stateOf(after),
+    requester: request?.requester ?? nobody,
+    dryRun: request?.dryRun ?? false,
+  };
+}
+
+function withoutStamps(state: LockState): LockState {
+  return { ...state, stamps: { entries: [], count: 0 } };
+}

@@ -1,0 +1,143 @@
+/**
+ * Suggests initial policies: exceptions for locks whose clients would have been denied, and the Strict profile for locks whose clients
+ * behave like client-go. Each policy has a comment with its reason, and `lockwarden lint` accepts it.
+ */
+import { severity } from '../../core/reasons.ts';
+import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import {
+  camelHabit,
+  describeException,
+  exceptionSettings,
+  lenientTakeovers,
+  narrowerPolicyHint,
+  policyDocument,
+} from './exception.ts';
+import type { LockReport } from './lock-report.ts';
+import type { Offence } from './verdicts.ts';
+
+interface Proposal {
+  readonly comments: readonly string[];
+  readonly settings: ClusterLockPolicySpec;
+}
+
+/** LIMIT: the maximum number of names in a policy. */
+const namesMax = 64;
+/** LIMIT: a client that is earlier than this has a bug, not bad luck. The policy API itself allows 10 s. */
+const toleranceMaxMs = 3_000;
+/** LIMIT: a tolerance of a quarter of the lease leaves three quarters protected. */
+const toleranceShareMax = 0.25;
+const toleranceStepMs = 500;
+
+const strictProfile: Proposal = {
+  comments: ['These locks always changed hands as client-go does it, so the profile Strict fits.'],
+  settings: { profile: 'Strict' },
+};
+
+/** Exceptions for the locks whose clients would be denied, as YAML; empty if none is needed. */
+export function exceptions(locks: readonly LockReport[]): string {
+  const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
+  return policiesFor(denied, 'preflight', exceptionFor);
+}
+
+/** Policies that set the Strict profile for the locks that it fits, as YAML; empty if there are none. */
+export function strictPolicies(locks: readonly LockReport[]): string {
+  // A dual lock copies its count of transitions from the older lock. Strict would refuse every takeover once the two counts differ.
+  const nameOf = ({ namespace, name }: LockReport): string => `${namespace}/${name}`;
+  const older = new Set(locks.filter(({ kind }) => kind !== 'Lease').map(nameOf));
+  const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
+  return policiesFor(suitable, 'preflight-strict', () => strictProfile);
+}
+
+function exceptionFor(lock: LockReport): Proposal {
+  const denials = lock.offences.filter(({ enforcement }) => enforcement === 'Deny');
+  if (lock.needsPolicy && denials.length === 0)
+    return {
+      comments: [`${camelHabit}.`, ...describeException(lenientTakeovers), narrowerPolicyHint],
+      settings: lenientTakeovers,
+    };
+  // Camel's next takeover may be earlier than those that were seen.
+  const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
+  if (toleranceMs !== null) {
+    const tolerance = `${toleranceMs / 1_000}s`;
+    const why = `Their clients take over less than ${tolerance} early. This much tolerance lets them pass.`;
+    return { comments: [why], settings: { tolerance } };
+  }
+  const reasons = [...new Set(denials.map(({ reason }) => reason))].sort();
+  const refused = `Writes to these locks would have been refused: ${reasons.join(', ')}.`;
+  if (denials.every(({ users }) => users !== null)) {
+    const writers = denials.flatMap(({ users, reason }) =>
+      (users ?? []).map((user) => ({ user, reasons: [reason] })),
+    );
+    const settings = exceptionSettings(writers);
+    return { comments: [refused, ...describeException(settings)], settings };
+  }
+  const comments = [
+    refused,
+    'The writers are not known, so these rules are only recorded, whoever breaks them.',
+  ];
+  return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
+}
+
+/** The tolerance that would have allowed all denied writes; null if it would be too long or would not help. */
+function toleranceFor({ leaseDurationMs }: LockReport, denials: readonly Offence[]): number | null {
+  let earlyMs = 0;
+  for (const denial of denials) {
+    if (denial.reason !== 'PrematureTakeover' || denial.earlyMs === null) return null;
+    earlyMs = Math.max(earlyMs, denial.earlyMs);
+  }
+  const neededMs = Math.ceil(earlyMs / toleranceStepMs) * toleranceStepMs;
+  const mostMs = Math.min(toleranceMaxMs, (leaseDurationMs ?? 0) * toleranceShareMax);
+  return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
+}
+
+/** Whether Strict is known to fit: the client writes like client-go, and the lock has changed hands without warnings or denials. */
+function suitsStrict(lock: LockReport): boolean {
+  const { kind, client, offences } = lock;
+  const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
+  const isClean = lock.denied === 0 && lock.deniedByStrict === 0;
+  const isQuiet = offences.every(({ enforcement }) => severity[enforcement] === 0);
+  const isDefault = lock.guarded && lock.policies.length === 0;
+  return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
+}
+
+/** Locks of one namespace and kind that have the same proposal share a policy, up to `namesMax` of them. */
+function policiesFor(
+  locks: readonly LockReport[],
+  prefix: string,
+  propose: (lock: LockReport) => Proposal,
+): string {
+  const groups = Map.groupBy(locks, (lock) =>
+    JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
+  );
+  const documents = new Map<string, string>();
+  for (const group of groups.values()) {
+    for (const [index, first] of group.entries()) {
+      if (index % namesMax !== 0) continue;
+      const lockNames = group.slice(index, index + namesMax).map(({ name }) => name);
+      let name = `${prefix}-${first.namespace}`;
+      for (let suffix = 2; documents.has(name); suffix += 1) name = `${prefix}-${first.namespace}-${suffix}`;
+      documents.set(name, documentOf(name, first, lockNames.sort(), propose(first)));
+    }
+  }
+  return [...documents.values()].join('---\n');
+}
+
+/** A LockPolicy that covers the lock would override a ClusterLockPolicy. */
+function needsLockPolicy({ policies }: LockReport): boolean {
+  return policies.some((policy) => policy.startsWith('lockpolicy/'));
+}
+
+function documentOf(
+  name: string,
+  first: LockReport,
+  names: string[],
+  { comments, settings }: Proposal,
+): string {
+  const { kind, namespace } = first;
+  const isLocal = needsLockPolicy(first);
+  return policyDocument({
+    ref: { kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy', namespace, name },
+    spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
+    comments,
+  });
+}

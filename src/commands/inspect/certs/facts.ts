@@ -1,0 +1,114 @@
+/** Extracts the webhook entries, CAs, replicas and leader from the objects of an installation. Pure. */
+import { listAt, objectAt, textAt, timeAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { AuthorityReading, AuthorityState } from '../../../certificates/authority-state.ts';
+import { bundleOf } from '../../../certificates/observed-bundle.ts';
+import { phaseOf, phases, type Phase, type RotationRequest } from '../../../certificates/plan.ts';
+import { readAuthority } from '../../../certificates/read-authority.ts';
+import { requestIn } from '../../../certificates/secret-store.ts';
+import { living, readReplicas, type Replica } from '../../../stored/presence.ts';
+import { objectOf, type Installation, type ObjectReadResult } from '../cluster/installation.ts';
+
+/** A webhook entry, with its CA bundle (PEM) and the host name that it calls. */
+export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
+
+/** Null means that a value does not exist or may not be read. */
+export interface CertsFacts extends Pick<Installation, 'namespace' | 'namespaceExists' | 'nowMs'> {
+  /** One message for each read that RBAC denied. */
+  readonly refusals: readonly string[];
+  readonly entries: readonly WebhookEntry[] | null;
+  /** The source of an external certificate. If there is one, `authority`, `state` and `phase` are null. */
+  readonly external: string | null;
+  readonly authority: AuthorityReading | null;
+  readonly state: AuthorityState | null;
+  readonly phase: Phase | null;
+  /** The latest rotation request, whether or not the leader has handled it. */
+  readonly request: RotationRequest | null;
+  readonly secretWrittenAtMs: number | null;
+  readonly replicas: readonly Replica[] | null;
+  /** The replicas that have reported recently. */
+  readonly alive: readonly Replica[];
+  readonly leader: ReturnType<typeof leaderOf> | null;
+  /** The report of the replica that leads, which includes its rotation plan. */
+  readonly leading: Replica | null;
+}
+
+export function factsOf(installation: Installation): CertsFacts {
+  const { namespace, namespaceExists, nowMs, configuration, secret, lease } = installation;
+  const reads = [configuration, secret, installation.replicas, lease];
+  const entries = parse(configuration, (object) => listAt(object, 'webhooks').map(entryOf));
+  const replicas = parse(installation.replicas, readReplicas);
+  const alive = living(replicas ?? [], nowMs);
+  const leader = parse(lease, (object) => leaderOf(object, nowMs));
+  const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
+  const external = alive.find((each) => each.brought !== undefined)?.brought ?? null;
+  const authority =
+    external === null ? parse(secret, (object) => readAuthority(objectAt(object, 'data'), nowMs)) : null;
+  return {
+    namespace,
+    namespaceExists,
+    nowMs,
+    refusals: [...new Set(reads.flatMap((each) => (each.kind === 'refused' ? [each.why] : [])))],
+    entries,
+    external,
+    authority,
+    state: authority?.kind === 'state' ? authority.state : null,
+    phase: external === null ? (storedPhase(authority, entries, nowMs) ?? reportedPhase(leading)) : null,
+    request: parse(secret, requestIn),
+    secretWrittenAtMs: parse(secret, writtenAtMs),
+    replicas,
+    alive,
+    leader,
+    leading,
+  };
+}
+
+function parse<T>(result: ObjectReadResult, parser: (object: JsonObject | null) => T): T | null {
+  if (result.kind === 'refused') return null;
+  return parser(objectOf(result));
+}
+
+function storedPhase(authority: AuthorityReading | null, entries: WebhookEntry[] | null, nowMs: number) {
+  if (authority === null || (authority.kind === 'state' && entries === null)) return null;
+  return phaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
+}
+
+function reportedPhase(leading: Replica | null): Phase | null {
+  const phase = leading?.plan?.phase ?? '';
+  return Object.hasOwn(phases, phase) ? (phase as Phase) : null;
+}
+
+/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#service-reference */
+function entryOf(entry: unknown): WebhookEntry {
+  const clientConfig = objectAt(entry, 'clientConfig');
+  const service = objectAt(clientConfig, 'service');
+  const host =
+    URL.parse(textAt(clientConfig, 'url'))?.hostname.replace(/^\[(.*)\]$/u, '$1') ??
+    `${textAt(service, 'name')}.${textAt(service, 'namespace')}.svc`;
+  return { name: textAt(entry, 'name'), bundle: bundleOf(entry), host };
+}
+
+/** LIMIT: the API server reports its time in whole seconds, and a renewal takes a moment to be written. */
+const lateMs = 2_000;
+
+/** The holder of the election Lease. It `leads` if it has renewed in time. */
+function leaderOf(lease: JsonObject | null, nowMs: number) {
+  const spec = objectAt(lease, 'spec');
+  const identity = textAt(spec, 'holderIdentity') || null;
+  const ownsRenewal = (entry: unknown) => 'f:renewTime' in objectAt(entry, 'fieldsV1', 'f:spec');
+  const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? timeAt(spec, 'renewTime');
+  const durationMs = Number(spec['leaseDurationSeconds'] ?? 0) * 1_000;
+  const leads = identity !== null && renewedAtMs !== null && nowMs - renewedAtMs <= durationMs + lateMs;
+  return { identity, replica: identity?.replace(/_[^_]*$/, '') ?? null, renewedAtMs, leads };
+}
+
+function writtenAtMs(secret: JsonObject | null): number | null {
+  const stamp = stampedAtMs(secret, (entry) => textAt(entry, 'manager') === 'lockwarden');
+  return stamp ?? timeAt(objectAt(secret, 'metadata'), 'creationTimestamp');
+}
+
+/** The newest time among the matching `managedFields` entries. The API server sets these times. */
+function stampedAtMs(object: JsonObject | null, matches: (entry: unknown) => boolean): number | null {
+  const entries = listAt(object, 'metadata', 'managedFields').filter(matches);
+  const stamps = entries.flatMap((entry) => timeAt(entry, 'time') ?? []);
+  return stamps.length === 0 ? null : Math.max(...stamps);
+}

@@ -1,0 +1,177 @@
+/** Finds problems with a cluster's certificates. Each finding is a sentence with advice. Pure. */
+import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
+import { missingFrom, notServing, splitBundle } from '../../../certificates/bundle.ts';
+import { whyNotServable } from '../../../certificates/verify.ts';
+import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
+import { blockerOf, describeFailure } from '../../../enforcement/judge/failures.ts';
+import { electionName } from '../../../stored/names.ts';
+import { presenceName, type Replica } from '../../../stored/presence.ts';
+import { authoritySecretName } from '../../../certificates/secret-store.ts';
+import type { CertsFacts, WebhookEntry } from './facts.ts';
+import { span } from '../../../core/span.ts';
+import { nameOf, quotedList, short } from './words.ts';
+import { instant, listed } from '../../../text/print/words.ts';
+
+/** LIMIT: replicas load a new leaf within a second. A minute allows for one that is busy or briefly disconnected. */
+const catchUpMs = 60_000;
+/** LIMIT: the leader retries within five seconds, so a step that is a minute late is failing repeatedly. */
+const overdueMs = 60_000;
+/** LIMIT: after a switch, replicas report the new leaf within seconds unless one of them is stuck. */
+const confirmMs = 5 * 60_000;
+
+/** `NotStarted`: no replica has ever reported. `Down`: none has lately. `Unread`: the user may not read everything. */
+export type CertsState = 'NotInstalled' | 'NotStarted' | 'Unread' | 'Down' | 'Running';
+
+export function stateOf({
+  namespaceExists,
+  refusals,
+  authority,
+  replicas,
+  alive,
+  leader,
+}: CertsFacts): CertsState {
+  if (!namespaceExists) return 'NotInstalled';
+  if (refusals.length > 0) return 'Unread';
+  if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
+    return 'NotStarted';
+  return alive.length === 0 ? 'Down' : 'Running';
+}
+
+const standaloneHint =
+  'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
+
+export function* findingsIn(facts: CertsFacts): Generator<string> {
+  const { namespace } = facts;
+  const state = stateOf(facts);
+  yield* facts.refusals;
+  if (state === 'NotInstalled') {
+    yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
+  } else if (state === 'NotStarted') {
+    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`; ${standaloneHint}`;
+  } else {
+    // Without a replica, the lack of a leader is no finding of its own.
+    const checks = [
+      aboutTrust,
+      aboutAuthority,
+      ...(state === 'Down' ? [] : [aboutLeader]),
+      aboutReplicas,
+      aboutRotation,
+    ];
+    for (const check of checks) yield* check(facts);
+  }
+}
+
+function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
+  if (entries === null) return;
+  if (entries.length === 0) {
+    yield `the webhook configuration \`${configurationName}\` does not exist or has no entries, so nothing is guarded: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+  }
+  const advice =
+    external === null
+      ? 'the leader mends this within seconds; when it does not, its log says why'
+      : `put the authority of the certificate into \`ca.crt\` of ${external}`;
+  // The next CA is left out, because it may not be published yet.
+  const inUse = state === null ? '' : bundleFor({ ...state, next: null }, nowMs);
+  for (const { name, bundle } of grouped(entries)) {
+    const missing = missingFrom(bundle, inUse).map(nameOf);
+    if (splitBundle(bundle).every((each) => each.isExpiredAt(nowMs)))
+      yield `${name} trusts no authority that is valid, so every call fails: ${advice}`;
+    else if (missing.length > 0)
+      yield `${name} does not trust ${quotedList(missing)}, which is in use: ${advice}`;
+  }
+}
+
+function* aboutAuthority(facts: CertsFacts): Generator<string> {
+  const { authority, state, namespace, nowMs } = facts;
+  const secret = `\`secret/${authoritySecretName}\` in \`${namespace}\``;
+  if (authority?.kind === 'missing') yield `${secret} does not exist: a replica that leads makes a new one`;
+  if (authority?.kind === 'broken')
+    yield `${secret} cannot be used (${authority.why}): a replica that leads replaces it`;
+  if (state === null) return;
+  const { current, leaf } = state;
+  if (leaf === null)
+    yield `${secret} has no leaf yet: a replica that leads issues one once every webhook entry trusts its authority`;
+  if (current?.certificate.isExpiredAt(nowMs)) {
+    yield `the authority \`${nameOf(current.certificate)}\` expired at ${instant(current.certificate.notAfterMs)}: a replica that leads makes a new one; start one, or see why the leader does not`;
+  }
+  yield* aboutLeaf(facts, state);
+}
+
+/** Reasons why API servers would reject the leaf in the Secret. */
+function* aboutLeaf({ entries, nowMs }: CertsFacts, { leaf }: AuthorityState): Generator<string> {
+  if (leaf === null) return;
+  const problems = new Map<string, string[]>();
+  for (const { name, bundle, host } of grouped(entries ?? [])) {
+    const why = whyNotServable(leaf, bundle, { hosts: [host], nowMs });
+    if (why !== null) problems.set(why, [...(problems.get(why) ?? []), name]);
+  }
+  if (leaf.certificate.isExpiredAt(nowMs) && problems.size === 0) {
+    problems.set(`the certificate expired at ${instant(leaf.certificate.notAfterMs)}`, []);
+  }
+  for (const [why, names] of problems) {
+    const called = names.length === 0 ? '' : ` when called by ${listed(names)}`;
+    yield `the leaf in the Secret cannot be served${called}: ${why}; a replica that leads renews it; start one, or see why the leader does not`;
+  }
+}
+
+function* aboutLeader({ leader, namespace, nowMs }: CertsFacts): Generator<string> {
+  if (leader === null || leader.leads) return;
+  const since = leader.renewedAtMs === null ? '' : ` for ${span(nowMs - leader.renewedAtMs)}`;
+  const what = leader.identity === null ? 'nobody holds' : `\`${leader.identity}\` has not renewed`;
+  yield `nobody leads: ${what} \`lease/${electionName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
+}
+
+function* aboutReplicas(facts: CertsFacts): Generator<string> {
+  const { alive, replicas, namespace, nowMs } = facts;
+  if (replicas === null) return;
+  if (alive.length === 0) {
+    const last = Math.max(...replicas.map(({ saidAtMs }) => saidAtMs));
+    const since = replicas.length === 0 ? '' : ` for ${span(nowMs - last)}`;
+    yield `no replica has told of itself in \`configmap/${presenceName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
+  }
+  for (const replica of alive) {
+    const failure = blockerOf(replica.failures ?? [], 'calls');
+    const problem = replicaProblem(replica, facts);
+    const why = problem !== null && failure !== undefined ? describeFailure(failure) : problem;
+    if (why !== null) yield `the replica \`${replica.name}\` ${why}`;
+  }
+}
+
+function replicaProblem(
+  { servesLeaf, leafNotAfterMs, hesitates }: Replica,
+  facts: CertsFacts,
+): string | null {
+  const { state, phase, nowMs, secretWrittenAtMs } = facts;
+  const advice = 'its log says more, and restarting it does no harm';
+  if (servesLeaf === null) return `serves nothing: ${hesitates ?? 'it has no certificate yet'}; ${advice}`;
+  if (leafNotAfterMs !== null && leafNotAfterMs <= nowMs)
+    return `serves a leaf that expired at ${instant(leafNotAfterMs)}; ${advice}`;
+  if (hesitates !== null) return `serves a leaf that API servers refuse: ${hesitates}; ${advice}`;
+  const leaf = state?.leaf?.certificate.fingerprint;
+  if (leaf === undefined || leaf === servesLeaf || phase === 'Switched') return null;
+  if (secretWrittenAtMs !== null && nowMs - secretWrittenAtMs < catchUpMs) return null;
+  return `serves the leaf ${short(servesLeaf)} and not ${short(leaf)}, which is in the Secret; ${advice}`;
+}
+
+function* aboutRotation({ leading, state, phase, alive, nowMs }: CertsFacts): Generator<string> {
+  if (leading?.plan !== undefined) {
+    const { what, atMs, why } = leading.plan.next;
+    if (atMs !== null && nowMs - atMs > overdueMs)
+      yield `the step \`${what}\` has been due for ${span(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what keeps it`;
+  }
+  if (phase !== 'Switched' || state?.switchedAtMs == null) return;
+  const waitedMs = nowMs - state.switchedAtMs;
+  const names = notServing(state.leaf, alive);
+  if (waitedMs >= confirmMs && names.length > 0)
+    yield `the rotation has waited for ${span(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
+}
+
+/** Merges entries with the same host and CA bundle. The `name` of a result describes its group. */
+function grouped(entries: readonly WebhookEntry[]): readonly WebhookEntry[] {
+  const groups = Map.groupBy(entries, ({ host, bundle }) => `${host}\n${bundle}`);
+  return [...groups.values()].flatMap((group) => {
+    const names = quotedList(group.map(({ name }) => name));
+    const name = groups.size === 1 ? 'every webhook entry' : `the webhook entry ${names}`;
+    return group.slice(0, 1).map((first) => ({ ...first, name }));
+  });
+}

@@ -1,0 +1,21 @@
+/** Reads what `certs status` reports from a cluster. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { readInstallation } from '../cluster/installation.ts';
+import { findOwnNamespace } from '../cluster/own-namespace.ts';
+import { factsOf } from './facts.ts';
+import { statusOf, type CertsStatus } from './report.ts';
+
+/** @throws KubeError */
+export async function readCertsStatus(client: KubeClient, namespace: string): Promise<CertsStatus> {
+  return statusOf(factsOf(await readInstallation(client, namespace)));
+}
+
+/** The namespace of lockwarden, if the status is empty because another one was asked about. @throws KubeError */
+export async function installedElsewhere(
+  client: KubeClient,
+  { state, namespace }: CertsStatus,
+): Promise<string | null> {
+  if (state !== 'NotInstalled' && state !== 'NotStarted') return null;
+  const found = await findOwnNamespace(client);
+  return found === namespace ? null : found;
+}

@@ -1,0 +1,121 @@
+/** Builds the report of `lockwarden certs status`. Its keys are a public interface. Pure. */
+import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
+import { missingFrom, splitBundle } from '../../../certificates/bundle.ts';
+import type { Certificate } from '../../../certificates/certificate.ts';
+import { instant } from '../../../text/print/words.ts';
+import type { Replica } from '../../../stored/presence.ts';
+import type { CertsFacts, WebhookEntry } from './facts.ts';
+import { findingsIn, stateOf, type CertsState } from './findings.ts';
+import { nameOf } from './words.ts';
+
+/** `other`: the CA is not known from the Secret. */
+type Role = 'current' | 'next' | 'retired' | 'other';
+
+/** A null field is missing or could not be read. If that matters, `findings` explains it. Times are the API server's. */
+export interface CertsStatus {
+  readonly namespace: string;
+  readonly at: string;
+  readonly state: CertsState;
+  readonly ok: boolean;
+  readonly findings: readonly string[];
+  /** `own`, or the source of an external certificate. */
+  readonly source: string;
+  readonly leader: ReturnType<typeof leaderOf> | null;
+  readonly rotation: ReturnType<typeof rotationOf>;
+  readonly authorities: ReturnType<typeof authoritiesOf> | null;
+  readonly leaf: ReturnType<typeof leafOf> | null;
+  readonly entries: readonly ReturnType<typeof entryOf>[] | null;
+  readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;
+}
+
+export function statusOf(facts: CertsFacts): CertsStatus {
+  const { namespace, nowMs, state, leader, entries, replicas, external } = facts;
+  const findings = [...findingsIn(facts)];
+  return {
+    namespace,
+    at: instant(nowMs),
+    state: stateOf(facts),
+    ok: findings.length === 0,
+    findings,
+    source: external ?? 'own',
+    leader: leader && leaderOf(leader),
+    rotation: rotationOf(facts),
+    authorities: state && authoritiesOf(state, nowMs),
+    leaf: state?.leaf ? leafOf(state.leaf.certificate, nowMs) : null,
+    entries: entries?.map((entry) => entryOf(entry, facts)) ?? null,
+    replicas: replicas?.map((replica) => replicaOf(replica, facts)) ?? null,
+  };
+}
+
+function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<CertsFacts['leader']>) {
+  return { identity, replica, renewedAt: optionalInstant(renewedAtMs), leads };
+}
+
+function rotationOf({ phase, request, state, leading, alive }: CertsFacts) {
+  const isPending = request !== null && state !== null && state.rotatedFor !== request.token;
+  const next = leading?.plan && {
+    what: leading.plan.next.what,
+    at: optionalInstant(leading.plan.next.atMs),
+    why: leading.plan.next.why,
+    saidBy: leading.name,
+    saidAt: instant(leading.saidAtMs),
+    old: !alive.includes(leading),
+  };
+  const confirmedAt = optionalInstant(state?.confirmedAtMs ?? null);
+  return { phase, asked: isPending ? request.what : null, confirmedAt, next: next ?? null };
+}
+
+function authoritiesOf({ current, next, retired, switchedAtMs }: AuthorityState, nowMs: number) {
+  return [
+    current && authorityOf(current.certificate, 'current', switchedAtMs, nowMs),
+    next && authorityOf(next.certificate, 'next', next.preparedAtMs, nowMs),
+    ...retired.map(({ certificate, retiredAtMs }) => authorityOf(certificate, 'retired', retiredAtMs, nowMs)),
+  ].filter((each) => each !== null);
+}
+
+function authorityOf(certificate: Certificate, role: Role, sinceMs: number | null, nowMs: number) {
+  return { role, ...certificateOf(certificate, nowMs), since: optionalInstant(sinceMs) };
+}
+
+function leafOf(certificate: Certificate, nowMs: number) {
+  const names = certificate.x509.subjectAltName?.split(', ') ?? [];
+  const hosts = names.flatMap((each) => /^(?:DNS|IP Address):(.+)$/.exec(each)?.[1] ?? []);
+  return { ...certificateOf(certificate, nowMs), hosts };
+}
+
+function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: CertsFacts) {
+  const known = state && authoritiesOf(state, nowMs);
+  const trusts = splitBundle(bundle).map((certificate) => {
+    const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);
+    return found ?? authorityOf(certificate, 'other', null, nowMs);
+  });
+  return { name, trusts, lacks: state && missingFrom(bundle, bundleFor(state, nowMs)).map(nameOf) };
+}
+
+function replicaOf(replica: Replica, { state, alive, leading }: CertsFacts) {
+  return {
+    name: replica.name,
+    serves: replica.servesLeaf,
+    notAfter: optionalInstant(replica.leafNotAfterMs),
+    isInSecret: state?.leaf ? state.leaf.certificate.fingerprint === replica.servesLeaf : null,
+    hesitates: replica.hesitates,
+    saidAt: instant(replica.saidAtMs),
+    lives: alive.includes(replica),
+    leads: replica === leading,
+    version: replica.version,
+  };
+}
+
+function certificateOf(certificate: Certificate, nowMs: number) {
+  return {
+    name: nameOf(certificate),
+    fingerprint: certificate.fingerprint,
+    notBefore: instant(certificate.notBeforeMs),
+    notAfter: instant(certificate.notAfterMs),
+    expired: certificate.isExpiredAt(nowMs),
+  };
+}
+
+function optionalInstant(ms: number | null): string | null {
+  return ms === null ? null : instant(ms);
+}

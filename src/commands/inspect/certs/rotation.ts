@@ -1,0 +1,93 @@
+/** Follows a requested rotation. It remembers earlier polls, so that a later rotation is not mistaken for this one. */
+import type { AuthorityState } from '../../../certificates/authority-state.ts';
+import { notServing, trustsAll } from '../../../certificates/bundle.ts';
+import type { Certificate } from '../../../certificates/certificate.ts';
+import type { RotationRequest } from '../../../certificates/plan.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { instant } from '../../../text/print/words.ts';
+import type { CertsFacts } from './facts.ts';
+import { nameOf, quotedList, short } from './words.ts';
+
+export interface Progress {
+  /** One line for each step that is complete, even if no poll saw it happen. */
+  readonly done: readonly string[];
+  /** The text to print after "waiting for"; null once the rotation is confirmed. */
+  readonly waitsFor: string | null;
+}
+
+export class RotationTracker {
+  readonly #request: RotationRequest;
+  #isHandled = false;
+  #newAuthority: Certificate | undefined;
+
+  constructor(request: RotationRequest) {
+    this.#request = request;
+  }
+
+  /** @throws LockwardenError if another request has replaced this one */
+  update(facts: CertsFacts): Progress {
+    const { state, request, leader, leading } = facts;
+    const { what, token } = this.#request;
+    if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
+    this.#isHandled ||= state.rotatedFor === token;
+    if (this.#isHandled) return what === 'leaf' ? leafProgress(facts, state) : this.#caProgress(facts, state);
+    if (request !== null && request.token !== token)
+      throw rotationFailed('another request replaced this one before the leader handled it; try again');
+    if (state.next !== null && leading?.plan !== undefined)
+      return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
+    return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
+  }
+
+  #caProgress(facts: CertsFacts, state: AuthorityState): Progress {
+    const { current, next, retired, confirmedAtMs } = state;
+    const isInUse = (ca?: Certificate): boolean =>
+      [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
+    // Once the new CA is in use, a CA that is prepared after it belongs to another rotation.
+    if (!isInUse(this.#newAuthority)) this.#newAuthority = (next ?? current)?.certificate;
+    const ca = this.#newAuthority;
+    if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
+
+    const done = [`prepared: \`${nameOf(ca)}\` is the next authority`];
+    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
+      return waitForLeader(facts, done, 'every webhook entry to trust it');
+
+    done.push('published: every webhook entry trusts it');
+    if (!isInUse(ca)) {
+      const step = facts.leading?.plan?.next;
+      const until = step?.what === 'switch' && step.atMs !== null ? `, until ${instant(step.atMs)}` : '';
+      return waitForLeader(facts, done, `API servers to load it${until}`);
+    }
+
+    done.push('switched: it has signed the leaf in the Secret');
+    if (ca.pem === current?.certificate.pem && confirmedAtMs === null) {
+      const pending = pendingReplicas(facts, state);
+      return waitForLeader(facts, done, pending ?? 'the leader to see that every replica serves it');
+    }
+
+    done.push('confirmed: every replica serves that leaf; the old authority stays trusted for a while');
+    return { done, waitsFor: null };
+  }
+}
+
+function leafProgress(facts: CertsFacts, state: AuthorityState): Progress {
+  if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
+  const { fingerprint, notAfterMs } = state.leaf.certificate;
+  const renewed = `renewed: the leaf ${short(fingerprint)} is in the Secret, valid until ${instant(notAfterMs)}`;
+  const waitsFor = pendingReplicas(facts, state);
+  return { done: waitsFor === null ? [renewed, 'confirmed: every replica serves it'] : [renewed], waitsFor };
+}
+
+function pendingReplicas({ alive }: CertsFacts, { leaf }: AuthorityState): string | null {
+  if (alive.length === 0) return 'a replica to report that it serves the new leaf';
+  const names = notServing(leaf, alive);
+  return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
+}
+
+/** A wait for a step that only a leader can take. */
+function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): Progress {
+  return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
+}
+
+export function rotationFailed(message: string): LockwardenError {
+  return new LockwardenError('RotationFailed', message);
+}

@@ -1,0 +1,107 @@
+/** Tries the canary on new connections, and says how the findings about single API servers limit protection. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import type { MonotonicClock } from '../../../api-server/ports.ts';
+import { canaryThieves } from '../../../core/canary.ts';
+import { span } from '../../../core/span.ts';
+import { CanaryLease } from '../../../stored/canary-lease.ts';
+import {
+  CanaryConnection,
+  isFailedCall,
+  proofsToBlame,
+  skewOf,
+  type Attempt,
+} from '../../../stored/canary-path.ts';
+import type { ServerReport } from '../../../enforcement/stand-in/server-report.ts';
+import { describeFailedCall } from './failed-call.ts';
+
+/** Thefts pass with the first two kinds. With the others, nobody knows. */
+export interface ServerGap {
+  readonly kind: 'Uncalled' | 'ClocksDiffer' | 'StaleView' | 'Unproven';
+  readonly why: string;
+}
+
+/** LIMIT: a load balancer that chooses at random misses one of two servers once in 256 times. Replicas look for longer. */
+const connections = 8;
+
+/**
+ * The command's own findings. `uncalled`: the call failed on every connection. `intermittent`: calls fail on any of them, as when a
+ * replica hangs. Null: there are none, as for a user who may not try.
+ */
+export type Asked = ServerReport | 'uncalled' | 'intermittent' | null;
+
+/** Never rejects with a KubeError. */
+export async function askServers(
+  client: KubeClient,
+  namespace: string,
+  clock: MonotonicClock,
+): Promise<Asked> {
+  const reading = await new CanaryLease(client, namespace).readLive();
+  if (reading === null) return null;
+  const options = { clock, namespace, address: null, signal: new AbortController().signal };
+  const opened = Array.from({ length: connections }, () => new CanaryConnection(client, options));
+  try {
+    return await askAll(opened, (lease, signal) => lease.trySteal(reading, canaryThieves.refused, signal));
+  } finally {
+    for (const connection of opened) connection.close();
+  }
+}
+
+async function askAll(opened: readonly CanaryConnection[], attempt: Attempt): Promise<Asked> {
+  const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
+  const failed = answers.filter(({ outcome }) => isFailedCall(outcome));
+  const proven = answers.find(({ outcome }) => outcome === 'proven');
+  if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
+  for (let proofs = 0; failed.length > 0 && proofs < proofsToBlame; proofs += 1) {
+    const { outcome } = await proven.connection.probe(attempt);
+    if (outcome !== 'proven') return 'intermittent';
+  }
+  const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
+    name,
+    isProven: all.some(({ outcome }) => outcome === 'proven'),
+    failure: all.map(({ outcome }) => outcome).find(isFailedCall),
+  }));
+  return {
+    count: servers.length,
+    proven: servers.filter(({ isProven, failure }) => isProven && failure === undefined).length,
+    uncalled: servers.flatMap(({ name, failure }) =>
+      typeof failure === 'object' ? { name, cause: failure.cause } : [],
+    ),
+    clockSkewMs: skewOf(answers.map(({ offsetMs }) => offsetMs)),
+    isViewStale: false,
+  };
+}
+
+async function ask(connection: CanaryConnection, attempt: Attempt) {
+  const { name, offsetMs } = await connection.meet();
+  if (name === null || offsetMs === null) return [];
+  const first = await connection.probe(attempt);
+  // One call may be lost to a replica that has just ended.
+  const { outcome } = isFailedCall(first.outcome) ? await connection.probe(attempt) : first;
+  return [{ connection, name, offsetMs, outcome }];
+}
+
+/** The worst gap; null if every API server is proven, or there is no report. Pure. */
+export function gapOf(report: ServerReport | null): ServerGap | null {
+  if (report === null) return null;
+  const { count, proven, uncalled, clockSkewMs, isViewStale } = report;
+  const [first] = uncalled;
+  if (first !== undefined) {
+    const names = uncalled.map(({ name }) => name).join(', ');
+    return { kind: 'Uncalled', why: `calls from the API server ${names} fail: ${describeFailedCall(first)}` };
+  }
+  if (clockSkewMs !== null) {
+    const why = `the clocks of the API servers differ by at least ${span(clockSkewMs.min)}, so the age of a lease is in doubt, and thefts and fenced writes may pass`;
+    return { kind: 'ClocksDiffer', why };
+  }
+  if (isViewStale)
+    return {
+      kind: 'StaleView',
+      why: 'a replica’s watch of Leases is behind, so a theft in two steps may pass',
+    };
+  if (proven >= count) return null;
+  return { kind: 'Unproven', why: `only ${proven} of ${count} API servers are proven to call lockwarden` };
+}
+
+export function letsTheftsPass(gap: ServerGap | null): boolean {
+  return gap?.kind === 'Uncalled' || gap?.kind === 'ClocksDiffer';
+}

@@ -1,0 +1,24 @@
+/** Connects a command to the cluster that its flags name. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
+import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+
+export interface ClusterFlags {
+  readonly kubeconfig?: string;
+  readonly context?: string;
+}
+
+/** @throws LockwardenError if there is no usable kubeconfig */
+export function kubeconfigOf({ kubeconfig, context }: ClusterFlags): KubeConfig {
+  return loadKubeconfig({ file: kubeconfig, context });
+}
+
+/** Closes the client's connections when `use` has ended. */
+export async function withClient<T>(config: KubeConfig, use: (client: KubeClient) => Promise<T>): Promise<T> {
+  const client = createKubeClient(config);
+  try {
+    return await use(client);
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,167 @@
+/** Reads as many pods as `PodIndex` needs to find the pods of some holders. Every command finds them through this class. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind, nullIf } from '../../../api-server/errors.ts';
+import { readPodNamed } from '../../../api-server/pod-reports.ts';
+import { scopedToNamespace, watchedObject, type WatchedResource } from '../../../api-server/resource.ts';
+import { podNamesIn } from '../../../core/holder-pod.ts';
+import { emptyMemory } from '../../../core/lock-memory.ts';
+import { describedLock } from '../../../core/lock.ts';
+import type { Interval } from '../../../core/time.ts';
+import type { PodFinder } from '../../../reports/diagnosis/evidence.ts';
+import { holderAt, type Holder } from '../../history/holder.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import { Workloads } from '../../history/lock-workloads.ts';
+import { PodIndex } from '../../history/pods.ts';
+import { setNewest } from '../../../reports/records/lru.ts';
+import { listEach, type ClusterScope } from './read.ts';
+
+/**
+ * Excludes finished pods. Their objects remain, but they hold no locks.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-phase
+ */
+const unfinished = 'status.phase!=Succeeded,status.phase!=Failed';
+const runningPods: WatchedResource = { path: '/api/v1/pods', metadataOnly: true, fieldSelector: unfinished };
+
+/** LIMIT: a workload with more pods is usually a DaemonSet. It is cheaper to list the pods of one node then. */
+const replicasMax = 10;
+/** LIMIT: small requests, one after the other. Further holders are shown by their identities. */
+const requestsMax = 200;
+/** LIMIT: two names for each node of the largest cluster. */
+const askedMax = 10_000;
+
+interface PodList {
+  readonly index: PodIndex;
+  readonly workloads: Workloads;
+  /** The collection that they were listed from. */
+  readonly resource: WatchedResource;
+  /** Each node with the last pod of the workload that was looked for, so that a watch asks again only after a change. */
+  readonly askedNodes: Map<string, true>;
+}
+
+const noPods = new PodIndex([]);
+
+export class HolderPods {
+  /** Null if pods could not be listed. */
+  listed: PodList | null = null;
+  /** The API server's refusal of a list, if it leaves the state of a holder's pod unknown. */
+  #refusal: string | null = null;
+  readonly #scope: Pick<ClusterScope, 'client' | 'namespace'>;
+  /** Each list that was tried, or its refusal. */
+  readonly #tried = new Map<string | null, PodList | string>();
+
+  constructor(scope: Pick<ClusterScope, 'client' | 'namespace'>) {
+    this.#scope = scope;
+  }
+
+  get index(): PodIndex {
+    return this.listed?.index ?? noPods;
+  }
+
+  get workloads(): Workloads | null {
+    return this.listed?.workloads ?? null;
+  }
+
+  get caveats(): readonly string[] {
+    if (this.#refusal === null) return [];
+    return [
+      `whether pods run is not known: ${this.#refusal}; so stuck rollouts and idle candidates were not checked`,
+    ];
+  }
+
+  /** Lists the pods of the scope, and those of all namespaces if a holder is not among them. It repeats no list. @throws KubeError */
+  async find(holders: readonly Holder[]): Promise<void> {
+    const own = await this.#list(this.#scope.namespace);
+    if (typeof own === 'string') {
+      this.#refusal = own;
+      return;
+    }
+    this.listed ??= own;
+    await this.readNodes(holders);
+    const missing =
+      this.index.namespaces === null ? [] : holders.filter((each) => this.#mayBeElsewhere(each));
+    if (missing.length === 0) return;
+    const all = await this.#list(null);
+    if (typeof all !== 'string') await this.readNodes(holders, all);
+    const { index } = typeof all === 'string' ? own : all;
+    // A holder may be no pod at all. That is worth neither a caveat nor a watch on all pods.
+    if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
+    if (typeof all === 'string') this.#refusal = all;
+    else this.listed = all;
+  }
+
+  /** Reads the specs of the pods that may stand behind the names of nodes, because a list has only their metadata. @throws KubeError */
+  async readNodes(holders: readonly Holder[], list = this.listed): Promise<void> {
+    if (list !== null) await this.#readNodes(holders, list).catch(nullIf('forbidden'));
+  }
+
+  /** Resolves the present and earlier holders of `locks` for a diagnosis. */
+  finder(locks: LockStore, now: Interval | null): PodFinder {
+    return (lock, identity, heldMs) => this.index.resolve(holderIn(locks, { lock, identity, heldMs }, now));
+  }
+
+  #mayBeElsewhere(holder: Holder): boolean {
+    const pod = this.index.resolve(holder);
+    return pod === null ? podNamesIn(holder.identity).length > 0 : pod.state === 'unknown';
+  }
+
+  async #readNodes(holders: readonly Holder[], { index, resource, askedNodes }: PodList): Promise<void> {
+    const { client } = this.#scope;
+    let requests = 0;
+    for (const holder of holders) {
+      if (requests >= requestsMax) return;
+      const pods = index.withUnreadNode(holder);
+      const isFew = pods.length <= replicasMax;
+      for (const pod of isFew ? pods : []) {
+        requests += 1;
+        const read = watchedObject(await readPodNamed(client, pod));
+        if (read !== null) index.complete(read);
+      }
+      for (const node of isFew ? [] : nodeNamesIn(holder.identity)) {
+        const question = `${node} ${pods.at(-1)?.uid ?? ''}`;
+        if (askedNodes.has(question)) continue;
+        requests += 1;
+        setNewest(askedNodes, question, true, askedMax);
+        const onNode = { path: resource.path, fieldSelector: `spec.nodeName=${node}` };
+        await listEach(client, onNode, (pod) => index.complete(pod));
+      }
+    }
+  }
+
+  /** Resolves to the message of the refusal if RBAC denies the list. */
+  async #list(namespace: string | null): Promise<PodList | string> {
+    const result =
+      this.#tried.get(namespace) ??
+      (await listPods(this.#scope.client, namespace).catch((error: unknown) => {
+        if (isKind(error, 'forbidden')) return error.message;
+        throw error;
+      }));
+    this.#tried.set(namespace, result);
+    return result;
+  }
+}
+
+async function listPods(client: KubeClient, namespace: string | null): Promise<PodList> {
+  const [index, workloads] = [new PodIndex(namespace === null ? null : [namespace]), new Workloads()];
+  const resource = scopedToNamespace(runningPods, namespace);
+  await listEach(client, resource, (pod) => {
+    index.put(pod);
+    workloads.put(pod);
+  });
+  return { index, workloads, resource, askedNodes: new Map() };
+}
+
+/** A holder that evidence names. Its lock may be gone. */
+export function holderIn(
+  locks: LockStore,
+  named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
+  now: Interval | null,
+): Holder {
+  const lock = describedLock(named.lock);
+  return holderAt(locks.get(lock) ?? { lock, memory: emptyMemory }, named.identity, named.heldMs, now);
+}
+
+/** The node in `NODE`, `NODE_SUFFIX` and `NODE-SUFFIX`. */
+function nodeNamesIn(identity: string): readonly string[] {
+  const [host = ''] = /^[-.a-z0-9]{1,253}/.exec(identity) ?? [];
+  return [host, host.slice(0, Math.max(0, host.lastIndexOf('-')))].filter((each) => each !== '');
+}

@@ -1,0 +1,147 @@
+/** Collects the locks without lease semantics from lists and watches, and reads the rest: the data of ConfigMaps, and the pods of holders. */
+import { KubeError } from '../../../api-server/errors.ts';
+import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
+import { readPodNamed } from '../../../api-server/pod-reports.ts';
+import type { PodRef } from '../../../core/facts.ts';
+import { describeLock, type LockKind, type LockRef, type LockState } from '../../../core/lock.ts';
+import type { FoundHolder, LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
+import { textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { endOfPod, leaselessOf, mayBeLeaseless, type LeaselessHolder } from '../../../core/locks/leaseless.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import { counted } from '../../../text/print/words.ts';
+import { listEach, type ClusterScope } from './read.ts';
+
+/** Knowledge that the lock itself does not have. */
+export interface LeaselessContext {
+  /** The pod that replicas saw take a Lease. */
+  holderPodOf(lock: LockRef): PodRef | null;
+  /** The API server's time. */
+  readonly nowMs: number;
+}
+
+interface Candidate {
+  readonly lock: LockRef;
+  /** A ConfigMap has only its metadata, until `isWhole`. */
+  readonly object: JsonObject;
+  readonly isWhole: boolean;
+}
+
+/** LIMIT: each lock takes up to two small requests. */
+const locksMax = 200;
+/** LIMIT: a ConfigMap has a role for each singleton of an application. */
+const holdersMax = 20;
+/** LIMIT: more than twice the usual time between Pekko's heartbeats. The next pod may go on under the same address. */
+const quietMs = 30_000;
+
+export class LeaselessLocks {
+  readonly #candidates = new Map<string, Candidate>();
+  /** The candidates that were seen since the last list of their kind ended. */
+  readonly #seen = new Set<string>();
+  #found: ReadonlyMap<string, LeaselessLock> = new Map();
+
+  /** Takes any object of a list or a watch, which show only the metadata of ConfigMaps. */
+  saw(lock: LockRef, object: JsonObject, isWhole = lock.kind === 'Lease'): void {
+    if (mayBeLeaseless(lock.kind, object)) {
+      this.#candidates.set(describeLock(lock), { lock, object, isWhole });
+      this.#seen.add(describeLock(lock));
+    } else if (this.#candidates.size > 0) this.gone(lock);
+  }
+
+  gone(lock: LockRef): void {
+    this.#candidates.delete(describeLock(lock));
+    this.#seen.delete(describeLock(lock));
+  }
+
+  /** Ends the list of a kind. Known locks that were not in it are gone. */
+  listed(kind: LockKind): void {
+    for (const [key, { lock }] of this.#candidates)
+      if (lock.kind === kind && !this.#seen.delete(key)) this.gone(lock);
+  }
+
+  /** The locks as of the last `read`, by `describeLock`. */
+  get found(): ReadonlyMap<string, LeaselessLock> {
+    return this.#found;
+  }
+
+  /** Resolves to caveats. These locks are extras, so a request that fails must not keep the others from being shown. */
+  async read(scope: ClusterScope, context: LeaselessContext): Promise<readonly string[]> {
+    const caveats = new Map<string, string>();
+    const orCaveat = (consequence: string) => (error: unknown) => {
+      if (!(error instanceof KubeError)) throw error;
+      if (!caveats.has(consequence)) caveats.set(consequence, `${consequence}: ${error.message}`);
+      return null;
+    };
+    const found = new Map<string, LeaselessLock>();
+    const candidates = [...this.#candidates];
+    for (const [index, [key, candidate]] of candidates.entries()) {
+      const { lock } = candidate;
+      const mayAsk = index < locksMax;
+      if (!mayAsk && !candidate.isWhole) continue;
+      const object = await this.#whole(scope, candidate).catch(
+        orCaveat('locks without a lease are left out'),
+      );
+      const leaseless = leaselessOf(lock.kind, object);
+      if (leaseless === null) continue;
+      const state = readLock(lock.kind, object);
+      const holders = leaseless.holders.map((each) => withPod(each, lock, context.holderPodOf(lock)));
+      const unread = orCaveat('whether the holders of locks without a lease run is not known');
+      const read = holders.map(async (each, place) =>
+        mayAsk && place < holdersMax
+          ? ((await withEnd(scope, each, state, context.nowMs).catch(unread)) ?? each)
+          : each,
+      );
+      found.set(key, { ...leaseless, lock, state, holders: await Promise.all(read) });
+    }
+    this.#found = found;
+    const beyond = candidates.length - locksMax;
+    const tooMany = `${counted(beyond, 'lock')} without a lease went unchecked, because there are too many: give -n`;
+    return [...caveats.values(), ...(beyond > 0 ? [tooMany] : [])];
+  }
+
+  /** A list of one name needs no other right than the list that found it. */
+  async #whole({ client }: ClusterScope, candidate: Candidate): Promise<JsonObject | null> {
+    const { lock, object, isWhole } = candidate;
+    if (isWhole) return object;
+    const resource = {
+      path: collectionOfLocks(lock.kind, lock.namespace),
+      fieldSelector: `metadata.name=${lock.name}`,
+    };
+    const listed: JsonObject[] = [];
+    await listEach(client, resource, (each) => listed.push(each.object));
+    const [whole = null] = listed;
+    // A watch may have shown a newer version meanwhile.
+    if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
+      this.#candidates.set(describeLock(lock), { lock, object: whole, isWhole: true });
+    return whole;
+  }
+}
+
+interface Unread extends FoundHolder {
+  /** The uid of the pod, if another pod of that name would not be the holder. */
+  readonly uid: string | null;
+}
+
+function withPod(holder: LeaselessHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
+  const unread = { ...holder, end: null, uid: null };
+  if (holder.podName !== null)
+    return { ...unread, pod: { namespace, name: holder.podName, told: 'identity', state: 'unknown' } };
+  if (judged === null) return { ...unread, pod: null };
+  const pod = { namespace: judged.namespace, name: judged.name, told: 'judged', state: 'unknown' } as const;
+  return { ...unread, pod, uid: judged.uid };
+}
+
+/** @throws KubeError */
+async function withEnd(
+  { client }: ClusterScope,
+  holder: Unread,
+  lock: LockState,
+  nowMs: number,
+): Promise<FoundHolder> {
+  if (holder.pod === null) return holder;
+  const named = await readPodNamed(client, holder.pod);
+  const isAnother = holder.uid !== null && textAt(named, 'metadata', 'uid') !== holder.uid;
+  const end = endOfPod(isAnother ? null : named);
+  const isStillWritten = lock.stamps.entries.some((each) => each.at !== null && nowMs - each.at < quietMs);
+  if (end !== null && holder.pod.told === 'judged' && isStillWritten) return holder;
+  return { ...holder, pod: { ...holder.pod, state: end === null ? 'runs' : 'gone' }, end };
+}

@@ -1,0 +1,95 @@
+/** Reads one lock, the facts that replicas have shared about it, and the API server's time. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { KubeError } from '../../../api-server/errors.ts';
+import { HolderProcesses } from '../../../api-server/holder-processes.ts';
+import { olderKindOf } from '../../../enforcement/failover/dual-lock.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { questionAbout } from '../../../core/decide.ts';
+import type { PodRef, Tombstone } from '../../../core/facts.ts';
+import type { LockMemory } from '../../../core/lock-memory.ts';
+import { recordKinds, type LockRef, type LockState, type LockWrite, type LockKind } from '../../../core/lock.ts';
+import { processState, type PodReport, type ProcessState } from '../../../core/process.ts';
+import type { Interval } from '../../../core/time.ts';
+import { LockStore } from '../../history/lock-store.ts';
+import { nobody } from '../../history/seen-write.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import { pathOfLock } from '../../../api-server/lock-resources.ts';
+import { readClocks, readFacts } from './locks.ts';
+import { getObject, caveatIfDenied, type ClusterScope } from './read.ts';
+
+export interface FoundLock {
+  /** As the API server sent it; null: there is none. */
+  readonly object: JsonObject | null;
+  readonly state: LockState | null;
+  /** The lock as a replica that has just started would remember it. */
+  readonly memory: LockMemory;
+  /** The pod that lockwarden saw acquire the lock, even if the lock was deleted since. Null if unknown. */
+  readonly holderPod: PodRef | null;
+  /** The state of the holder's process in that pod. */
+  readonly holderProcess: ProcessState;
+  /** The state of that pod. Null if it is not known. */
+  readonly holderReport?: PodReport | null;
+  /** The tombstone of the deleted lock, if one is known. */
+  readonly tombstone: Tombstone | null;
+  /** Bounds on the API server's time, in Unix milliseconds. */
+  readonly now: Interval;
+  /** A message about data that could not be read, or null. */
+  readonly caveat: string | null;
+}
+
+/** @throws KubeError */
+export async function findLock(scope: ClusterScope, lock: LockRef): Promise<FoundLock> {
+  const { client, clock } = scope;
+  const locks = new LockStore();
+  // All reads run at once, because each round trip gives a renewal more time to conflict with a release.
+  const readingFacts = readFacts(scope, lock);
+  const [object, [caveat = null]] = await Promise.all([
+    getObject(client, pathOfLock(lock)),
+    caveatIfDenied('what lockwarden has seen of this lock is not known', readingFacts),
+    readClocks(scope, locks),
+  ]);
+  const shard = caveat === null ? await readingFacts : [];
+
+  const at = clock.monotonicMs();
+  const history = locks.open(lock);
+  if (object !== null) locks.found(lock, object, at);
+  for (const entry of shard) locks.applyFacts(entry.lock, entry.facts, at);
+
+  const now = locks.serverTimeAt(at);
+  if (now === null) throw new KubeError('malformed', 'the API server does not say what time it is');
+  const state = history.last?.state ?? null;
+  // A tombstone is among the facts about a write, so ask about a write that changes nothing.
+  const operation = state === null ? 'CREATE' : 'UPDATE';
+  const write: LockWrite = { operation, lock, before: state, after: state, requester: nobody, dryRun: true };
+  const { tombstone } = locks.factsFor(write, at);
+  const currentPod = history.holderPod();
+  const holderPod = currentPod ?? tombstone?.holderPod ?? null;
+  const question = questionAbout(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
+  const holderReport = question && (await new HolderProcesses(client).report(question));
+  const holderProcess = question === null ? 'unknown' : processState(holderReport, question.tenancy);
+  return {
+    object,
+    state,
+    memory: history.memory,
+    holderPod,
+    holderProcess,
+    holderReport,
+    tombstone,
+    now,
+    caveat,
+  };
+}
+
+/** The kind of another lock that the holder of a Lease has under its name. A lock that cannot be read counts as absent. */
+export async function findOlderKind(
+  client: KubeClient,
+  lock: LockRef,
+  state: LockState | null,
+): Promise<LockKind | null> {
+  const states = new Map<LockKind, LockState | null>([[lock.kind, state]]);
+  for (const kind of lock.kind === 'Lease' ? recordKinds : []) {
+    const object = await getObject(client, pathOfLock({ ...lock, kind })).catch(() => null);
+    states.set(kind, object && readLock(kind, object));
+  }
+  return olderKindOf(lock, ({ kind }) => states.get(kind) ?? null);
+}

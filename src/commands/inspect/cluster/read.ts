@@ -1,0 +1,86 @@
+/** Reads from a cluster for a user who may lack permissions. A denied read becomes a caveat: a sentence about what is not known. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind, isMissing, KubeError, nullIf } from '../../../api-server/errors.ts';
+import { pathOfLock } from '../../../api-server/lock-resources.ts';
+import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { listPages } from '../../../api-server/list.ts';
+import type { WatchedObject, WatchedResource } from '../../../api-server/resource.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { nodeNamespace } from '../../../policy/built-in.ts';
+import { replicaSelector } from '../../../stored/names.ts';
+
+export interface ClusterScope {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  /** The namespace of the locks; null: all namespaces. */
+  readonly namespace: string | null;
+  readonly ownNamespace: string;
+}
+
+/** Null if the object does not exist. @throws KubeError */
+export async function getObject(client: KubeClient, path: string): Promise<JsonObject | null> {
+  const response = await client.request({ method: 'GET', path }).catch(nullIf('not-found'));
+  if (response === null) return null;
+  if (isObject(response.body)) return response.body;
+  throw new KubeError(
+    'malformed',
+    `the answer for \`${path}\` is not an object; check the address of the API server`,
+  );
+}
+
+/** Calls `visit` for each object. A kind that the API server does not serve counts as empty. @throws KubeError */
+export async function listEach(
+  client: KubeClient,
+  resource: WatchedResource,
+  visit: (object: WatchedObject) => void,
+): Promise<void> {
+  try {
+    await listPages(client, resource, (page) => page.forEach(visit), new AbortController().signal);
+  } catch (error) {
+    if (!isKind(error, 'not-found')) throw error;
+  }
+}
+
+/** Resolves to one caveat that starts with `consequence` if RBAC denies the read, else to none. */
+export async function caveatIfDenied(
+  consequence: string,
+  read: Promise<unknown>,
+): Promise<readonly string[]> {
+  try {
+    await read;
+    return [];
+  } catch (error) {
+    if (!isKind(error, 'forbidden')) throw error;
+    return [`${consequence}: ${error.message}`];
+  }
+}
+
+/** True only if the API server says so. This is for a hint, so a request that is denied or fails is no error. */
+export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
+  try {
+    await client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` });
+    return false;
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    return isMissing(error);
+  }
+}
+
+/** The heartbeat of a pod's node. Null if there is none. @throws KubeError */
+export async function readNodeLease(client: KubeClient, pod: unknown): Promise<JsonObject | null> {
+  const name = textAt(pod, 'spec', 'nodeName');
+  return name === ''
+    ? null
+    : getObject(client, pathOfLock({ kind: 'Lease', namespace: nodeNamespace, name }));
+}
+
+/** The pods of lockwarden. @throws KubeError */
+export async function listReplicaPods(
+  client: KubeClient,
+  ownNamespace: string,
+): Promise<readonly JsonObject[]> {
+  const pods: JsonObject[] = [];
+  const resource = { path: `/api/v1/namespaces/${ownNamespace}/pods`, labelSelector: replicaSelector };
+  await listEach(client, resource, ({ object }) => pods.push(object));
+  return pods;
+}

@@ -1,0 +1,390 @@
+/** Reads evidence from a cluster: locks, Events, pods, nodes and logs. Each denied read becomes a caveat. */
+import { KubeError } from '../../../api-server/errors.ts';
+import { describedLock, describeLock, type LockKind, type LockRef } from '../../../core/lock.ts';
+import type { Interval } from '../../../core/time.ts';
+import { addStored, mayElect } from '../../../reports/diagnosis/elections.ts';
+import type { Evidence, Loss } from '../../../reports/diagnosis/evidence.ts';
+import type { Incident } from '../../../reports/diagnosis/incident.ts';
+import { addObserved } from '../../../reports/diagnosis/incident-record.ts';
+import { KnownPods, withPodsCorrected } from '../../../reports/diagnosis/known-pods.ts';
+import { isPartial, withLocksNamed } from '../../../reports/diagnosis/lock-names.ts';
+import { mergedLosses } from '../../../reports/diagnosis/merge.ts';
+import { nodeFacts, podKey } from '../../../reports/diagnosis/pod-facts.ts';
+import type { Candidate, Workload } from '../../../reports/diagnosis/remedy/deployed.ts';
+import { addRestarts } from '../../../reports/diagnosis/restarts.ts';
+import { brokenRecordOf, leaselessIncidents } from '../../../reports/diagnosis/stuck-locks.ts';
+import { holdersIn, type Holder } from '../../history/holder.ts';
+import type { LockHistory } from '../../history/lock-history.ts';
+import { LockStore } from '../../history/lock-store.ts';
+import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { counted } from '../../../text/print/words.ts';
+import type { Coverage } from '../../../reports/records/coverage.ts';
+import { holderIn, HolderPods } from '../cluster/holder-pods.ts';
+import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
+import { listLocks, readFacts } from '../cluster/locks.ts';
+import { caveatIfDenied, listReplicaPods, readNodeLease, type ClusterScope } from '../cluster/read.ts';
+import { readKeptIncidents } from '../logs/summary.ts';
+import { readLogInto, type Source } from '../logs/log-evidence.ts';
+import { forEach } from './for-each.ts';
+import { heldFrom, listLeasesElsewhere } from './locks-elsewhere.ts';
+import { Namespaces } from './namespaces.ts';
+import { readWorkload } from './workloads.ts';
+
+export interface Question extends ClusterScope {
+  readonly isWanted: (lock: string) => boolean;
+  /** Whether one lock is asked about by its name. */
+  readonly isNamed: boolean;
+  readonly sinceAgoMs: number;
+}
+
+/** LIMIT: reading a log takes a kubelet up to a second. The pods with a sign of trouble come first. */
+const podsMax = 100;
+/** LIMIT: a few mebibytes for each container. A leader that gives up says so in its last lines. */
+const candidateLinesMax = 20_000;
+/** LIMIT: a kubelet finds the beginning of a long log slowly, and one that is gone never answers. */
+const logTimeoutMs = 15_000;
+/** LIMIT: a client that keeps both locks writes them within a moment of each other. */
+const movedMs = 5_000;
+
+export class ClusterEvidence {
+  readonly caveats: string[] = [];
+  readonly sources: Source[] = [];
+  /** The times in which lockwarden's records would show every loss. */
+  coverage: Coverage | null = null;
+  /** The API server's time. */
+  nowMs = 0;
+  /** The holder of each lock that is asked about. */
+  readonly holders = new Map<string, string | null>();
+  readonly leasesMs = new Map<string, number | null>();
+  /** The kinds of lock that could not be listed. */
+  unlistedKinds: readonly LockKind[] = [];
+  /** The incidents that the present state of a lock shows by itself. */
+  readonly stuck: Incident[] = [];
+  /** With the facts that replicas have shared. It may have more locks than are asked about. */
+  readonly locks = new LockStore();
+  readonly #holderPods: HolderPods;
+  /** The pod of each lock's present holder. */
+  readonly #presentPods = new Map<string, string | null>();
+  /** The locks of other namespaces that the pods of the one in question hold, or have held. */
+  readonly #elsewhere = new Set<string>();
+  #looksElsewhere = false;
+  #now: Interval | null = null;
+  readonly #namespaces: Namespaces;
+  readonly #leaseless = new LeaselessLocks();
+  readonly #workloads = new Map<JsonObject, Workload | null>();
+  readonly #question: Question;
+  readonly #evidence: Evidence;
+  readonly #pods: ReadonlyMap<string, JsonObject>;
+  readonly #unread: string[] = [];
+  /** Null if lockwarden's pods may not be listed. */
+  #hasReplicas: boolean | null = null;
+
+  constructor(question: Question, evidence: Evidence) {
+    this.#question = question;
+    this.#evidence = evidence;
+    this.#holderPods = new HolderPods(question);
+    this.#namespaces = new Namespaces(question.client, evidence);
+    this.#pods = this.#namespaces.pods;
+  }
+
+  /** @throws KubeError if no kind of lock can be listed */
+  async read(): Promise<void> {
+    await this.#readLocks();
+    this.#evidence.findPod = this.#holderPods.finder(this.locks, this.#now);
+    await this.#findPods(holdersIn(this.locks, this.#now));
+    await this.#ifAllowed(
+      'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
+      this.#readOwnLogs(),
+    );
+    await this.#readSummary();
+    await this.#findPods(this.#earlierHolders());
+    const pods = this.#candidates();
+    if (pods.length > podsMax)
+      this.caveats.push(
+        `the logs of ${counted(pods.length - podsMax, 'pod')} were not read: name a namespace or a lock`,
+      );
+    const read = (pod: JsonObject): Promise<void> =>
+      this.#readLogs(pod, { tailLines: String(candidateLinesMax) });
+    await this.#ifAllowed('the logs of candidates were not read', forEach(pods.slice(0, podsMax), read));
+    this.#includeMentioned();
+    this.#notePresentPods();
+    await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
+    addRestarts(this.#evidence, this.holders, this.#pods, (lock) => this.#presentPods.get(lock) ?? null);
+    await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
+    for (const [lock, found] of this.#leaseless.found)
+      if (this.holders.has(lock))
+        this.stuck.push(...leaselessIncidents(found, this.#evidence.facts, this.nowMs));
+
+    const [first] = this.#unread;
+    if (first !== undefined)
+      this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);
+  }
+
+  /** Whether a lock is asked about, or belongs to the pods of the namespace that is. */
+  covers(lock: string): boolean {
+    return this.#question.isWanted(lock) || this.#elsewhere.has(lock);
+  }
+
+  /** The pod that lost the lock. If that is gone, the present holder's stands in for it. */
+  candidateOf(loss: Loss): Candidate | null {
+    const pod = this.#podOf(loss);
+    return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
+  }
+
+  #podOf({ lock, pod }: Loss): JsonObject | undefined {
+    return this.#pods.get(pod ?? '') ?? this.#pods.get(this.#presentPods.get(lock) ?? '');
+  }
+
+  async #readWorkloads(): Promise<void> {
+    const faults = this.losses().filter(({ ending }) => ending !== 'released');
+    const pods = new Set(faults.map((loss) => this.#podOf(loss)).filter((pod) => pod !== undefined));
+    await forEach([...pods].slice(0, podsMax), async (pod) =>
+      this.#workloads.set(pod, await readWorkload(this.#question.client, pod)),
+    );
+  }
+
+  async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
+    const caveats = await caveatIfDenied(consequence, read);
+    if (!this.caveats.some((each) => each.startsWith(consequence))) this.caveats.push(...caveats);
+  }
+
+  async #readLocks(): Promise<void> {
+    const { clock, namespace, isNamed } = this.#question;
+    const { locks } = this;
+    const startedAt = clock.monotonicMs();
+    const unlisted = await listLocks(this.#question, locks, this.#leaseless);
+    this.unlistedKinds = [...unlisted.keys()];
+    this.caveats.push(...unlisted.values());
+    // The time before the list, so that a slow list does not make live locks look expired.
+    const now = clock.monotonicMs();
+    this.#now = locks.serverTimeAt(now);
+    this.nowMs = (this.#now?.min ?? clock.wallMs()) - (now - startedAt);
+    for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
+    this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
+    if (this.#looksElsewhere && !unlisted.has('Lease'))
+      this.caveats.push(...(await listLeasesElsewhere(this.#question, locks)));
+    await this.#readFacts();
+    await this.#readLeaseless();
+  }
+
+  #isAsked(lock: LockRef): boolean {
+    return mayElect(lock, this.#question.ownNamespace) && this.covers(describeLock(lock));
+  }
+
+  #addLock({ lock, last, record }: LockHistory): void {
+    if (last === null) return;
+    this.holders.set(describeLock(lock), record?.holder ?? null);
+    this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
+    addStored(this.#evidence, lock, last.state, this.nowMs);
+    const broken = brokenRecordOf(lock, last, this.nowMs);
+    // A program that has moved to a Lease leaves its old lock behind.
+    const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
+    if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
+  }
+
+  async #readFacts(): Promise<void> {
+    const caveats = await caveatIfDenied(
+      'which pods hold Leases without a duration is not known',
+      this.#applyFacts(this.locks),
+    );
+    // Identities name the pods of most other locks, and most clusters have no such Lease.
+    const isNeeded = [...this.locks.all()].some(
+      ({ lock, record }) =>
+        lock.kind === 'Lease' &&
+        record?.holder != null &&
+        record.leaseDurationMs === null &&
+        this.#isAsked(lock),
+    );
+    if (isNeeded) this.caveats.push(...caveats);
+  }
+
+  async #readLeaseless(): Promise<void> {
+    const holderPodOf = (lock: LockRef) => this.locks.get(lock)?.holderPod() ?? null;
+    this.caveats.push(...(await this.#leaseless.read(this.#question, { nowMs: this.nowMs, holderPodOf })));
+    for (const [key, { lock, holders }] of this.#leaseless.found)
+      if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
+  }
+
+  async #applyFacts(locks: LockStore): Promise<void> {
+    const now = this.#question.clock.monotonicMs();
+    for (const { lock, facts } of await readFacts(this.#question)) locks.applyFacts(lock, facts, now);
+  }
+
+  async #readOwnLogs(): Promise<void> {
+    const { client, ownNamespace } = this.#question;
+    const replicas = await listReplicaPods(client, ownNamespace);
+    this.#hasReplicas = replicas.length > 0;
+    await forEach(replicas, (pod) => this.#readLogs(pod, {}));
+  }
+
+  /** The incidents that replicas have kept, which outlive their logs. */
+  async #readSummary(): Promise<void> {
+    const { ownNamespace, sinceAgoMs } = this.#question;
+    const { observed, coverage, isFound, caveats } = await readKeptIncidents(this.#question, {
+      fromMs: this.nowMs - sinceAgoMs,
+      toMs: this.nowMs,
+    });
+    for (const each of observed) addObserved(this.#evidence, each);
+    this.coverage = coverage;
+    this.caveats.push(...caveats);
+    if (this.#hasReplicas === false && !isFound)
+      this.caveats.push(
+        `no pod of lockwarden runs in ${ownNamespace}. Without its log, only the last term of each lock, the last restart of each container, the logs of existing pods and the Events of the last hour are known`,
+      );
+  }
+
+  /** Resolves the pods of these holders, includes their locks if the pods are in the namespace, and reads the namespaces of both. */
+  async #findPods(holders: readonly Holder[]): Promise<void> {
+    const { namespace, ownNamespace } = this.#question;
+    const asked = holders.filter(({ lock }) => this.#isAsked(lock));
+    await this.#holderPods.find(asked);
+    const others = holders.filter(({ lock }) => this.#mayInclude(lock));
+    for (const { lock } of await heldFrom(namespace ?? '', others, this.#holderPods)) this.#include(lock);
+    this.#includeMentioned();
+    await this.#readNamespaces([
+      namespace ?? ownNamespace,
+      ...(namespace === null ? [...this.holders.keys()].map((lock) => describedLock(lock).namespace) : []),
+      ...asked.flatMap((holder) => this.#holderPods.index.resolve(holder)?.namespace ?? []),
+    ]);
+    this.#notePresentPods();
+  }
+
+  #earlierHolders(): readonly Holder[] {
+    return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
+      holder === null || isPartial(lock)
+        ? []
+        : holderIn(this.locks, { lock, identity: holder, heldMs: atMs }, this.#now),
+    );
+  }
+
+  #notePresentPods(): void {
+    const pods = new KnownPods(this.#evidence);
+    const renewals = new Map(
+      holdersIn(this.locks, this.#now).map(({ lock, heldMs }) => [describeLock(lock), heldMs]),
+    );
+    for (const [lock, holder] of this.holders)
+      this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
+  }
+
+  /** Whether a lock would be asked about if it were in the namespace. */
+  #mayInclude(lock: LockRef): boolean {
+    const { namespace, ownNamespace, isWanted } = this.#question;
+    if (!this.#looksElsewhere || this.covers(describeLock(lock)) || !mayElect(lock, ownNamespace))
+      return false;
+    return isWanted(describeLock({ ...lock, namespace: namespace ?? '' }));
+  }
+
+  #include(lock: LockRef): void {
+    if (!this.#mayInclude(lock)) return;
+    this.#elsewhere.add(describeLock(lock));
+    const history = this.locks.get(lock);
+    if (history !== null) this.#addLock(history);
+  }
+
+  /** Logs also name locks that are free now, that may not be listed, or whose identities name no pod. */
+  #includeMentioned(): void {
+    if (!this.#looksElsewhere) return;
+    const { losses, acquisitions, facts } = withPodsCorrected(withLocksNamed(this.#evidence));
+    for (const { lock, pod } of [
+      ...losses,
+      ...acquisitions,
+      ...facts.filter((each) => each.kind === 'failed'),
+    ])
+      if (!isPartial(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
+        this.#include(describedLock(lock));
+  }
+
+  async #readNamespaces(ofPods: readonly string[]): Promise<void> {
+    await forEach(ofPods, (each) =>
+      this.#ifAllowed('pods were not read', this.#namespaces.readPods(each, this.nowMs)),
+    );
+    const ofLocks = [...this.#elsewhere].map((lock) => describedLock(lock).namespace);
+    for (const each of this.#question.namespace === null ? [null] : [...ofPods, ...ofLocks])
+      await this.#ifAllowed('Events were not read', this.#namespaces.readEvents(each));
+  }
+
+  losses(): readonly Loss[] {
+    return mergedLosses(withPodsCorrected(withLocksNamed(this.#evidence))).filter(({ lock }) =>
+      this.covers(lock),
+    );
+  }
+
+  #losers(): readonly string[] {
+    return this.losses().flatMap(({ pod }) => pod ?? []);
+  }
+
+  /** The pods whose logs may tell something, the most likely first. In one namespace, a candidate may be any pod. */
+  #candidates(): readonly JsonObject[] {
+    const holders = [...this.#presentPods.values()].filter((pod) => pod !== null);
+    const known = [...this.#losers(), ...holders]
+      .map((key) => this.#pods.get(key))
+      .filter((pod) => pod !== undefined);
+    const owners = new Set(known.flatMap(ownersOf));
+    const all = [...this.#pods.values()].filter((pod) => textAt(pod, 'spec', 'nodeName') !== '');
+    const siblings = all.filter((pod) => ownersOf(pod).some((owner) => owners.has(owner)));
+    // A leader that gives up exits. So a restarted pod beside a lock may be the holder whose identity names no pod.
+    const withoutPod = new Set(
+      [...this.#presentPods].flatMap(([lock, pod]) => (pod === null ? describedLock(lock).namespace : [])),
+    );
+    const others = all.filter((pod) => {
+      const namespace = textAt(pod, 'metadata', 'namespace');
+      return namespace === this.#question.namespace || (withoutPod.has(namespace) && hasRestarted(pod));
+    });
+    const restartedFirst = (pods: readonly JsonObject[]): JsonObject[] =>
+      pods.toSorted((a, b) => Number(hasRestarted(b)) - Number(hasRestarted(a)));
+    return [...new Set([...restartedFirst([...known, ...siblings]), ...restartedFirst(others)])];
+  }
+
+  async #readLogs(pod: JsonObject, flags: Readonly<Record<string, string>>): Promise<void> {
+    const { client, sinceAgoMs } = this.#question;
+    const key = podKey(pod);
+    const path = `/api/v1/namespaces/${key.replace('/', '/pods/')}/log`;
+    const common = { ...flags, timestamps: 'true', sinceSeconds: String(Math.ceil(sinceAgoMs / 1_000)) };
+    for (const status of listAt(pod, 'status', 'containerStatuses'))
+      for (const previous of runsOf(status)) {
+        const query = { ...common, container: textAt(status, 'name'), previous: String(previous) };
+        const request = { method: 'GET', path, query, accept: 'application/json, */*' } as const;
+        try {
+          const { chunks } = await client.stream({ ...request, timeoutMs: logTimeoutMs });
+          const origin = {
+            file: null,
+            pod: key,
+            container: query.container,
+            nowMs: this.nowMs,
+            isLive: !previous && at(status, 'state', 'running') !== undefined,
+          };
+          const { lines, election, own, signs } = await readLogInto(this.#evidence, chunks, origin);
+          const name = `${key} (${query.container}${previous ? ', previous' : ''})`;
+          if (election + own > 0)
+            this.sources.push({ name, lines, electionLines: election, otherLines: own + signs });
+        } catch (error) {
+          if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
+          this.#unread.push(`${key}: ${error.message}`);
+          if (error.kind === 'timeout') return;
+        }
+      }
+  }
+
+  async #readNodes(): Promise<void> {
+    const { client } = this.#question;
+    await forEach([...new Set(this.#losers())].slice(0, podsMax), async (pod) => {
+      const lease = await readNodeLease(client, this.#pods.get(pod));
+      this.#evidence.facts.push(...nodeFacts(pod, lease, this.nowMs));
+    });
+  }
+}
+
+/** The values of `previous` for which a container has a log. While it waits for a restart, both give the same one. */
+function runsOf(status: unknown): readonly boolean[] {
+  const hasPrevious = at(status, 'lastState', 'terminated') !== undefined;
+  const hasCurrent = at(status, 'state', 'waiting') === undefined;
+  return [...(hasPrevious ? [true] : []), ...(hasCurrent ? [false] : [])];
+}
+
+function ownersOf(pod: JsonObject): readonly string[] {
+  return listAt(pod, 'metadata', 'ownerReferences').map((each) => textAt(each, 'uid'));
+}
+
+function hasRestarted(pod: JsonObject): boolean {
+  return listAt(pod, 'status', 'containerStatuses').some((each) => Number(at(each, 'restartCount')) > 0);
+}

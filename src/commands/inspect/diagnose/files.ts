@@ -1,0 +1,107 @@
+/** Reads evidence from the logs and audit logs that a user gives. */
+import { createReadStream } from 'node:fs';
+import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
+import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
+import { lockAndPodEvents } from '../../history/audit-filters.ts';
+import { readAuditLogs, unusable, type AuditSource } from '../../history/audit-log.ts';
+import { caveatsOfInput, damagedEvents } from '../../history/caveats.ts';
+import { IncidentAudit } from '../../history/incident-audit.ts';
+import { nameOf, readLog } from '../../../text/input/files.ts';
+import { counted } from '../../../text/print/words.ts';
+import type { Period } from '../../../reports/records/coverage.ts';
+import { readLogInto, type Source } from '../logs/log-evidence.ts';
+
+export interface FileQuestion {
+  readonly logs: readonly string[];
+  readonly audit: AuditSource;
+  readonly ownNamespace: string;
+  readonly nowMs: number;
+  readonly isWanted: (lock: string) => boolean;
+}
+
+export interface FileReading {
+  readonly sources: Source[];
+  readonly seen: Period[];
+  readonly writers: WriterPeriod[];
+  readonly caveats: string[];
+}
+
+/** @throws LockwardenError if a file cannot be read, or no audit log can be used */
+export async function readFiles(question: FileQuestion, evidence: Evidence): Promise<FileReading> {
+  const reading: FileReading = { sources: [], seen: [], writers: [], caveats: [] };
+  for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
+  if (question.audit.files.length > 0) await readAudit(question, evidence, reading);
+  return reading;
+}
+
+async function readOneLog(
+  file: string,
+  { audit, nowMs }: FileQuestion,
+  evidence: Evidence,
+  { sources, seen, caveats }: FileReading,
+): Promise<void> {
+  const chunks = readLog(file, file === '-' ? audit.stdin() : createReadStream(file));
+  const {
+    lines,
+    own,
+    election,
+    signs,
+    dropped,
+    seen: periods,
+  } = await readLogInto(evidence, chunks, {
+    file,
+    pod: null,
+    nowMs,
+  });
+  sources.push({ name: nameOf(file), lines, electionLines: election, otherLines: own + signs });
+  const name = `\`${nameOf(file)}\``;
+  if (own + election + signs === 0)
+    caveats.push(
+      lines === 0
+        ? `${name} is empty`
+        : `${name} has no line of lockwarden or about an election; for an audit log, use --audit-log`,
+    );
+  else if (periods.length > 0) seen.push(...periods);
+  else if (election > 0)
+    caveats.push(
+      `${name} has no times, so it cannot be compared with other evidence: save it with \`kubectl logs --timestamps\``,
+    );
+  if (dropped > 0)
+    caveats.push(
+      `${name} is too long, and its last ${counted(dropped, 'line')} about an election were not used: split it`,
+    );
+}
+
+const withoutContent =
+  'the audit log has Leases without their content, as GKE, EKS and AKS always have. It shows who wrote when and which requests failed, but not identities, lease durations or releases. So it cannot tell a handover from a theft; lockwarden’s log can';
+
+async function readAudit(question: FileQuestion, evidence: Evidence, reading: FileReading): Promise<void> {
+  const { audit: source, ownNamespace, isWanted } = question;
+  const audit = new IncidentAudit(ownNamespace);
+  let events = 0;
+  const counts = await readAuditLogs(source, lockAndPodEvents, (event) => {
+    events += 1;
+    audit.read(event);
+  });
+  if (events === 0 && counts.damaged.count > 0) throw unusable(source.files, damagedEvents(counts));
+  const { losses, facts } = audit.evidence(counts.span?.toMs);
+  for (const loss of losses) evidence.losses.push(loss);
+  for (const fact of facts) evidence.facts.push(fact);
+  const { locks, writers, isCut } = audit.locks;
+  for (const each of writers) if (isWanted(each.lock)) reading.writers.push(each);
+  reading.sources.push({
+    name: source.files.map(nameOf).join(', '),
+    lines: counts.lines,
+    electionLines: events,
+    otherLines: 0,
+  });
+  if (counts.span != null) reading.seen.push(counts.span);
+  const missing = locks.length === 0 ? 'a lock: check its policy' : 'such a lock: check the name, and -n';
+  const caveats = [
+    ...caveatsOfInput(counts),
+    !locks.some(isWanted) && `the audit log has no request for ${missing}`,
+    reading.writers.length > 0 && withoutContent,
+    isCut && 'the audit log has too many incidents, and the later ones are left out: give a shorter one',
+  ];
+  reading.caveats.push(...caveats.filter((each) => each !== false));
+}

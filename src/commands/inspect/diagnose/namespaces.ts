@@ -1,0 +1,55 @@
+/** Reads the pods and the Events of namespaces into the evidence, each at most once. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { scopedToNamespace } from '../../../api-server/resource.ts';
+import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
+import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
+import { podFacts, podKey } from '../../../reports/diagnosis/pod-facts.ts';
+import { at, type JsonObject } from '../../../core/locks/json.ts';
+import { listEach } from '../cluster/read.ts';
+
+export class Namespaces {
+  /** By `NAMESPACE/NAME`. */
+  readonly pods = new Map<string, JsonObject>();
+  readonly #client: KubeClient;
+  readonly #evidence: Evidence;
+  readonly #askedPaths = new Set<string>();
+  /** For each namespace whose pods were listed, the uids of those that are not being deleted. */
+  readonly #staying = new Map<string, ReadonlySet<string>>();
+
+  constructor(client: KubeClient, evidence: Evidence) {
+    this.#client = client;
+    this.#evidence = evidence;
+  }
+
+  /** @throws KubeError */
+  async readPods(namespace: string, nowMs: number): Promise<void> {
+    const resource = scopedToNamespace({ path: '/api/v1/pods' }, encodeURIComponent(namespace));
+    if (!this.#isFirst(resource.path)) return;
+    const staying = new Set<string>();
+    await listEach(this.#client, resource, ({ uid, object }) => {
+      this.pods.set(podKey(object), object);
+      this.#evidence.facts.push(...podFacts(object, nowMs));
+      if (at(object, 'metadata', 'deletionTimestamp') == null) staying.add(uid);
+    });
+    this.#staying.set(namespace, staying);
+  }
+
+  /** Call it after `readPods`, because an Event shows a deletion only if its pod is known to be gone. Null: all namespaces. @throws KubeError */
+  async readEvents(scope: string | null): Promise<void> {
+    const resource = scopedToNamespace({ path: '/api/v1/events' }, scope && encodeURIComponent(scope));
+    if (!this.#isFirst(resource.path)) return;
+    await listEach(this.#client, resource, ({ namespace, object }) => {
+      addEvent(
+        this.#evidence,
+        object,
+        (uid) => uid !== '' && this.#staying.get(namespace)?.has(uid) === false,
+      );
+    });
+  }
+
+  #isFirst(path: string): boolean {
+    const isFirst = !this.#askedPaths.has(path);
+    this.#askedPaths.add(path);
+    return isFirst;
+  }
+}

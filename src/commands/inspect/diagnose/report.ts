@@ -1,0 +1,157 @@
+/** Answers why leaders lost their locks, from files, a cluster or both. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
+import { noEvidence } from '../../../reports/diagnosis/evidence.ts';
+import { diagnosisOf, type Diagnosis, type Incident } from '../../../reports/diagnosis/incident.ts';
+import { isPartial, lockText, mayBeSame, unnamed, type LockName } from '../../../reports/diagnosis/lock-names.ts';
+import type { Site } from '../../../reports/diagnosis/remedy/remedy.ts';
+import { isUndated } from '../../../reports/diagnosis/timing.ts';
+import { LockwardenError, usageError } from '../../../runtime/errors.ts';
+import type { AuditSource } from '../../history/audit-log.ts';
+import { counted } from '../../../text/print/words.ts';
+import { coverageOf, extentOf, without, type Coverage } from '../../../reports/records/coverage.ts';
+import { ClusterEvidence } from './cluster.ts';
+import { readFiles } from './files.ts';
+import { readLiveLocks } from './live-locks.ts';
+import type { Source } from '../logs/log-evidence.ts';
+
+export interface DiagnosisQuestion {
+  /** The locks that are asked about. A part that is `unnamed` matches all. */
+  readonly scope: LockName;
+  readonly logs: readonly string[];
+  readonly audit: AuditSource;
+  /** Null: only the files are read. */
+  readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
+  readonly ownNamespace: string;
+  /** Null: a day of a cluster, or all of the files. */
+  readonly sinceAgoMs: number | null;
+  readonly clock: Clock;
+}
+
+export interface DiagnosisReport extends Diagnosis {
+  readonly sinceMs: number | null;
+  readonly sources: readonly Source[];
+  readonly writers: readonly WriterPeriod[];
+  /** Null if no source has a time. */
+  readonly coverage: Coverage | null;
+  readonly caveats: readonly string[];
+  /** Whether the cluster has a lock that was asked about. `unknown`: none was found, but a kind could not be listed. Null: it was not read. */
+  readonly hasLock: 'yes' | 'no' | 'unknown' | null;
+}
+
+/** LIMIT: last night, whenever one asks. */
+const usualSinceMs = 86_400_000;
+
+/** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
+export async function diagnosisReport(question: DiagnosisQuestion): Promise<DiagnosisReport> {
+  const { scope, logs, audit, ownNamespace, clock } = question;
+  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
+    throw usageError('give `-` once only');
+  // A file is given because it is about the lock, even if it does not name it. Any pod of a cluster may have an election.
+  const isWanted = (lock: string): boolean =>
+    mayBeSame(lockText(scope), lock) && (logs.length > 0 || isPartial(scope.name) || !isPartial(lock));
+  const evidence = noEvidence();
+  const files = await readFiles({ logs, audit, ownNamespace, nowMs: clock.wallMs(), isWanted }, evidence);
+  const isUsable =
+    audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
+  if (!isUsable && question.cluster === null)
+    throw new LockwardenError('StorageFailed', files.caveats.join('; '));
+  const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
+  const cluster =
+    question.cluster &&
+    new ClusterEvidence(
+      {
+        ...question.cluster,
+        clock,
+        ownNamespace,
+        isWanted,
+        isNamed: !isPartial(scope.name),
+        sinceAgoMs: sinceAgoMs ?? 0,
+      },
+      evidence,
+    );
+  await cluster?.read();
+  const nowMs = cluster?.nowMs ?? clock.wallMs();
+  const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
+  const site = await siteOf(question, cluster);
+  const { incidents: lost, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
+  const incidents = withStuck(lost, cluster?.stuck ?? [], sinceMs ?? 0);
+  const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
+  // These keep the reasons that the cluster knows for its gaps.
+  const unseen = (cluster?.coverage?.gaps ?? []).flatMap((gap) =>
+    gap.cause === 'NoRecord' ? [] : without([gap], files.seen).map((part) => ({ ...gap, ...part })),
+  );
+  const asked = sinceMs === null ? extentOf(seen) : { fromMs: sinceMs, toMs: nowMs };
+  const elsewhere = cluster === null ? incidents.filter(({ lock }) => !isWanted(lock)) : [];
+  const leftOut = elsewhere
+    .slice(0, 1)
+    .map(
+      ({ lock }) =>
+        `the files have ${counted(elsewhere.length, 'incident')} of other locks than were asked about, such as ${lock}`,
+    );
+  const hasLock = cluster && hasLockIn(cluster, scope);
+  const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
+  const isShown = ({ lock }: { readonly lock: string }): boolean => cluster?.covers(lock) ?? isWanted(lock);
+  return {
+    sinceMs,
+    incidents: incidents.filter(isShown),
+    otherFailures: otherFailures.filter(isShown),
+    sources: [...files.sources, ...(cluster?.sources ?? [])],
+    writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
+    coverage: asked && coverageOf(asked, [...seen, ...unseen], unseen),
+    caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
+    hasLock,
+  };
+}
+
+async function siteOf(
+  { ownNamespace, cluster: asked }: DiagnosisQuestion,
+  cluster: ClusterEvidence | null,
+): Promise<Site> {
+  return {
+    ownNamespace,
+    candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
+    leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
+    ...(asked && cluster && { liveLockOf: await readLiveLocks({ ...asked, ownNamespace }, cluster) }),
+  };
+}
+
+/** The state of a lock says more than the log of a candidate that it blocks. A free lock that is old was left by a program that is gone. */
+function withStuck(
+  lost: readonly Incident[],
+  stuck: readonly Incident[],
+  sinceMs: number,
+): readonly Incident[] {
+  const nameOf = (lock: string): string => lock.slice(lock.indexOf('/'));
+  const broken = new Set(
+    stuck.filter(({ cause }) => cause === 'BrokenRecord').map(({ lock }) => nameOf(lock)),
+  );
+  const isRepeated = ({ cause, lock }: Incident): boolean =>
+    cause === 'BrokenRecord' && broken.has(nameOf(lock));
+  return [
+    ...lost.filter((each) => isSince(each, sinceMs) && !isRepeated(each)),
+    ...stuck.filter(
+      ({ cause, pod, time }) => cause !== 'NoCandidate' || pod !== null || Date.parse(time) >= sinceMs,
+    ),
+  ].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+}
+
+const noLock = 'there is no lock there now; check the name of the namespace if you expected one';
+const noSuchLock =
+  'there is no such lock in the cluster now; check its name and namespace if you expected one';
+
+function hasLockIn(
+  { holders, unlistedKinds }: ClusterEvidence,
+  { kind }: LockName,
+): 'yes' | 'no' | 'unknown' {
+  if (holders.size > 0) return 'yes';
+  const mayBeHidden = unlistedKinds.some((each) => kind === unnamed.kind || kind === each.toLowerCase());
+  return mayBeHidden ? 'unknown' : 'no';
+}
+
+/** An old lock that has run out was usually left by a program that is gone. It still matters only if that program runs. */
+function isSince({ time, ledAgain, ongoing, cause, failedUntil }: Incident, sinceMs: number): boolean {
+  const lastMs = Date.parse(ledAgain ?? failedUntil ?? time);
+  return lastMs >= sinceMs || isUndated(lastMs) || (ongoing && cause === 'NoCandidate');
+}

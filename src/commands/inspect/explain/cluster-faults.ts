@@ -1,0 +1,151 @@
+/** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { nullIf } from '../../../api-server/errors.ts';
+import { requesterOf } from '../../../api-server/holder-requester.ts';
+import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
+import { resolvePod } from '../../../core/holder-pod.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { describeFence, lockFence } from '../../../enforcement/fence/api.ts';
+import { fenceHolderOf, gapsOf } from '../../../enforcement/fence/gaps.ts';
+import { installedFences } from '../../../enforcement/fence/installed.ts';
+import { policyPrefix } from '../../../enforcement/fence/objects.ts';
+import { readServed } from '../../../enforcement/fence/served.ts';
+import { unwrittenReasons } from '../../../enforcement/fence/status.ts';
+import { remarksForLock } from '../../../policy/lint/combinations.ts';
+import type { HolderPod } from '../../history/pods.ts';
+import { reelectionOf, mayLockOut, type Holding } from '../../../policy/lint/lock-out.ts';
+import { describeRemark } from '../../../policy/lint/policy-remarks.ts';
+import { subjectRemarks } from '../../../policy/lint/subjects.ts';
+import { listAt, textAt } from '../../../core/locks/json.ts';
+import { apiVersion } from '../../../policy/api.ts';
+import type { Effective } from '../../../policy/effective.ts';
+import { describePolicy } from '../../../policy/policy-ref.ts';
+import { whyNotInForce } from '../../../policy/status.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import { readObject } from '../cluster/installation.ts';
+import type { FoundLock } from '../cluster/one-lock.ts';
+
+interface Known {
+  readonly holding: Holding | null;
+  readonly store: PolicyStore;
+  readonly hasFences: boolean;
+  readonly isSuspended: boolean;
+}
+
+/** One clause for each. @throws KubeError */
+export async function faultsOf(
+  client: KubeClient,
+  lock: LockRef,
+  { holding, store, hasFences, isSuspended }: Known,
+): Promise<readonly string[]> {
+  const effective = store.effectiveFor(lock);
+  const isRestricted = effective !== null && mayLockOut(effective.settings);
+  const reelection = isRestricted && holding !== null ? reelectionOf(lock, holding, effective) : null;
+  return [
+    ...(reelection?.kind === 'refused' ? [reelection.why] : []),
+    ...policyFaults(store, lock),
+    ...(effective === null ? [] : policyWarnings(store, effective)),
+    ...(hasFences && isSuspended
+      ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
+      : []),
+    ...(hasFences ? await fenceFaults(client, lock, holding) : []),
+    ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
+  ];
+}
+
+/** Null if nobody holds the lock. @throws KubeError */
+export async function holdingOf(
+  client: KubeClient,
+  lock: LockRef,
+  { state, holderPod }: FoundLock,
+  resolved: HolderPod | null,
+): Promise<Holding | null> {
+  const record = recordOf(state);
+  if (record?.holder == null) return null;
+  // A user who may not list pods may still get the one that the identity suggests.
+  const pod = resolvePod(lock, record.holder, holderPod ?? (resolved && { ...resolved, uid: '' }));
+  return { record, requester: pod && (await requesterOf(client, pod).catch(nullIf('forbidden'))) };
+}
+
+/** LIMIT: a namespace may have any number of policies beyond its limits. */
+const policiesMax = 5;
+
+/** Nobody knows which locks a policy without a valid version was meant for, so all of them are named. */
+function policyFaults(store: PolicyStore, lock: LockRef): readonly string[] {
+  const labels = store.labelsOf(lock.namespace);
+  const faults = [...store.policies]
+    .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
+    .flatMap((policy) => {
+      const why = whyNotInForce(policy);
+      return why === null ? [] : `${describePolicy(policy.ref)}: ${why}`;
+    });
+  const more =
+    faults.length > policiesMax ? [`${faults.length - policiesMax} more policies are not in force`] : [];
+  return [...faults.slice(0, policiesMax), ...more];
+}
+
+/** Values that a floor cancels, inherited values that a policy drops, and names that match nobody. */
+function policyWarnings(store: PolicyStore, effective: Effective): readonly string[] {
+  return effective.policies
+    .flatMap((ref) => store.get(ref)?.inForce ?? [])
+    .flatMap((policy) =>
+      [...remarksForLock(policy, effective), ...subjectRemarks(policy)].map(
+        (remark) => `${describePolicy(policy.ref)}: ${describeRemark(remark)}`,
+      ),
+    );
+}
+
+/** LockFences that have no admission policy, so that `fenceFaults` does not see them. */
+async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
+  const read = await readObject(client, `/apis/${apiVersion}/namespaces/${namespace}/${lockFence.plural}`);
+  const fences = read.kind === 'found' ? listAt(read.object, 'items') : [];
+  return fences
+    .filter((fence) => textAt(fence, 'spec', 'lock') === name)
+    .flatMap((fence) =>
+      listAt(fence, 'status', 'conditions')
+        .filter((condition) => unwrittenReasons.includes(textAt(condition, 'reason')))
+        .map(
+          (condition) =>
+            `${describeFence({ namespace, name: textAt(fence, 'metadata', 'name') })}: ${textAt(condition, 'message')}`,
+        ),
+    )
+    .slice(0, policiesMax);
+}
+
+async function fenceFaults(
+  client: KubeClient,
+  lock: LockRef,
+  holding: Holding | null,
+): Promise<readonly string[]> {
+  const list = async (kind: string): Promise<readonly unknown[] | null> => {
+    const read = await readObject(client, collectionOf({ kind }));
+    return read.kind === 'found' ? listAt(read.object, 'items') : null;
+  };
+  const [policies, allBindings] = await Promise.all([
+    list('ValidatingAdmissionPolicy'),
+    list('ValidatingAdmissionPolicyBinding'),
+  ]);
+  if (policies === null || allBindings === null)
+    return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];
+  const bindings = allBindings.filter(
+    (binding) =>
+      textAt(binding, 'spec', 'policyName').startsWith(policyPrefix) &&
+      textAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace &&
+      textAt(binding, 'spec', 'paramRef', 'name') === lock.name,
+  );
+  const fences = installedFences(policies, bindings);
+  const facts = { served: await readServed(client, fences), holder: holding && fenceHolderOf(holding) };
+  const unbacked = bindings.filter((binding) => installedFences(policies, [binding]).length === 0);
+  return [
+    ...new Set(
+      unbacked.map(
+        (binding) =>
+          `${textAt(binding, 'spec', 'policyName')} refuses nobody: its ValidatingAdmissionPolicy is missing, or is not that of a fence`,
+      ),
+    ),
+    ...fences.flatMap((fence) =>
+      gapsOf(fence, facts).map(({ why, suggestion }) => `${describeFence(fence)}: ${why} (${suggestion})`),
+    ),
+  ];
+}

@@ -1,0 +1,329 @@
+/** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
+import { decide } from '../../../core/decide.ts';
+import { nothingKnown } from '../../../core/facts.ts';
+import { describeLock, type LockRef, type LockKind, type Requester } from '../../../core/lock.ts';
+import { releaseCommand } from '../../../core/message.ts';
+import { hasLeftLockHeld, tenancyOf, type ProcessState } from '../../../core/process.ts';
+import { compatible, type Enforcement, type Reason } from '../../../core/reasons.ts';
+import { overridden, withFloors, type Settings } from '../../../core/settings.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { isCamel } from '../../history/client-form.ts';
+import { neededPolicy } from '../../history/exception.ts';
+import { leaselessViewOf, type LeaselessView } from '../../history/lock-rows.ts';
+import type { HolderPod } from '../../history/pods.ts';
+import { leaderAnnotation } from '../../../core/locks/annotation.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
+import { outlookOf, type Outlook } from '../../../enforcement/failover/outlook.ts';
+import type { Fencing } from '../../../enforcement/failover/plan.ts';
+import { describeGap, type ProtectionGap, type GapText } from '../../../enforcement/judge/gaps.ts';
+import type { Protection, ProtectionState, ProtectionWhileDown } from '../../../enforcement/judge/protection.ts';
+import { suspendedSettings } from '../../../enforcement/judge/suspension.ts';
+import { requesterNamed, takeoverNow } from '../../../enforcement/judge/thefts.ts';
+import { describeNeed, effectOfRule } from '../../../policy/lint/needs.ts';
+import { accountsOf, boundsOf, candidatesOf, deadHolderOf, listOf, seconds } from '../../../policy/lint/values.ts';
+import { isUnguardedNamespace } from '../../../policy/built-in.ts';
+import { waiting, type SingleField } from '../../../policy/policy.ts';
+import { describePolicy } from '../../../policy/policy-ref.ts';
+import type { Effective, Field } from '../../../policy/effective.ts';
+import type { FoundLock } from '../cluster/one-lock.ts';
+
+/** One value, and what set it. */
+export interface ExplainedValue {
+  readonly name: string;
+  readonly value: string;
+  readonly from: string;
+}
+
+/** A rule, its enforcement, and the source of that enforcement. */
+export interface ExplainedRule {
+  readonly reason: Reason;
+  /** The real effect of a violation. It is milder than the setting if `needs` says so. */
+  readonly enforcement: Enforcement;
+  readonly from: string;
+  /** The setting without which the rule does nothing, or less than it could. */
+  readonly needs?: string;
+}
+
+/** The result of a takeover by a candidate that meets the policy's requirements. `Free`: no holder, and no warning or refusal. */
+interface ExplainedTakeover {
+  readonly outcome: 'Allow' | 'Warn' | 'Deny' | 'Free';
+  readonly messages: readonly string[];
+  /** The policy's requirements for a candidate. The write is refused unless all are met. */
+  readonly onlyIf: readonly string[];
+}
+
+export type ExplainedGap = ProtectionGap & GapText;
+
+interface ExplainedLeaseless extends LeaselessView {
+  /** The holders whose pods have ended. */
+  readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
+}
+
+/** If the lock is not judged, `guarded` is false and there are no policies, values or rules. */
+export interface Explanation {
+  readonly lock: string;
+  readonly exists: boolean;
+  /** Whether it is a Lease, or has the annotation of an election. No other object is judged. False if it does not exist. */
+  readonly hasRecord: boolean;
+  /** Its program and holders, if it is one of the kinds of lock without lease semantics. */
+  readonly leaseless: ExplainedLeaseless | null;
+  readonly holder: string | null;
+  /** The holder's pod, as `locks` shows it. */
+  readonly pod: HolderPod | null;
+  /** Whether its program takes live locks by design. */
+  readonly isTakenByDesign: boolean;
+  /** The policy without which that program is refused, as YAML; null: it needs none. */
+  readonly neededPolicy: string | null;
+  /** Why the lock's record cannot be read; null: it can. */
+  readonly unreadable: string | null;
+  readonly guarded: boolean;
+  /** Whether lockwarden is installed and turned on. */
+  readonly isInstalled: boolean;
+  readonly policies: readonly string[];
+  readonly values: readonly ExplainedValue[];
+  readonly rules: readonly ExplainedRule[];
+  readonly conflicts: readonly string[];
+  readonly takeover: ExplainedTakeover | null;
+  /** The lock's protection now. `Unknown` if the state of the installation may not be read. */
+  readonly protection: ProtectionState | 'Unknown';
+  /** The failure of a replica that leaves the protection `Unknown`. */
+  readonly failure?: string;
+  /** The thefts that pass now, by their cause. */
+  readonly gaps: readonly ExplainedGap[];
+  /** The writers that pass although `gaps` has no such theft; null: there are none. */
+  readonly exception: string | null;
+  /** The state of the holder's process, according to the cluster. */
+  readonly holderProcess: ProcessState;
+  /** What would happen if its holder died now, and why; null: nobody holds it. */
+  readonly ifHolderDies: Outlook | null;
+  /** The command that frees it by hand. */
+  readonly releaseCommand: string;
+  /** The protection while lockwarden is down. `Unknown` if it could not be read. */
+  readonly whileDown: ProtectionWhileDown['by'] | 'Unknown';
+  /** Why an early takeover passes while lockwarden is down; null: it does not. */
+  readonly gapWhileDown: ExplainedGap | null;
+  /** The fences that refuse late writes of an old leader; null: they may not be read. */
+  readonly fences: readonly string[] | null;
+  /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
+  readonly faults: readonly string[];
+  /** A message about data that could not be read, or null. */
+  readonly limit: string | null;
+}
+
+export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
+  readonly lock: LockRef;
+  readonly object?: unknown;
+  readonly pod?: HolderPod | null;
+  readonly leaseless?: LeaselessLock | null;
+  /** The user that the holder writes as, if it is known. */
+  readonly account?: Requester | null;
+  readonly faults?: readonly string[];
+  /** Null if the lock is not judged. */
+  readonly effective: Effective | null;
+  /** Why lockwarden currently releases no locks early, or null if no obstacle is known. */
+  readonly releaseObstacle: string | null;
+  /** The kind of another lock that the holder has under this name, if one is known. */
+  readonly olderKind?: LockKind | null;
+  /** Whether a fence refuses the holder's pod, if that is known. */
+  readonly fencing?: Fencing | null;
+  /** Absent if the state of the installation is not known. */
+  readonly protection?: Protection;
+  readonly failure?: string;
+  readonly gapWhileDown?: ProtectionGap | null;
+  readonly isInstalled?: boolean;
+  /** The candidate with the best chances. Default: somebody who is not exempt. */
+  readonly thief?: Requester;
+}
+
+/** SOURCE: `mayWriteFor` in src/core/found-pod.ts */
+const ofFoundPod =
+  'the holder’s pod is known only by its name, so until the next change of holder, a client without a pod may act as the holder if it uses the same field manager';
+
+const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
+const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
+
+const builtIn = 'built-in defaults';
+
+export function explanationOf(subject: Subject): Explanation {
+  const { lock, state, effective, holderPod: pod, releaseObstacle: obstacle } = subject;
+  const { holderReport: report = null, olderKind = null, fencing = null } = subject;
+  const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
+  const holder = recordOf(state)?.holder ?? null;
+  const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
+  const { gapWhileDown = null, leaseless = null, object, account = null } = subject;
+  return {
+    lock: describeLock(lock),
+    exists: state !== null,
+    hasRecord: state !== null && state.reading.kind !== 'none',
+    leaseless: leaseless && {
+      ...leaselessViewOf(leaseless),
+      abandoned: abandonmentsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+    },
+    holder,
+    pod: subject.pod ?? null,
+    isTakenByDesign: lock.kind === 'Lease' && isCamel(object),
+    neededPolicy: neededPolicy(lock, object, effective, account),
+    unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
+    whileDown: subject.whileDown,
+    gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
+    holderProcess: subject.holderProcess,
+    fences: subject.fences,
+    faults: [...(subject.faults ?? []), ...(effective === null ? [] : idleValuesOf(effective, lock))],
+    ifHolderDies:
+      state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind, fencing }),
+    releaseCommand: releaseCommand(lock),
+    // The shared facts do not affect the takeover of a held lock.
+    limit: holder === null || leaseless !== null ? subject.caveat : null,
+    guarded: effective !== null,
+    isInstalled: subject.isInstalled ?? true,
+    policies: policies.map(describePolicy),
+    values: effective === null ? [] : valuesOf(effective),
+    rules: effective === null ? [] : rulesOf(effective, lock),
+    conflicts: conflicts.map(
+      ({ field, between, winner }) =>
+        `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
+    ),
+    takeover: effective && takeoverOf(subject, effective.settings),
+    protection,
+    ...(subject.failure !== undefined && { failure: subject.failure }),
+    gaps: gaps.map(explainGap),
+    exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
+  };
+}
+
+function exceptionOf({ lock, state, effective, holderPod }: Subject): string | null {
+  const record = recordOf(state);
+  const pod = record?.holder == null ? null : holderPod;
+  const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
+  const exempt = [...usernames, ...groups];
+  const exceptions = [
+    ...(exempt.length === 0 ? [] : [`a policy exempts ${listOf(exempt)}`]),
+    ...(pod?.isFound === true ? [ofFoundPod] : []),
+    ...(state === null && lock.kind !== 'Lease' ? [ofMissingRecord] : []),
+    ...(record !== null && record.leaseDurationMs === null ? [ofMissingDuration] : []),
+  ];
+  return exceptions.length === 0 ? null : exceptions.join('; and ');
+}
+
+function explainGap(gap: ProtectionGap): ExplainedGap {
+  return { ...gap, ...describeGap(gap) };
+}
+
+const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
+
+function valuesOf({ settings, renewals, failurePolicy, deadHolder, sources }: Effective): ExplainedValue[] {
+  const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
+  // `profile` and `enforcement` are shown with the rules.
+  const values: Record<Exclude<SingleField, 'profile' | 'enforcement'> | 'conditions', string> = {
+    tolerance: seconds(settings.toleranceMs),
+    leaseDuration: boundsOf(leaseDurationMs),
+    candidates: candidatesOf(candidates),
+    deletion: settings.deletion,
+    exempt: listOf([...exempt.usernames, ...exempt.groups]),
+    conditions: listOf(conditions.map(({ name }) => name)),
+    inspectRenewals: renewals,
+    failurePolicy,
+    deadHolder: deadHolderOf(deadHolder),
+    message: note === '' ? 'none' : note,
+  };
+  return Object.entries(values).map(([field, value]) => ({
+    name: field === 'inspectRenewals' ? 'renewals' : field,
+    value,
+    from: sources.get(field as Field) ?? builtIn,
+  }));
+}
+
+function rulesOf(effective: Effective, { kind }: LockRef): readonly ExplainedRule[] {
+  const { settings, sources, changedBy } = effective;
+  return (Object.keys(settings.enforcement) as Reason[]).map((reason) => {
+    const { enforcement, need } = effectOfRule(reason, effective, kind);
+    return {
+      reason,
+      enforcement,
+      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtIn,
+      ...(need && { needs: need.setting }),
+    };
+  });
+}
+
+/** The values that a policy sets for this lock, and that do not do what they say. */
+function idleValuesOf(effective: Effective, { kind, namespace }: LockRef): readonly string[] {
+  const { settings, sources } = effective;
+  const rules = (Object.keys(settings.enforcement) as Reason[]).flatMap((reason) => {
+    const { need } = effectOfRule(reason, effective, kind);
+    const isByProfile =
+      need?.isMinor !== true && settings.enforcement[reason] === 'Deny' && compatible[reason] !== 'Deny';
+    const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
+    return source === undefined || need === null ? [] : `${source}: ${describeNeed(reason, need)}`;
+  });
+  const fixed = (['inspectRenewals', 'failurePolicy'] as const).flatMap((field) => {
+    const source = isUnguardedNamespace(namespace) ? sources.get(field) : undefined;
+    return source === undefined
+      ? []
+      : `${source}: \`${field}\` has no effect in ${namespace}, which never waits for lockwarden`;
+  });
+  return [...rules, ...fixed];
+}
+
+/** Judges a takeover like a replica that has observed no renewals, and knows only the object, tombstone and holder process. */
+function takeoverOf(subject: Subject, configured: Settings): ExplainedTakeover {
+  const {
+    lock,
+    memory,
+    now,
+    tombstone,
+    holderPod,
+    protection,
+    thief = requesterNamed('thief', ''),
+  } = subject;
+  const holderProcess = processForTakeover(subject);
+  if (protection?.state === 'FailingClosed')
+    return {
+      outcome: 'Deny',
+      messages: ['its policy fails closed, and lockwarden does not answer'],
+      onlyIf: [],
+    };
+  const passesUnjudged = protection?.gaps.some(
+    ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
+  );
+  const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
+  const write = takeoverNow({ lock, memory, now }, thief);
+  const bindings = { ...nothingKnown.bindings, holderPod, takenBy: holderPod, holderProcess };
+  const facts = { ...nothingKnown, serverNow: now, tombstone, bindings };
+  const { outcome, violations } = decide(write, facts, overridden(settings, noRequirements));
+  const warns = violations[0]?.enforcement === 'Warn';
+  const isFree = recordOf(write.before)?.holder == null;
+  return {
+    outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
+    messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
+    onlyIf: [...new Set(withFloors(settings).flatMap(requirementsOf))],
+  };
+}
+
+/** A pod that completed and left its lock held on purpose has not died, so its lock cannot be taken early. */
+function processForTakeover({ state, holderProcess, holderReport = null }: Subject): ProcessState {
+  const tenancy = state && tenancyOf(state);
+  const isLeftHeld = tenancy !== null && holderReport !== null && hasLeftLockHeld(holderReport, tenancy);
+  return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
+}
+
+/** The next candidate is unknown, so the policy's requirements for it are listed instead of evaluated. */
+const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDurationMs'> = {
+  candidates: { usernames: null, holder: 'Any', holderCondition: null },
+  conditions: [],
+  leaseDurationMs: { min: null, max: null },
+};
+
+function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): string[] {
+  const { usernames, holder, holderCondition } = candidates;
+  const lease = boundsOf(leaseDurationMs);
+  const requirements: readonly (readonly [Reason, string | false])[] = [
+    ['CandidateNotAllowed', usernames !== null && `its ServiceAccount is one of: ${accountsOf(usernames)}`],
+    ['HolderMismatch', holder === 'PodName' && 'its identity is the name of its pod'],
+    ['HolderMismatch', holder === 'PodNamePrefix' && 'its identity begins with the name of its pod'],
+    ['HolderMismatch', holderCondition !== null && 'candidates.holderExpression is true'],
+    ['LeaseDurationOutOfBounds', lease !== 'any' && `its lease is ${lease}`],
+    ...conditions.map(({ name }) => ['ConditionNotMet', `the condition \`${name}\` is met`] as const),
+  ];
+  return requirements.flatMap(([reason, text]) => (text && enforcement[reason] === 'Deny' ? text : []));
+}

@@ -1,0 +1,39 @@
+/** Builds the policy that protects the locks of add-ons in `kube-system`, and no other lock. Pure. */
+import { policyDocument } from '../../history/exception.ts';
+import type { LockRow } from '../../history/lock-rows.ts';
+import { addOnNamespace } from '../../../policy/add-ons.ts';
+import type { PolicyRef } from '../../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+
+/** LIMIT: the CRD allows no longer list. */
+const namesMax = 64;
+
+/** YAML for `kubectl apply`; null without locks. It gives full names, because a pattern could match a lock of a provider's control plane. */
+export function addOnPolicy(locks: readonly LockRow[], store: PolicyStore): string | null {
+  const refs = unusedRefs(store);
+  const documents = [...Map.groupBy(locks, (_, index) => Math.floor(index / namesMax)).values()].map(
+    (some) => {
+      const distinct = <Key extends 'kind' | 'name'>(key: Key) => [...new Set(some.map((each) => each[key]))];
+      return policyDocument({
+        ref: refs.next().value,
+        spec: { match: { kinds: distinct('kind'), namespaces: [addOnNamespace], names: distinct('name') } },
+        comments: some
+          .filter(({ pod }) => pod?.state !== 'runs')
+          .map(
+            ({ name }) =>
+              `No pod was found for ${name}. Remove that name if your provider’s control plane holds it.`,
+          ),
+      });
+    },
+  );
+  return documents.length === 0 ? null : documents.join('---\n');
+}
+
+/** The policy for a later add-on must not replace the one for the earlier add-ons. */
+function* unusedRefs(store: PolicyStore): Generator<PolicyRef, never> {
+  for (let count = 1; ; count += 1) {
+    const name = `${addOnNamespace}-add-ons${count === 1 ? '' : `-${count}`}`;
+    const ref = { kind: 'ClusterLockPolicy', namespace: '', name } as const;
+    if (store.get(ref) === undefined) yield ref;
+  }
+}

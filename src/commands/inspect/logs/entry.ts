@@ -1,0 +1,231 @@
+/**
+ * Log entries about a lock: violations, and allowed changes of holder. Logs are untrusted and may come from other versions. So parsing
+ * never throws, all text is made printable, missing keys get defaults, and unknown keys are kept.
+ */
+import {
+  incidentMessage,
+  parseObserved,
+  recoveryMessage,
+  type Observed,
+} from '../../../reports/diagnosis/incident-record.ts';
+import { numberOf, timeOf } from '../../../text/input/spellings.ts';
+import { listAt, parseJson, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { Enforcement } from '../../../core/reasons.ts';
+import { recordsIn } from '../../../text/input/log-records.ts';
+import { printable } from '../../../text/print/text.ts';
+import { bypassMessage, parseBypass, type Bypass } from '../../../reports/records/bypass.ts';
+import { logLevels } from '../../../reports/records/log-level.ts';
+import { changeMessage, recordMessages, startMessage } from '../../../reports/records/record.ts';
+import { hasViolationMarks, isFragment } from './unreadable.ts';
+
+interface EntryOf<Kind, Fields> {
+  readonly kind: Kind;
+  /** The Unix times of the first and the last write that the entry covers. */
+  readonly atMs: number;
+  readonly lastMs: number;
+  readonly record: Readonly<Fields> & JsonObject;
+}
+
+export type Rejection = EntryOf<'rejection', ReturnType<typeof rejectionFields>>;
+export type Change = EntryOf<'change', ReturnType<typeof changeFields>>;
+export type LockLogEntry = Rejection | Change;
+/** A line about a lost lock, with the evidence that the replica had. */
+export interface LoggedIncident {
+  readonly kind: 'incident';
+  readonly observed: Observed;
+}
+export interface LoggedBypass {
+  readonly kind: 'bypass';
+  readonly bypass: Bypass;
+}
+export type LockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespace' | 'name'>;
+
+/** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
+export type ParsedRecord = LockLogEntry | LoggedIncident | LoggedBypass | 'other' | 'incomplete' | 'foreign';
+
+/** The last two messages are from version 0.1.0, whose lines have fewer keys. */
+const enforcementByMessage = new Map<unknown, Enforcement>([
+  [recordMessages.Deny, 'Deny'],
+  [recordMessages.Warn, 'Warn'],
+  [recordMessages.Audit, 'Audit'],
+  ['lock write allowed with a warning', 'Warn'],
+  ['lock write allowed and recorded', 'Audit'],
+]);
+
+/** The keys that the log adds to each line, and the one that would set an object's prototype. */
+const droppedKeys = new Set(['level', 'time', 'msg', '__proto__']);
+/** LIMIT: lockwarden logs at most 256 characters of a name or identity, and 1,024 of the detail. Longer text is not its own. */
+const textMax = 1_024;
+/** LIMIT: lockwarden's records are flat. Nested values come from other tools and are only passed through. */
+const depthMax = 4;
+
+/** Any line of lockwarden, as proof that it ran. `isStart`: the first line of a process. */
+export interface OwnLine {
+  readonly atMs: number;
+  readonly isStart: boolean;
+}
+
+/** Parses the records in a line, ignoring any wrapping around them. Returns at least one result. */
+export function parseLine(line: string, onOwnLine?: (line: OwnLine) => void): readonly ParsedRecord[] {
+  const skipped: string[] = [];
+  const found = recordsIn(
+    line,
+    ({ msg }) => typeof msg === 'string' && !msg.includes('{"'),
+    (text) => skipped.push(text),
+  );
+  if (typeof found === 'string')
+    return [
+      found === 'torn' || hasViolationMarks(line) || skipped.some(isFragment) ? 'incomplete' : 'foreign',
+    ];
+  const records = found.map(({ value, writtenAt }) => {
+    const loggedMs = parseTime(value['time']) ?? parseTime(writtenAt);
+    const record = parseRecord(value, loggedMs);
+    if (record !== 'foreign' && loggedMs !== null)
+      onOwnLine?.({ atMs: loggedMs, isStart: value['msg'] === startMessage });
+    return record;
+  });
+  // A line that has lost its end runs into the next one.
+  return skipped.some(isFragment) ? [...records, 'incomplete'] : records;
+}
+
+function parseRecord(value: JsonObject, loggedMs: number | null): ParsedRecord {
+  const enforcement = enforcementByMessage.get(value['msg']);
+  if (enforcement !== undefined) return parseRejection(value, enforcement, loggedMs) ?? 'incomplete';
+  if (value['msg'] === changeMessage) return parseChange(value, loggedMs) ?? 'incomplete';
+  if (value['msg'] === incidentMessage || value['msg'] === recoveryMessage) {
+    const observed = parseObserved(parseJson(textAt(value, 'observed')) ?? value['observed']);
+    return observed === null ? 'incomplete' : { kind: 'incident', observed };
+  }
+  if (value['msg'] === bypassMessage) {
+    const bypass = parseBypass({ newHolder: null, ...value, atMs: numberOf(value['atMs']) });
+    return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
+  }
+  // This is a violation whose message was damaged.
+  if ('recordVersion' in value && 'enforcement' in value) return 'incomplete';
+  return loggedMs !== null && logLevels.some((level) => level === textAt(value, 'level').toLowerCase())
+    ? 'other'
+    : 'foreign';
+}
+
+/** Null if the time, the lock or the reason is missing. */
+export function parseRejection(
+  raw: JsonObject,
+  enforcement: Enforcement,
+  loggedMs: number | null,
+): Rejection | null {
+  const atMs = parseTime(raw['firstSeen']) ?? loggedMs;
+  if (atMs === null || !namesLock(raw) || text(raw, 'reason') === '') return null;
+  const lastMs = Math.max(atMs, parseTime(raw['lastSeen']) ?? atMs);
+  const record = withUnknownKeys(rejectionFields(raw, enforcement, atMs, lastMs), raw);
+  return { kind: 'rejection', atMs, lastMs, record };
+}
+
+/** Null if the time or the lock is missing. */
+export function parseChange(raw: JsonObject, atMs: number | null): Change | null {
+  if (atMs === null || !namesLock(raw)) return null;
+  return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
+}
+
+/** docs/review.md describes the keys. */
+function commonFields(raw: JsonObject) {
+  return {
+    lockKind: text(raw, 'lockKind'),
+    namespace: text(raw, 'namespace'),
+    name: text(raw, 'name'),
+    lockUid: text(raw, 'lockUid'),
+    operation: text(raw, 'operation'),
+    transition: text(raw, 'transition'),
+    holder: text(raw, 'holder') || null,
+    requester: text(raw, 'requester'),
+    pod: text(raw, 'pod') || null,
+    evidence: text(raw, 'evidence') || 'none',
+    elapsedMinMs: number(raw, 'elapsedMinMs'),
+    elapsedMaxMs: number(raw, 'elapsedMaxMs'),
+    leaseDurationMs: number(raw, 'leaseDurationMs'),
+    reviewUid: text(raw, 'reviewUid'),
+    instance: text(raw, 'instance'),
+  };
+}
+
+function rejectionFields(raw: JsonObject, enforcement: Enforcement, atMs: number, lastMs: number) {
+  const alsoViolated = listAt(raw, 'alsoViolated').filter((reason) => typeof reason === 'string');
+  return {
+    recordVersion: number(raw, 'recordVersion') ?? 1,
+    ...commonFields(raw),
+    enforcement,
+    wouldBeHolder: text(raw, 'wouldBeHolder') || null,
+    podUid: text(raw, 'podUid') || null,
+    rule: text(raw, 'rule'),
+    reason: text(raw, 'reason'),
+    alsoViolated: alsoViolated.map((reason) => printable(reason, textMax)),
+    policy: text(raw, 'policy'),
+    detail: text(raw, 'detail'),
+    remainingMinMs: number(raw, 'remainingMinMs'),
+    remainingMaxMs: number(raw, 'remainingMaxMs'),
+    dryRun: raw['dryRun'] === true || raw['dryRun'] === 'true',
+    count: Math.max(1, Math.floor(number(raw, 'count') ?? 1)),
+    firstSeen: new Date(atMs).toISOString(),
+    lastSeen: new Date(lastMs).toISOString(),
+  };
+}
+
+function changeFields(raw: JsonObject) {
+  return {
+    ...commonFields(raw),
+    newHolder: text(raw, 'newHolder') || null,
+    releaseReason: text(raw, 'releaseReason') || null,
+  };
+}
+
+function withUnknownKeys<Fields extends object>(known: Fields, raw: JsonObject): Fields & JsonObject {
+  const unknown = Object.keys(raw)
+    .filter((key) => !droppedKeys.has(key) && !Object.hasOwn(known, key))
+    .map((key) => [printable(key, textMax), printableValue(raw[key], depthMax)] as const);
+  return { ...known, ...Object.fromEntries(unknown) };
+}
+
+function printableValue(value: unknown, depth: number): unknown {
+  if (typeof value === 'string') return printable(value, textMax);
+  if (typeof value !== 'object' || value === null) return value;
+  if (depth === 0) return '…';
+  if (Array.isArray(value)) return value.map((each) => printableValue(each, depth - 1));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [printable(key, textMax), printableValue(each, depth - 1)]),
+  );
+}
+
+function namesLock(raw: JsonObject): boolean {
+  return ['lockKind', 'namespace', 'name'].every((key) => textAt(raw, key) !== '');
+}
+
+function text(raw: JsonObject, key: string): string {
+  return printable(textAt(raw, key), textMax);
+}
+
+function number(raw: JsonObject, key: string): number | null {
+  return numberOf(raw[key]);
+}
+
+function parseTime(value: unknown): number | null {
+  const time = timeOf(value);
+  return time && Date.parse(time.text);
+}
+
+/** A unique key for a lock. Kubernetes names cannot contain slashes. */
+export function lockKey({ lockKind, namespace, name }: LockName): string {
+  return `${lockKind}/${namespace}/${name}`;
+}
+
+/** `lease/orders in team`. */
+export function lockTitle({ lockKind, namespace, name }: LockName): string {
+  return `${lockKind.toLowerCase()}/${name} in ${namespace}`;
+}
+
+/**
+ * Identifies an entry, so that a line that is read twice counts once. A summary of repeated refusals has the review uid of the first
+ * refusal, so the key includes the count and the last time. Without a review uid, only identical records are duplicates.
+ */
+export function entryKey({ kind, record }: LockLogEntry): string {
+  const summary = kind === 'rejection' ? [record.reason, record.count, record.lastSeen] : null;
+  return JSON.stringify([record.reviewUid || record, record.instance, summary]);
+}

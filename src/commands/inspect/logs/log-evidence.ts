@@ -1,0 +1,67 @@
+/** Reads one log into evidence. It may be lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
+import { CandidateLog, type LogOrigin, type LogSummary } from '../../../reports/diagnosis/logs/candidate-log.ts';
+import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
+import { addObserved } from '../../../reports/diagnosis/incident-record.ts';
+import { addChange, addViolation } from '../../../reports/diagnosis/judged-writes.ts';
+import { piecesByChunk } from '../../../text/input/log-pieces.ts';
+import type { Period } from '../../../reports/records/coverage.ts';
+import { FilePeriods } from './log-periods.ts';
+import { parseLine, type ParsedRecord } from './entry.ts';
+
+/** How much evidence one source had. docs/diagnose.md describes the keys. */
+export interface Source {
+  readonly name: string;
+  readonly lines: number;
+  readonly electionLines: number;
+  /** Lines of lockwarden, and lines about etcd, webhooks and the API server. */
+  readonly otherLines: number;
+}
+
+export interface LogCounts extends LogSummary {
+  readonly lines: number;
+  /** Lines of lockwarden. */
+  readonly own: number;
+  readonly seen: readonly Period[];
+}
+
+/** Any program's JSON line has a level, a time and a message. lockwarden's have them in this order, or its name. */
+const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
+
+export async function readLogInto(
+  evidence: Evidence,
+  chunks: AsyncIterable<Buffer>,
+  origin: LogOrigin,
+): Promise<LogCounts> {
+  const log = new CandidateLog(evidence, origin);
+  const periods = new FilePeriods();
+  const onOwn = periods.add.bind(periods);
+  let [lines, own, isOwn] = [0, 0, false];
+  for await (const pieces of piecesByChunk(chunks))
+    for (const piece of pieces) {
+      if ('tooLong' in piece || piece.bytes.length === 0) continue;
+      const line = piece.bytes.toString('utf8');
+      lines += 1;
+      const records =
+        line.includes('msg') && (line.includes('lock') || looksOwn.test(line)) ? parseLine(line, onOwn) : [];
+      const added = records.filter((record) => addOwnRecord(evidence, record)).length;
+      own += added || Number(records.includes('other') && looksOwn.test(line));
+      isOwn ||= added > 0 || (records.includes('other') && line.includes('lockwarden'));
+      if (added > 0) log.skip(line);
+      else log.read(line);
+    }
+  const summary = log.end(isOwn);
+  // lockwarden's log proves nothing about the time between two of its processes.
+  const seen =
+    summary.election === 0 && own > 0 ? periods.periods : summary.period === null ? [] : [summary.period];
+  return { lines, own, seen, ...summary };
+}
+
+/** Returns whether the record is about a lock. */
+export function addOwnRecord(evidence: Evidence, record: ParsedRecord): boolean {
+  if (typeof record === 'string') return false;
+  if (record.kind === 'incident') addObserved(evidence, record.observed);
+  else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
+  else if (record.kind === 'change') addChange(evidence, record.record, record.atMs);
+  else addViolation(evidence, record.record);
+  return true;
+}

@@ -1,0 +1,115 @@
+/** The periods that a log of lockwarden covers: from a saved file by its lines, and from a pod by the first line that its node still has. */
+import { text } from 'node:stream/consumers';
+import type { KubeClient } from '../../../api-server/client.ts';
+import { KubeError } from '../../../api-server/errors.ts';
+import { at, listAt, textAt } from '../../../core/locks/json.ts';
+import { instantOf } from '../../../core/locks/recorded-time.ts';
+import type { Period } from '../../../reports/records/coverage.ts';
+import { parseLine, type OwnLine } from './entry.ts';
+
+/** LIMIT: a process that restarts every five minutes for a month. Later runs count as not seen. */
+const periodsMax = 10_000;
+
+/** A file proves nothing before its first line, after its last, or before the first line of a new process. */
+export class FilePeriods {
+  readonly periods: { fromMs: number; toMs: number }[] = [];
+  #current: { fromMs: number; toMs: number } | null = null;
+
+  add({ atMs, isStart }: OwnLine): void {
+    if (this.#current !== null && !isStart) {
+      this.#current.fromMs = Math.min(this.#current.fromMs, atMs);
+      this.#current.toMs = Math.max(this.#current.toMs, atMs);
+      return;
+    }
+    this.#current = { fromMs: atMs, toMs: atMs };
+    if (this.periods.length < periodsMax) this.periods.push(this.#current);
+  }
+}
+
+/** The time for which all that a replica has logged can be read. It ends at infinity if that includes the present. */
+export interface ReplicaLog {
+  readonly replica: string;
+  readonly isRunning: boolean;
+  readonly periods: readonly Period[];
+}
+
+export interface ReplicaPod {
+  readonly name: string;
+  readonly namespace: string;
+  readonly container: string;
+  readonly hasRestarted: boolean;
+  /** When its running container started; null if none runs. */
+  readonly startedMs: number | null;
+  /** Since when it has answered no call, if no container runs. */
+  readonly idleSinceMs: number | null;
+}
+
+export function replicaPodOf(pod: unknown, namespace: string): ReplicaPod {
+  const containers = listAt(pod, 'spec', 'containers').map((each) => textAt(each, 'name'));
+  const container = containers.find((name) => name === 'lockwarden') ?? containers[0] ?? '';
+  const status = listAt(pod, 'status', 'containerStatuses').find(
+    (each) => textAt(each, 'name') === container,
+  );
+  const endedMs = (state: string) => instantOf(textAt(status, state, 'terminated', 'finishedAt'));
+  return {
+    name: textAt(pod, 'metadata', 'name'),
+    namespace,
+    container,
+    hasRestarted: Number(at(status, 'restartCount')) > 0,
+    startedMs: instantOf(textAt(status, 'state', 'running', 'startedAt')),
+    idleSinceMs:
+      endedMs('state') ?? endedMs('lastState') ?? instantOf(textAt(pod, 'metadata', 'creationTimestamp')),
+  };
+}
+
+/** LIMIT: a kubelet finds the beginning of a long log slowly. */
+const timeoutMs = 30_000;
+
+/** @throws KubeError */
+export async function openLog(
+  client: KubeClient,
+  pod: ReplicaPod,
+  flags: Readonly<Record<string, string>>,
+  signal?: AbortSignal,
+): Promise<AsyncIterable<Buffer>> {
+  const path = `/api/v1/namespaces/${pod.namespace}/pods/${encodeURIComponent(pod.name)}/log`;
+  const query = { timestamps: 'true', ...(pod.container !== '' && { container: pod.container }), ...flags };
+  const accept = 'application/json, */*';
+  return (await client.stream({ method: 'GET', path, query, accept, signal, timeoutMs })).chunks;
+}
+
+/** Call this after reading the log, so that a rotation in between counts. A log that cannot be read covers nothing. */
+export async function readReplicaLog(
+  client: KubeClient,
+  pod: ReplicaPod,
+  withPrevious: boolean,
+): Promise<ReplicaLog> {
+  const { name: replica, startedMs, idleSinceMs } = pod;
+  if (startedMs === null) {
+    const periods = idleSinceMs === null ? [] : [{ fromMs: idleSinceMs, toMs: Infinity }];
+    return { replica, isRunning: false, periods };
+  }
+  const [first, previous] = await Promise.all([
+    firstLineOf(client, pod, {}),
+    withPrevious && pod.hasRestarted ? firstLineOf(client, pod, { previous: 'true' }) : null,
+  ]);
+  const periods: Period[] = [];
+  // If the first line is a later one, the node has rotated the log.
+  if (first !== null) periods.push({ fromMs: first.isStart ? startedMs : first.atMs, toMs: Infinity });
+  if (previous !== null) periods.push({ fromMs: previous.atMs, toMs: startedMs });
+  return { replica, isRunning: true, periods };
+}
+
+/** LIMIT: more than the longest line. */
+const limitBytes = String(16 * 1024);
+
+async function firstLineOf(client: KubeClient, pod: ReplicaPod, flags: object): Promise<OwnLine | null> {
+  const lines: OwnLine[] = [];
+  try {
+    const start = await text(await openLog(client, pod, { ...flags, limitBytes }));
+    for (const line of start.split('\n')) parseLine(line, (own) => lines.push(own));
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+  }
+  return lines[0] ?? null;
+}

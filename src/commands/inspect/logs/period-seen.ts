@@ -1,0 +1,97 @@
+/** Works out which part of a period the summary and the logs of a cluster cover together. Pure. */
+import {
+  coverageOf,
+  extentOf,
+  within,
+  without,
+  type Coverage,
+  type CoverageGap,
+  type Period,
+} from '../../../reports/records/coverage.ts';
+import { saveEveryMs, type Run, type Summary } from '../../../stored/summary.ts';
+import type { ReplicaLog } from './log-periods.ts';
+
+export interface ClusterRecords {
+  readonly summary: Summary;
+  /** One for each pod that exists. */
+  readonly logs: readonly ReplicaLog[];
+}
+
+export interface PeriodQuestion {
+  /** Null: from the oldest record on. */
+  readonly fromMs: number | null;
+  readonly nowMs: number;
+  /** Null: all namespaces. */
+  readonly namespace: string | null;
+  /** A violation is known only to the replica that judged it. Every replica sees every incident. */
+  readonly of: 'violations' | 'incidents';
+}
+
+/** LIMIT: a failed save is repeated after 15 s, and a replica reports to the roster every five. */
+const lateMs = 20_000;
+
+/** `gaps` are those that lines of the logs show. */
+export function periodSeen(
+  records: ClusterRecords,
+  question: PeriodQuestion,
+  gaps: readonly CoverageGap[] = [],
+): Coverage {
+  const { summary, logs } = records;
+  const { nowMs, namespace, of } = question;
+  const seen = [...summary.watched, ...seenByLogsAlone(records)];
+  const lost: CoverageGap[] = summary.dropped
+    .filter((each) => each.of === of && (namespace === null || ['', namespace].includes(each.namespace)))
+    .map(({ fromMs, toMs }) => ({ fromMs, toMs, cause: 'Overflow' }));
+  for (const { fromMs, toMs, of: kind } of summary.dropped)
+    if (kind === 'bypasses' && of === 'violations') lost.push({ fromMs, toMs, cause: 'Bypassed' });
+
+  for (const run of summary.runs.filter(({ hasEnded }) => !hasEnded)) {
+    const log = logs.find(({ replica }) => replica === run.replica);
+    const unsaved = { fromMs: run.savedMs, toMs: endOf(run, records) };
+    const logged = run.isLogging ? within(unsaved, log?.periods ?? []) : [];
+    if (run.isWatching && unsaved.toMs === Infinity) seen.push(...logged);
+    if (of === 'incidents') continue;
+    const cause = unsaved.toMs >= nowMs ? 'NotSaved' : 'ReplicaLost';
+    for (const period of without([unsaved], logged)) {
+      lost.push({ ...period, cause });
+      // The gap hides this again, and names the better cause.
+      seen.push(period);
+    }
+  }
+  const fromMs = question.fromMs ?? Math.min(nowMs, extentOf(seen)?.fromMs ?? nowMs);
+  return coverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
+}
+
+/** The latest time at which a process that did not say goodbye may have answered a call. */
+function endOf(run: Run, { summary, logs }: ClusterRecords): number {
+  const later = summary.runs.filter(({ replica, fromMs }) => replica === run.replica && fromMs > run.fromMs);
+  const isRunning = logs.some((log) => log.replica === run.replica && log.isRunning);
+  if (later.length === 0 && isRunning) return Infinity;
+  // Had it run for longer, it would have saved again, or the others would have seen it.
+  const silentMs = Math.max(run.aliveMs, run.id === '' ? 0 : run.savedMs + saveEveryMs) + lateMs;
+  return Math.min(silentMs, ...later.map(({ fromMs }) => fromMs));
+}
+
+/**
+ * For replicas that the summary does not know. Only the time that all their logs cover counts: before a pod began, another one answered
+ * its share of the calls, and that log is gone.
+ */
+function seenByLogsAlone({ summary, logs }: ClusterRecords): readonly Period[] {
+  const saving = summary.runs.filter(({ id }) => id !== '');
+  const isKnown = (log: ReplicaLog): boolean => saving.some(({ replica }) => replica === log.replica);
+  if (!logs.some((log) => log.isRunning && !isKnown(log))) return [];
+  const always = [{ fromMs: 0, toMs: Infinity }];
+  const missing = logs.flatMap(({ periods }) => without(always, periods));
+  // The summary knows better whether the API server called, for as long as it was written.
+  const summarised = saving.map(({ fromMs, savedMs }) => ({ fromMs, toMs: savedMs }));
+  return without(always, [...missing, ...summarised]);
+}
+
+/** Whether the logs have every line that any replica wrote in a period. */
+export function isLogged({ summary, logs }: ClusterRecords, period: Period): boolean {
+  return summary.runs.every(({ replica, fromMs, savedMs, isLogging }) => {
+    const log = logs.find((each) => each.replica === replica);
+    const ran = within({ fromMs: period.fromMs, toMs: period.toMs + 1 }, [{ fromMs, toMs: savedMs + 1 }]);
+    return without(ran, isLogging ? (log?.periods ?? []) : []).length === 0;
+  });
+}

@@ -1,0 +1,119 @@
+/** `--cluster`: the logs of all replicas, as `kubectl logs` reads them. */
+import { isKind, KubeError } from '../../../../api-server/errors.ts';
+import { textAt } from '../../../../core/locks/json.ts';
+import { openLog, readReplicaLog, replicaPodOf, type ReplicaLog, type ReplicaPod } from '../log-periods.ts';
+import type { Collector } from './collector.ts';
+import type { LogSources, SourceIo } from './options.ts';
+import { NoReplicas, type Cluster, type Replica, type ReplicaSource } from './replicas.ts';
+
+interface Pod extends Replica, ReplicaPod {
+  /** The time of the last line, from which a broken stream resumes. Repeated lines are removed later by `entryKey`. */
+  sinceTime?: string;
+}
+
+/** LIMIT: the timestamp of a log line, with nanoseconds and an offset. */
+const timestampLengthMax = 36;
+/** `invalid` is not among them, because that is the answer for a container that has not started yet. */
+const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed'];
+
+export class PodLogs implements ReplicaSource<Pod> {
+  readonly attemptsMax = Infinity;
+  readonly noReplicas: NoReplicas;
+  readonly #cluster: Cluster;
+  readonly #sources: LogSources;
+  readonly #io: SourceIo;
+  readonly #collector: Collector;
+
+  constructor(cluster: Cluster, sources: LogSources, io: SourceIo, collector: Collector) {
+    this.#cluster = cluster;
+    this.#sources = sources;
+    this.#io = io;
+    this.#collector = collector;
+    this.noReplicas = new NoReplicas(
+      `there is no pod of lockwarden in the namespace \`${sources.lockwardenNamespace}\`: run \`lockwarden status\` to see whether it is installed`,
+    );
+  }
+
+  async find(signal: AbortSignal): Promise<readonly Pod[]> {
+    const pods = (await this.#cluster.replicaPods(signal)).map((pod) => ({
+      ...replicaPodOf(pod, this.#sources.lockwardenNamespace),
+      id: textAt(pod, 'metadata', 'uid'),
+    }));
+    this.#collector.expectLogs(pods.map(({ name, startedMs }) => ({ name, isRunning: startedMs !== null })));
+    return pods;
+  }
+
+  isTransient(error: unknown): boolean {
+    return error instanceof KubeError && !permanentErrors.includes(error.kind);
+  }
+
+  async readAll(pods: readonly Pod[], signal: AbortSignal): Promise<void> {
+    const reads = pods.map(async (pod) => {
+      const wantsPrevious = this.#sources.previous && pod.hasRestarted;
+      const hasPrevious = wantsPrevious && (await this.#tryRead(pod, { previous: 'true' }, signal)) === null;
+      const error = await this.#tryRead(pod, {}, signal);
+      if (error === null || pod.startedMs === null)
+        this.#collector.covered(await this.#logOf(pod, hasPrevious));
+      return error;
+    });
+    const errors = await Promise.all(reads);
+    if (errors[0] != null && !errors.includes(null)) throw errors[0];
+  }
+
+  async stream(pod: Pod, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'> {
+    try {
+      const chunks = await this.#open(pod, { follow: 'true' }, signal);
+      if (pod.sinceTime === undefined) this.#collector.covered(await this.#logOf(pod, false));
+      await this.#collector.addLog(trackTime(chunks, pod, onProgress));
+      return 'ended';
+    } catch (error) {
+      if (isKind(error, 'not-found')) return 'deleted';
+      throw error;
+    }
+  }
+
+  #logOf(pod: Pod, withPrevious: boolean): Promise<ReplicaLog> {
+    return readReplicaLog(this.#cluster.client, pod, withPrevious);
+  }
+
+  #open(pod: Pod, flags: object, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
+    const { sinceMs } = this.#sources;
+    const query: Record<string, string> = { ...flags };
+    // The API server accepts sinceTime or sinceSeconds, but not both.
+    if (pod.sinceTime !== undefined) query['sinceTime'] = pod.sinceTime;
+    else if (sinceMs !== null) query['sinceSeconds'] = String(Math.ceil(sinceMs / 1_000));
+    return openLog(this.#cluster.client, pod, query, signal);
+  }
+
+  /** Reports and returns the error if a replica is gone or has not started, so that the other logs are still read. */
+  async #tryRead(pod: Pod, flags: object, signal: AbortSignal): Promise<KubeError | null> {
+    try {
+      await this.#collector.addLog(await this.#open(pod, flags, signal));
+      return null;
+    } catch (error) {
+      if (!(error instanceof KubeError) || error.kind === 'forbidden') throw error;
+      this.#io.onCaveat(`the log of ${pod.name} is left out: ${error.message}`);
+      return error;
+    }
+  }
+}
+
+/** Passes the chunks through, and sets `pod.sinceTime` to the timestamp of the last line that starts in each. */
+async function* trackTime(
+  chunks: AsyncIterable<Buffer>,
+  pod: Pod,
+  onLine: () => void,
+): AsyncIterable<Buffer> {
+  let isAtLineStart = true;
+  for await (const chunk of chunks) {
+    const lastLine = chunk.lastIndexOf('\n', chunk.length - timestampLengthMax) + 1;
+    const start = chunk.toString('latin1', lastLine, lastLine + timestampLengthMax);
+    const time = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)(?= )/.exec(start)?.[0];
+    if (time !== undefined && (lastLine > 0 || isAtLineStart)) {
+      pod.sinceTime = time;
+      onLine();
+    }
+    isAtLineStart = chunk.at(-1) === 0x0a;
+    yield chunk;
+  }
+}

@@ -1,0 +1,107 @@
+/** Finds the endpoints of the read API, the CAs to trust and the token to send. */
+import { readFile } from 'node:fs/promises';
+import { addressOf } from '../../../../api-server/proxy.ts';
+import { isObject, listAt, objectAt, textAt } from '../../../../core/locks/json.ts';
+import { contextNamespace } from '../../../../api-server/kubeconfig.ts';
+import { forwardTo } from '../../../../api-server/port-forward.ts';
+import { configurationPath } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { namespaceOf } from '../../../../replica/config.ts';
+import { LockwardenError, usageError } from '../../../../runtime/errors.ts';
+import { unreadable } from '../../../../text/input/files.ts';
+import { reviewAudience } from '../../../../stored/names.ts';
+import { getObject } from '../../cluster/read.ts';
+import { replicaPodOf } from '../log-periods.ts';
+import type { LogSources } from './options.ts';
+import type { Endpoint } from './read-api-client.ts';
+import type { Cluster } from './replicas.ts';
+
+/** The name and number of the read API's port in the manifests. */
+const portName = 'review';
+const portDefault = '9444';
+/** LIMIT: longer than the lifetime of a stream, so that the token does not expire first. */
+const expirationSeconds = 3_600;
+
+/** The address of `--server`, or else a port-forward to each ready replica. */
+export async function findEndpoints(
+  cluster: Cluster,
+  options: LogSources,
+  signal: AbortSignal,
+): Promise<readonly Endpoint[]> {
+  const { caFile, server, readPort = portDefault, lockwardenNamespace: namespace } = options;
+  const { ca, host } = caFile === undefined ? await registration(cluster) : { ca: await readText(caFile) };
+  if (server !== undefined) {
+    const url = parseServer(server);
+    const given = addressOf(url);
+    const address = { host: given.host, port: Number(given.port) };
+    const serverName = options.serverName ?? host ?? address.host;
+    return [{ id: url.host, name: url.host, ca, serverName, transport: () => address }];
+  }
+  const serverName = options.serverName ?? host ?? `lockwarden.${namespace}.svc`;
+  return (await cluster.replicaPods(signal)).filter(isReady).map((pod) => {
+    const metadata = objectAt(pod, 'metadata');
+    const target = { namespace, pod: textAt(metadata, 'name'), port: readPortOf(pod, readPort) };
+    const transport = async () => ({ socket: await forwardTo(cluster.config, target) });
+    const { startedMs } = replicaPodOf(pod, namespace);
+    return { id: textAt(metadata, 'uid'), name: target.pod, startedMs, ca, serverName, transport };
+  });
+}
+
+/** Requests a bearer token or reads it from the file. It is never cached. */
+export async function fetchToken(cluster: Cluster, options: LogSources): Promise<string> {
+  const { serviceAccount = '', tokenFile } = options;
+  if (tokenFile !== undefined) return (await readText(tokenFile)).trim();
+  const [name = '', ownNamespace] = serviceAccount.split('/').toReversed();
+  const namespace = namespaceOf(ownNamespace ?? options.namespace ?? contextNamespace(cluster.config));
+  const spec = { audiences: [reviewAudience], expirationSeconds };
+  const { body } = await cluster.client.request({
+    method: 'POST',
+    path: `/api/v1/namespaces/${namespace}/serviceaccounts/${encodeURIComponent(name)}/token`,
+    body: { apiVersion: 'authentication.k8s.io/v1', kind: 'TokenRequest', spec },
+  });
+  return textAt(objectAt(body, 'status'), 'token');
+}
+
+/** The CA bundle and the host name in the webhook configuration. */
+async function registration({ client }: Cluster): Promise<{ ca: string; host?: string }> {
+  const body = await getObject(client, configurationPath);
+  if (body === null) {
+    const advice = 'run `lockwarden status` to see whether it is installed';
+    throw new LockwardenError('StorageFailed', `lockwarden is not registered in this cluster: ${advice}`);
+  }
+  const { caBundle, service, url } = objectAt(listAt(body, 'webhooks')[0], 'clientConfig');
+  if (typeof caBundle !== 'string' || caBundle === '') {
+    const advice = 'wait until lockwarden is registered, or give --ca-file';
+    throw new LockwardenError('CertificateInvalid', `the webhook configuration has no CA yet: ${advice}`);
+  }
+  const ca = Buffer.from(caBundle, 'base64').toString('utf8');
+  if (isObject(service))
+    return { ca, host: `${textAt(service, 'name')}.${textAt(service, 'namespace')}.svc` };
+  return typeof url === 'string' && URL.canParse(url) ? { ca, host: addressOf(new URL(url)).host } : { ca };
+}
+
+function isReady(pod: unknown): boolean {
+  const conditions = listAt(objectAt(pod, 'status'), 'conditions').filter(isObject);
+  return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+}
+
+function readPortOf(pod: unknown, fallback: string): number {
+  const ports = listAt(objectAt(pod, 'spec'), 'containers').flatMap((each) => listAt(each, 'ports'));
+  const named = ports.filter(isObject).find(({ name }) => name === portName)?.['containerPort'];
+  if (typeof named === 'number') return named;
+  const port = /^\d{1,5}$/.test(fallback) ? Number(fallback) : 0;
+  if (port >= 1 && port <= 65_535) return port;
+  throw usageError(`--read-port does not take \`${fallback}\`: give a port`);
+}
+
+function parseServer(value: string): URL {
+  const url = URL.parse(value);
+  if (url?.protocol === 'https:' && url.pathname === '/' && url.search === '' && url.username === '')
+    return url;
+  throw usageError(`--server does not take \`${value}\`: give https://HOST:PORT`);
+}
+
+function readText(path: string): Promise<string> {
+  return readFile(path, 'utf8').catch((error: unknown) => {
+    throw unreadable(path, error, 'StorageFailed');
+  });
+}

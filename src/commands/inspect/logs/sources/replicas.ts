@@ -1,0 +1,171 @@
+/** Finds lockwarden's replicas and follows all of them, by their logs or by the read API. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { Backoff } from '../../../../api-server/backoff.ts';
+import { createKubeClient, type KubeClient } from '../../../../api-server/client.ts';
+import { listAt } from '../../../../core/locks/json.ts';
+import { namespaceOf } from '../../../../replica/config.ts';
+import { LockwardenError, messageOf } from '../../../../runtime/errors.ts';
+import { replicaSelector } from '../../../../stored/names.ts';
+import { kubeconfigOf } from '../../cluster/connect.ts';
+import type { LogSources, SourceIo } from './options.ts';
+
+/** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
+const findEveryMs = 5_000;
+
+/** The cluster of the replicas. The kubeconfig is loaded on first use: with --server, --ca-file and --token-file, none is needed. */
+export class Cluster {
+  readonly #options: LogSources;
+  #config: KubeConfig | undefined;
+  #client: KubeClient | undefined;
+
+  constructor(options: LogSources) {
+    this.#options = options;
+  }
+
+  get config(): KubeConfig {
+    return (this.#config ??= kubeconfigOf(this.#options));
+  }
+
+  get client(): KubeClient {
+    return (this.#client ??= createKubeClient(this.config));
+  }
+
+  async replicaPods(signal: AbortSignal): Promise<readonly unknown[]> {
+    const path = `/api/v1/namespaces/${namespaceOf(this.#options.lockwardenNamespace)}/pods`;
+    const { body } = await this.client.request({
+      method: 'GET',
+      path,
+      query: { labelSelector: replicaSelector },
+      signal,
+    });
+    return listAt(body, 'items');
+  }
+
+  close(): void {
+    this.#client?.close();
+  }
+}
+
+export interface Replica {
+  /** The uid of the pod, or the address of the server. */
+  readonly id: string;
+  readonly name: string;
+}
+
+export class NoReplicas extends LockwardenError {
+  constructor(message: string) {
+    super('StorageFailed', message);
+  }
+}
+
+export interface ReplicaSource<R extends Replica> {
+  /** The error if there is no replica to read. */
+  readonly noReplicas: NoReplicas;
+  /** After this many attempts without progress, a replica is dropped until `find` returns it again. */
+  readonly attemptsMax: number;
+  find(signal: AbortSignal): Promise<readonly R[]>;
+  /** Reads what the replicas have now. Fails only if none of them can be read. */
+  readAll(replicas: readonly R[], signal: AbortSignal): Promise<void>;
+  /** Follows one connection to its end. Calls `onProgress` if the connection works. */
+  stream(replica: R, signal: AbortSignal, onProgress: () => void): Promise<'ended' | 'deleted'>;
+  isTransient(error: unknown): boolean;
+}
+
+/** Reads all replicas once, or follows them if `until` is given. */
+export async function readReplicas(
+  source: ReplicaSource<Replica>,
+  io: SourceIo,
+  until?: AbortSignal,
+): Promise<void> {
+  if (until !== undefined) return new Follower(source, io, until).run();
+  const { signal } = new AbortController();
+  const replicas = await source.find(signal);
+  if (replicas.length === 0) throw source.noReplicas;
+  await source.readAll(replicas, signal);
+}
+
+/** Follows each replica separately, and picks up new ones. The first permanent error ends all streams. */
+class Follower {
+  readonly #source: ReplicaSource<Replica>;
+  readonly #io: SourceIo;
+  readonly #failure = new AbortController();
+  readonly #signal: AbortSignal;
+  readonly #followed = new Map<string, Promise<void>>();
+  /** The replicas that were dropped and have not worked since. */
+  readonly #outages = new Map<string, { readonly error: unknown; isReported: boolean }>();
+  /** Ends the pause between searches when a replica is dropped. */
+  #dropped = new AbortController();
+  #hasConnected = false;
+
+  constructor(source: ReplicaSource<Replica>, io: SourceIo, until: AbortSignal) {
+    this.#source = source;
+    this.#io = io;
+    this.#signal = AbortSignal.any([until, this.#failure.signal]);
+  }
+
+  async run(): Promise<void> {
+    const backoff = new Backoff();
+    while (!this.#signal.aborted) {
+      try {
+        const replicas = await this.#source.find(this.#signal);
+        this.#reportOutages(replicas);
+        for (const replica of replicas)
+          if (!this.#followed.has(replica.id)) this.#followed.set(replica.id, this.#follow(replica));
+        if (this.#followed.size === 0) this.#fail(this.#source.noReplicas);
+        backoff.reset();
+        this.#dropped = new AbortController();
+        await this.#io.sleep(findEveryMs, AbortSignal.any([this.#signal, this.#dropped.signal]));
+      } catch (error) {
+        // If nothing is being followed, even a transient error is reported: the user would see nothing otherwise.
+        if (this.#followed.size === 0 || !this.#source.isTransient(error)) this.#fail(error);
+        await this.#io.sleep(backoff.nextMs(findEveryMs), this.#signal);
+      }
+    }
+    this.#failure.signal.throwIfAborted();
+    await Promise.all(this.#followed.values());
+  }
+
+  async #follow(replica: Replica): Promise<void> {
+    const backoff = new Backoff();
+    const onProgress = (): void => {
+      backoff.reset();
+      this.#hasConnected = true;
+      this.#outages.delete(replica.id);
+    };
+    let lastError: unknown;
+    while (!this.#signal.aborted && backoff.attempts < this.#source.attemptsMax) {
+      try {
+        if ((await this.#source.stream(replica, this.#signal, onProgress)) === 'deleted') return;
+      } catch (error) {
+        lastError = error;
+        if (!this.#source.isTransient(error)) this.#fail(error);
+      }
+      await this.#io.sleep(backoff.nextMs(), this.#signal);
+    }
+    if (this.#signal.aborted) return;
+    if (!this.#outages.has(replica.id))
+      this.#outages.set(replica.id, { error: lastError, isReported: false });
+    this.#followed.delete(replica.id);
+    this.#dropped.abort();
+  }
+
+  /**
+   * If no replica has ever worked, the setup is wrong and the command fails. After that, an outage is only a warning: even an untrusted
+   * certificate may be due to a rotation of the CA, which each search reads again.
+   */
+  #reportOutages(replicas: readonly Replica[]): void {
+    const outages = replicas.flatMap(({ id }) => this.#outages.get(id) ?? []);
+    if (!this.#hasConnected) {
+      if (outages[0] !== undefined && outages.length === replicas.length) this.#fail(outages[0].error);
+      return;
+    }
+    for (const outage of outages.filter(({ isReported }) => !isReported)) {
+      this.#io.onCaveat(`still trying: ${messageOf(outage.error)}`);
+      outage.isReported = true;
+    }
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#signal.aborted) this.#failure.abort(error);
+  }
+}

@@ -1,0 +1,54 @@
+/** The policies that a preflight report recommends, and tests that they pass. Pure. */
+import { parseAllDocuments } from 'yaml';
+import type { PreflightReport } from '../../history/preflight-report.ts';
+import { apiVersion, type ClusterLockPolicySpec } from '../../../policy/api.ts';
+import { yaml } from '../../../text/print/data.ts';
+
+/** The name by which the suite refers to the policies. */
+export const policyFile = 'policy.yaml';
+
+/** Both are YAML. */
+export function recommendedPolicies(report: PreflightReport): {
+  readonly policies: string;
+  readonly suite: string;
+} {
+  const isAuditOnly = report.conclusion.startWith === 'audit-only';
+  const documents = [basePolicy(isAuditOnly), report.suggestedPolicies, report.strictPolicies];
+  const policies = documents.filter((document) => document !== '').join('---\n');
+  return { policies, suite: suiteFor(policies, isAuditOnly) };
+}
+
+function basePolicy(isAuditOnly: boolean): string {
+  const comment = isAuditOnly
+    ? 'Records what would be refused, and refuses nothing. Delete it once all clients are fixed or have an exception.'
+    : 'The built-in defaults, stated explicitly.';
+  const spec = isAuditOnly ? { enforcement: 'Audit' } : { profile: 'Compatible' };
+  const policy = { apiVersion, kind: 'ClusterLockPolicy', metadata: { name: 'preflight' }, spec };
+  return `# ${comment}\n${yaml(policy)}`;
+}
+
+interface Policy {
+  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly spec: ClusterLockPolicySpec;
+}
+
+/** A suite with one test per policy, on the first lock that the policy names. */
+function suiteFor(policies: string, isAuditOnly: boolean): string {
+  const early = isAuditOnly ? 'audit' : 'deny';
+  const tests = parseAllDocuments(policies).map((document) => {
+    const { metadata, spec } = document.toJS() as Policy;
+    const { kinds, namespaces, names } = spec.match ?? {};
+    return {
+      name: `${metadata.name}: ${isAuditOnly ? 'an early takeover is recorded' : 'a takeover waits for the end of the lease'}`,
+      lock: { kind: kinds?.[0], namespace: metadata.namespace ?? namespaces?.[0], name: names?.[0] },
+      steps: [
+        { at: '2s', actor: 'leader', action: 'renew', expect: 'allow' },
+        { at: '5s', actor: 'rival', action: 'takeOver', expect: { [early]: 'PrematureTakeover' } },
+        // The actor that does not hold the lock at that point.
+        { at: '30s', actor: isAuditOnly ? 'leader' : 'rival', action: 'takeOver', expect: 'allow' },
+      ],
+    };
+  });
+  const lock = { start: { holder: 'leader' } };
+  return yaml({ apiVersion, kind: 'LockTest', policies: [policyFile], lock, tests });
+}

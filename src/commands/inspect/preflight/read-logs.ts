@@ -1,0 +1,43 @@
+/** Judges the writes in audit logs for `preflight`, by the built-in defaults. */
+import type { AuditSource } from '../../history/audit-log.ts';
+import type { ReadCounts } from '../../history/audit-reader.ts';
+import { caveatsOfAuditLog } from '../../history/caveats.ts';
+import { History, type HistoryOptions } from '../../history/history.ts';
+import { judgeAndDiagnose, refuseUnjudged } from '../../history/judge-logs.ts';
+import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
+import { nameOf } from '../../../text/input/files.ts';
+import { PolicyStore } from '../../../policy/store.ts';
+import { counted } from '../../../text/print/words.ts';
+
+const caveatOfLogs =
+  'other webhooks, stuck rollouts and idle candidates were not checked, because an audit log does not show them';
+const caveatOfPolicies = 'policies of a cluster were not asked for: the built-in defaults were judged by';
+
+/** @throws LockwardenError for an audit log that cannot be used */
+export async function readLogs(
+  source: AuditSource,
+  scope: Pick<HistoryOptions, 'namespace' | 'ownNamespace'>,
+): Promise<{ readonly report: PreflightReport; readonly read: ReadCounts; readonly history: History }> {
+  const { files } = source;
+  const history = new History({ ...scope, store: new PolicyStore(scope.ownNamespace) });
+  const { read, incidents } = await judgeAndDiagnose(source, history);
+  // The conclusion itself says so if only other namespaces had writes.
+  if (history.counts.writes > 0 || history.counts.elsewhere === 0) refuseUnjudged(files, read, history);
+  const report = preflightReport(
+    history,
+    {
+      kind: 'audit-log',
+      name: files.map(nameOf).join(', '),
+      namespace: scope.namespace,
+      lines: read.lines,
+      ...history.span,
+    },
+    [caveatOfPolicies, caveatOfLogs, ...caveatsOfDryRuns(history), ...caveatsOfAuditLog(read, history)],
+  );
+  return { report: { ...report, incidents }, read, history };
+}
+
+function caveatsOfDryRuns({ counts: { dryRuns } }: History): readonly string[] {
+  const some = counted(dryRuns, 'judged write was a dry run', 'judged writes were dry runs');
+  return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
+}

@@ -1,0 +1,76 @@
+/** What `lockwarden release` shows of a lock before it writes, and whether the lock may be freed. Pure. */
+import type { PodRef } from '../../../core/facts.ts';
+import { expiryOf } from '../../../core/expiry.ts';
+import { quote, seconds } from '../../../core/message.ts';
+import type { ProcessState } from '../../../core/process.ts';
+import { span } from '../../../core/span.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { leaseOf, type LockView } from '../../../enforcement/judge/lock-view.ts';
+import type { FoundLock } from '../cluster/one-lock.ts';
+
+/** A held lock. Unknown or absent values are null. */
+export interface Holding extends Pick<LockView, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
+  readonly holder: string;
+  /** The pod that lockwarden saw take the lock. */
+  readonly pod: PodRef | null;
+  readonly process: ProcessState;
+  /** The raw value from the lock. */
+  readonly renewTime: string | null;
+}
+
+/** Null if nobody holds the lock. */
+export function holdingOf({ state, holderPod, holderProcess, now }: FoundLock): Holding | null {
+  const record = recordOf(state);
+  if (record?.holder == null) return null;
+  return {
+    holder: record.holder,
+    pod: holderPod,
+    process: holderProcess,
+    ...leaseOf(expiryOf(state, null, now, 0)),
+    leaseDurationMs: record.leaseDurationMs,
+    renewTime: record.renewTime?.raw ?? null,
+  };
+}
+
+/** Why releasing the lock needs `--force`, or null if it does not. */
+export function whyHeld({ lease, process }: Holding): string | null {
+  if (process === 'ended' || lease === 'expired') return null;
+  if (lease === 'live') return 'its holder has renewed it within its lease, and may be at work';
+  return 'nothing proves that its holder is dead';
+}
+
+/**
+ * Why a concurrent write stops the release, or null if it does not. A user who forces the release of a live lock expects renewals, but not
+ * a new holder.
+ */
+export function whyChanged(shown: Holding, present: Holding, force: boolean): string | null {
+  if (present.holder !== shown.holder) return `${quote(present.holder)} has taken it meanwhile`;
+  return force || present.renewTime === shown.renewTime ? null : 'its holder has renewed it meanwhile';
+}
+
+const processes: Readonly<Record<ProcessState, string>> = {
+  running: 'is not known to have ended',
+  ended: 'has ended',
+  abandoned: 'may still run: its pod was deleted before the kubelet reported its end',
+  outlived: 'has ended, but another one has renewed the lock since',
+  unknown: 'is not known',
+};
+
+/** Formats the holder, its process and its last renewal for display. */
+export function describeHolding({ holder, pod, process, renewedAgoMs, leaseDurationMs }: Holding): string {
+  const where =
+    pod === null ? 'lockwarden has not seen which pod took the lock' : `pod ${pod.namespace}/${pod.name}`;
+  const lease =
+    leaseDurationMs === null ? 'its lease has no duration' : `its lease is ${seconds(leaseDurationMs)}`;
+  return [
+    `  holder   ${quote(holder)}`,
+    `  process  ${processes[process]} (${where})`,
+    `  renewed  ${describeAge(renewedAgoMs)}; ${lease}`,
+    '',
+  ].join('\n');
+}
+
+function describeAge(age: Holding['renewedAgoMs']): string {
+  if (age === null) return 'never, according to the lock';
+  return age.max === null ? `at least ${span(age.min)} ago` : `${span((age.min + age.max) / 2)} ago`;
+}

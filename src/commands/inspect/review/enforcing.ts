@@ -1,0 +1,158 @@
+/** Says which recorded writes a cluster would refuse if it enforced its policies, and which policy would let them pass. Pure. */
+import { lockKinds, type LockRef } from '../../../core/lock.ts';
+import { compatible, type Reason } from '../../../core/reasons.ts';
+import type { Settings } from '../../../core/settings.ts';
+import {
+  exceptionOf,
+  exceptionRef,
+  exceptionSettings,
+  isReason,
+  type Exception,
+  type ExceptionSettings,
+  type RefusedWriter,
+} from '../../history/exception.ts';
+import { listAt } from '../../../core/locks/json.ts';
+import { parsePolicy, type Policy } from '../../../policy/policy.ts';
+import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
+import { resolve } from '../../../policy/resolve.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import type { Rejection } from '../logs/entry.ts';
+
+type Violation = Rejection['record'];
+
+export interface Enforcing {
+  /** The reasons for which the write would be refused; none if it would pass. */
+  refusalsOf(record: Violation): readonly string[];
+  /** `records` are refused writes to one lock. Null if no new policy can let them pass. */
+  exceptionFor(records: readonly Violation[]): Exception | null;
+}
+
+/** Without a cluster, a refusal stays one, and a write that passed is judged by the default profile. */
+export const byRecords: Enforcing = {
+  refusalsOf(record) {
+    const refused = provenReasons(record).filter((reason) => compatible[reason] === 'Deny');
+    return record.enforcement === 'Deny' ? [...new Set([record.reason, ...refused])] : refused;
+  },
+
+  exceptionFor(records) {
+    const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
+    const writers = writersOf(records, (record) => byRecords.refusalsOf(record));
+    if (lock === null || writers === null) return null;
+    const settings = exceptionSettings(writers);
+    // A floor may void the exemptions of a LockPolicy. Any LockPolicy may override the rules of a ClusterLockPolicy.
+    const isLocal =
+      !policy.includes('/') ||
+      policy === describePolicy(exceptionRef('LockPolicy', lock)) ||
+      (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
+    const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+    const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
+    // A record names only the policy that set the rule. Others may cover the lock too.
+    const rival = isLocal ? 'A floor' : 'A LockPolicy';
+    const caveat = policy.includes('/')
+      ? [`${rival} may override this policy. With --cluster, review checks that it works.`]
+      : [];
+    return { ...exception, comments: [...exception.comments, doubt, ...caveat] };
+  },
+};
+
+/** Judges by the policies that the cluster has now, without the audit-only setting of the cluster or of whole namespaces. */
+export class ByPolicies implements Enforcing {
+  readonly #store: PolicyStore;
+  readonly #ownNamespace: string;
+  readonly #added: readonly Policy[];
+
+  /** @param added policies that enforcing would add */
+  constructor(store: PolicyStore, ownNamespace: string, added: readonly Exception[] = []) {
+    this.#store = store;
+    this.#ownNamespace = ownNamespace;
+    this.#added = added.flatMap((each) => policyOf(each) ?? []);
+  }
+
+  refusalsOf(record: Violation): readonly string[] {
+    const lock = lockOf(record);
+    // A newer lockwarden may have refused for a reason that this one does not know.
+    if (lock === null || !isReason(record.reason)) return byRecords.refusalsOf(record);
+    return refusalsBy(this.#settingsOf(lock), record);
+  }
+
+  exceptionFor(records: readonly Violation[]): Exception | null {
+    const lock = lockOf(records[0]);
+    const writers = writersOf(records, (record) => this.refusalsOf(record));
+    if (lock === null || writers === null) return null;
+    // A tenant can apply a LockPolicy, so that is tried first.
+    const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
+      exceptionOf(kind, lock, exceptionSettings(writers, this.#replacedBy(kind, lock))),
+    );
+    const works = (candidate: Exception): boolean => {
+      const policy = policyOf(candidate);
+      return (
+        policy !== null &&
+        records.every((each) => refusalsBy(this.#settingsOf(lock, policy), each).length === 0)
+      );
+    };
+    return candidates.find(works) ?? null;
+  }
+
+  /** A policy's exemptions replace those that it inherits, and an exception replaces the earlier one of its name. */
+  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
+    const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
+    const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
+    const rules = this.#store.get(exceptionRef(kind, lock))?.inForce?.spec.rules;
+    return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
+  }
+
+  #settingsOf(lock: LockRef, added?: Policy): Settings | null {
+    const all = [
+      ...this.#store.policiesFor(lock.namespace).map(enforced),
+      ...this.#added,
+      ...(added ? [added] : []),
+    ];
+    const policies = [...new Map(all.map((policy) => [describePolicy(policy.ref), policy])).values()];
+    const namespaceLabels = this.#store.labelsOf(lock.namespace);
+    return resolve({ lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace })?.settings ?? null;
+  }
+}
+
+/** Whether a policy keeps all its locks from being enforced. One that names locks is an exception, and stays as it is. */
+export function holdsBack({ layer, spec }: Policy): boolean {
+  return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
+}
+
+function enforced(policy: Policy): Policy {
+  return holdsBack(policy) ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } } : policy;
+}
+
+function refusalsBy(settings: Settings | null, record: Violation): readonly Reason[] {
+  if (settings === null || settings.exempt.usernames.includes(record.requester)) return [];
+  return provenReasons(record).filter((reason) => settings.enforcement[reason] === 'Deny');
+}
+
+/** The records of earlier releases do not say which violations were only suspected. Those count as proven. */
+function provenReasons(record: Violation): readonly Reason[] {
+  const capped = listAt(record, 'neverRefusedFor');
+  return [record.reason, ...record.alsoViolated].filter(isReason).filter((each) => !capped.includes(each));
+}
+
+/** Null if a record names no user, or one whose name the log has cut or escaped. */
+function writersOf(
+  records: readonly Violation[],
+  refusalsOf: (record: Violation) => readonly string[],
+): readonly RefusedWriter[] | null {
+  if (records.some(({ requester }) => requester === '' || /…$|\\u\{/.test(requester))) return null;
+  return records.map((record) => ({ user: record.requester, reasons: refusalsOf(record).filter(isReason) }));
+}
+
+/** Logs are untrusted, and a `*` in a name would widen a policy. */
+function lockOf(record: Violation | undefined): LockRef | null {
+  const kind = lockKinds.find((each) => each === record?.lockKind);
+  if (record === undefined || kind === undefined) return null;
+  const { namespace, name } = record;
+  return [namespace, name].every((each) => /^[-.a-z0-9]{1,253}$/.test(each))
+    ? { kind, namespace, name }
+    : null;
+}
+
+function policyOf({ ref, spec }: Exception): Policy | null {
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  return parsed.ok ? parsed.policy : null;
+}

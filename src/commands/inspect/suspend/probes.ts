@@ -1,0 +1,132 @@
+/** Dry runs of thefts, which show whether anything of lockwarden refuses them. */
+import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
+import { KubeError } from '../../../api-server/errors.ts';
+import { collectionOfLocks, lockResources, pathOfLock } from '../../../api-server/lock-resources.ts';
+import { expiryOf } from '../../../core/expiry.ts';
+import { emptyMemory, next } from '../../../core/lock-memory.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { monotonicMs, secondOf } from '../../../core/time.ts';
+import { protectionWhileCalled } from '../../../enforcement/judge/protection.ts';
+import type { Target } from '../../../enforcement/judge/thefts.ts';
+import { microTime } from '../../../core/locks/recorded-time.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import { callClasses } from '../../../policy/classes.ts';
+import type { Effective } from '../../../policy/effective.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import { timeOf } from '../cluster/installation.ts';
+import { caveatIfDenied, listEach } from '../cluster/read.ts';
+
+export interface Probe {
+  readonly lock: LockRef;
+  readonly request: KubeRequest;
+  /** Whether lockwarden refuses it, or warns of it, unless it is suspended. */
+  readonly isViolation: boolean;
+}
+
+export type Refuser = 'replica' | 'closed entry' | 'stand-in';
+
+export interface ProbeResult extends Probe {
+  /** `failed`: for a reason that has nothing to do with lockwarden, such as RBAC. */
+  readonly outcome: Refuser | 'passed' | 'failed';
+  readonly message: string;
+}
+
+/** LIMIT: locks with the same policies meet the same checks, and a few such groups cover each kind of webhook entry. */
+const takeoversMax = 6;
+const identity = 'lockwarden-probe';
+
+const query = { dryRun: 'All', fieldManager: identity };
+
+/** Takeovers of live Leases, and creations with a renew time in the past, which need no lock to exist. @throws KubeError */
+export async function chooseProbes(
+  client: KubeClient,
+  store: PolicyStore,
+  ownNamespace: string,
+): Promise<readonly Probe[]> {
+  const nowMs = await timeOf(client);
+  const byPolicies = new Map<Effective, Probe>();
+  const listed = listEach(client, lockResources.Lease, ({ namespace, name, object }) => {
+    const lock = { kind: 'Lease', namespace, name } as const;
+    const effective = store.effectiveFor(lock);
+    if (effective === null || byPolicies.has(effective)) return;
+    const state = readLock('Lease', object);
+    const isLive = expiryOf(state, null, secondOf(nowMs), effective.settings.toleranceMs).verdict === 'live';
+    const memory = next(emptyMemory, {
+      kind: 'shown',
+      state,
+      source: 'list',
+      at: monotonicMs(0),
+      serverNow: null,
+    });
+    if (isLive && refusesTakeovers({ lock, memory, now: secondOf(nowMs) }, effective))
+      byPolicies.set(effective, takeover(lock, nowMs));
+  });
+  await caveatIfDenied('', listed);
+  const closed = callClasses(store, ['Lease'], ownNamespace).special.filter(
+    ({ failurePolicy }) => failurePolicy === 'Fail',
+  );
+  const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
+  const creations = [...namespaces].map((namespace) => staleCreation(namespace, store));
+  return [...[...byPolicies.values()].slice(0, takeoversMax), ...creations];
+}
+
+function refusesTakeovers(target: Target, { settings }: Effective): boolean {
+  return protectionWhileCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
+}
+
+function takeover(lock: LockRef, nowMs: number): Probe {
+  const path = pathOfLock(lock);
+  const body = {
+    spec: { holderIdentity: identity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) },
+  };
+  const contentType = 'application/merge-patch+json';
+  return { lock, isViolation: true, request: { method: 'PATCH', path, query, body, contentType } };
+}
+
+function staleCreation(namespace: string, store: PolicyStore): Probe {
+  const lock = { kind: 'Lease', namespace, name: identity } as const;
+  const spec = {
+    holderIdentity: identity,
+    leaseDurationSeconds: 15,
+    renewTime: '2020-01-01T00:00:00.000000Z',
+  };
+  const path = collectionOfLocks('Lease', namespace);
+  const effective = store.resolve(lock);
+  const isEnforced =
+    effective !== null && refusesTakeovers({ lock, memory: emptyMemory, now: null }, effective);
+  const isViolation = isEnforced && effective.settings.enforcement.StaleRenewTime !== 'Audit';
+  return {
+    lock,
+    isViolation,
+    request: { method: 'POST', path, query, body: { metadata: { name: identity }, spec } },
+  };
+}
+
+/** The API server begins its message with the name of the webhook entry or policy. */
+const refusers: readonly (readonly [RegExp, Refuser])[] = [
+  [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
+  [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
+  [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
+];
+
+/** Sends all at once, because a replica that is frozen makes each wait for two seconds. */
+export function tryProbes(client: KubeClient, probes: readonly Probe[]): Promise<readonly ProbeResult[]> {
+  return Promise.all(
+    probes.map(async (probe): Promise<ProbeResult> => {
+      try {
+        const { warnings } = await client.request(probe.request);
+        // A creation gets only a warning. That shows the state of the replica as well, because a suspended one does not warn.
+        const warning = warnings.find((each) => each.includes('[lockwarden '));
+        return { ...probe, outcome: warning === undefined ? 'passed' : 'replica', message: warning ?? '' };
+      } catch (error) {
+        if (!(error instanceof KubeError)) throw error;
+        const { message } = error;
+        return {
+          ...probe,
+          outcome: refusers.find(([pattern]) => pattern.test(message))?.[1] ?? 'failed',
+          message,
+        };
+      }
+    }),
+  );
+}

@@ -1,0 +1,148 @@
+/** Stores and ends a suspension, and finds out whether that has taken effect. */
+import { randomBytes } from 'node:crypto';
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind, KubeError, nullIf } from '../../../api-server/errors.ts';
+import { eventName, eventOf, eventsPath } from '../../../api-server/event.ts';
+import { ownName } from '../../../api-server/own-user.ts';
+import type { MonotonicClock } from '../../../api-server/ports.ts';
+import { describeLock } from '../../../core/lock.ts';
+import {
+  readSuspension,
+  suspensionEvent,
+  suspensionObject,
+  suspensionPlace,
+  suspensionRole,
+  type Suspension,
+} from '../../../enforcement/judge/suspension.ts';
+import { objectAt } from '../../../core/locks/json.ts';
+import { instant } from '../../../text/print/words.ts';
+import { readGuard } from '../cluster/guard.ts';
+import { timeOf } from '../cluster/installation.ts';
+import { requireOwnNamespace } from '../cluster/own-namespace.ts';
+import { readPolicies } from '../cluster/policies.ts';
+import { deafObjects, refusalsIn } from './leftovers.ts';
+import { chooseProbes, tryProbes, type ProbeResult } from './probes.ts';
+
+/** LIMIT: the promised time. Replicas and the API servers' caches of RBAC usually follow within a tenth of it. */
+const settleMs = 3_000;
+const retryMs = 200;
+
+/** Creates the RoleBinding, or replaces the annotations of an earlier one. @throws KubeError, LockwardenError */
+export async function storeSuspension(
+  client: KubeClient,
+  namespace: string,
+  reason: string,
+  forMs: number | null,
+): Promise<Suspension> {
+  const [by, nowMs] = await Promise.all([
+    ownName(client),
+    timeOf(client),
+    requireOwnNamespace(client, namespace),
+  ]);
+  const until = forMs === null ? null : instant(nowMs + forMs + 999);
+  const { collection, path } = suspensionPlace(namespace);
+  const body = suspensionObject(namespace, { by, reason, until });
+  try {
+    // The manifests have the Role, but an installation without them does not.
+    const roles = suspensionPlace(namespace, 'roles').collection;
+    await client
+      .request({ method: 'POST', path: roles, body: suspensionRole })
+      .catch(nullIf('already-exists'))
+      .catch(nullIf('forbidden'));
+    const created = await client
+      .request({ method: 'POST', path: collection, body })
+      .catch(nullIf('already-exists'));
+    const stored = created ?? (await client.request({ method: 'PUT', path, body }));
+    return readSuspension(objectAt(stored.body));
+  } catch (error) {
+    if (isKind(error, 'forbidden'))
+      throw new KubeError('forbidden', `nothing was suspended: ${error.message}`);
+    if (!isKind(error, 'not-found')) throw error;
+    const why = `the namespace \`${namespace}\` does not exist; if it runs in another, name that with -n`;
+    throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
+  }
+}
+
+export interface Effect {
+  /** Clauses about what still refuses, or could not be checked. */
+  readonly problems: readonly string[];
+  /** The number of dry runs that passed. */
+  readonly passed: number;
+}
+
+/** Tries dry runs until nothing refuses, or the time is over. A failed check is a problem too: the suspension is stored by now. */
+export async function checkSuspension(
+  client: KubeClient,
+  namespace: string,
+  { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: (ms: number) => Promise<unknown> },
+): Promise<Effect> {
+  const deadline = clock.monotonicMs() + settleMs;
+  try {
+    const { store } = await readPolicies(client, null, namespace);
+    const probes = await chooseProbes(client, store, namespace);
+    for (;;) {
+      const isLast = clock.monotonicMs() >= deadline;
+      const [results, deaf] = await Promise.all([tryProbes(client, probes), deafObjects(client, namespace)]);
+      const refusals = refusalsIn(results);
+      const passed = results.filter(({ outcome }) => outcome === 'passed').length;
+      if (isLast || refusals.length + deaf.length === 0)
+        return { problems: [...refusals, ...deaf, ...unchecked(results)], passed };
+      await sleep(retryMs);
+    }
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    return { problems: [`its effect could not be checked: ${error.message}`], passed: 0 };
+  }
+}
+
+function unchecked(results: readonly ProbeResult[]): readonly string[] {
+  const isInconclusive = results.every(({ outcome }) => outcome === 'failed');
+  return isInconclusive ? [`no dry run was possible: ${results[0]?.message ?? ''}`] : [];
+}
+
+/** Replicas record an Event too, but none may be running. It is only a record, so a failure is ignored. */
+export async function recordSuspension(
+  client: KubeClient,
+  namespace: string,
+  suspension: Suspension,
+): Promise<void> {
+  const content = suspensionEvent(namespace, suspension);
+  const name = eventName(content, randomBytes(8).toString('hex'));
+  const record = async (): Promise<unknown> => {
+    const atMs = await timeOf(client);
+    const body = eventOf({ content, name, count: 1, firstMs: atMs, lastMs: atMs }, 'lockwarden-suspend');
+    return client.request({ method: 'POST', path: eventsPath(content), body });
+  };
+  await record().catch(() => undefined);
+}
+
+/** Resolves to whether there was a suspension. @throws KubeError, LockwardenError */
+export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
+  await requireOwnNamespace(client, namespace);
+  try {
+    const { path } = suspensionPlace(namespace);
+    return (await client.request({ method: 'DELETE', path }).catch(nullIf('not-found'))) !== null;
+  } catch (error) {
+    throw isKind(error, 'forbidden')
+      ? new KubeError('forbidden', `nothing was resumed: ${error.message}`)
+      : error;
+  }
+}
+
+/**
+ * The proof of protection that is still to be waited for, or null. The canary is refused during a suspension too, so thefts of other locks
+ * must be tried. Without an installation there is nothing to wait for. @throws KubeError
+ */
+export async function missingProof(client: KubeClient, namespace: string): Promise<string | null> {
+  const { store } = await readPolicies(client, null, namespace);
+  const { obstacle, suspension } = await readGuard(client, namespace, store);
+  if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
+  if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
+  const thefts = (await chooseProbes(client, store, namespace)).filter(({ isViolation }) => isViolation);
+  const results = await tryProbes(client, thefts);
+  const [first] = results;
+  // One refusal is enough: the others may have passed because the user is exempt.
+  if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;
+  const why = first.outcome === 'failed' ? ` (${first.message})` : '';
+  return `lockwarden to object to a dry run on ${describeLock(first.lock)}${why}`;
+}

@@ -1,0 +1,44 @@
+/** The entry point of the command. It runs the program, and turns errors into a message and an exit code. */
+import { inspect } from 'node:util';
+import { CommanderError } from 'commander';
+import { buildProgram } from './cli/program.ts';
+import { exitCodeOf, LockwardenError, systemCodeOf } from '../runtime/errors.ts';
+import { asLockwardenError, KubeError } from '../api-server/errors.ts';
+import { printableLines } from '../text/print/text.ts';
+import { version } from '../runtime/version.ts';
+
+/** Resolves to the exit code: 0 success, 1 failure, 2 wrong usage, 3 a check found something. Never rejects. */
+export async function main(args: readonly string[]): Promise<number> {
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', ignoreGoneReader);
+  // The demo starts this program again for each of its candidates. This is not a command for users.
+  if (args[0] === 'demo-candidate') {
+    const { runCandidate } = await import('./sandbox/demo/candidate.ts');
+    return runCandidate(args.slice(1));
+  }
+  const program = buildProgram(version());
+  try {
+    await program.parseAsync(args, { from: 'user' });
+    return program.exitCode;
+  } catch (error) {
+    return reportFailure(error, program.running);
+  }
+}
+
+/** Ignores EPIPE: `lockwarden --help | head` is not a failure, and the server must keep running if nobody reads its log. */
+function ignoreGoneReader(error: Error): void {
+  if (systemCodeOf(error) !== 'EPIPE') throw error;
+}
+
+function reportFailure(error: unknown, command: string): number {
+  // Commander has already printed the message. It also throws after printing help.
+  if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
+  const known = error instanceof KubeError ? asLockwardenError(error) : error;
+  const help = known instanceof LockwardenError && known.code === 'UsageInvalid';
+  if (known instanceof LockwardenError)
+    console.error(`lockwarden: ${printableLines(known.message)}${help ? `; see \`${command} --help\`` : ''}`);
+  else
+    console.error(
+      `lockwarden: this is a defect; please report it with what follows\n${printableLines(inspect(known))}`,
+    );
+  return exitCodeOf(known);
+}

@@ -1,0 +1,47 @@
+/** Turns schema validation issues into readable messages. */
+import type { z } from 'zod';
+import { quoted, valueAt } from '../../text/input/manifests.ts';
+import { suggestion } from '../../text/input/nearest.ts';
+import { asClause, type Path, type PathFault } from '../../text/input/yaml.ts';
+
+type Issue = z.core.$ZodIssue;
+
+const typeNames: Readonly<Record<string, string>> = {
+  object: 'an object',
+  record: 'an object',
+  array: 'a list',
+  string: 'a string',
+  int: 'a whole number',
+  number: 'a number',
+};
+
+/** Unknown fields are skipped, because input/unknown-fields.ts reports them. */
+export function faultsOf(issues: readonly Issue[], document: unknown, parent: Path = []): PathFault[] {
+  return issues.flatMap((issue) => {
+    if (issue.code === 'unrecognized_keys') return [];
+    const path = [...parent, ...issue.path];
+    // The closest alternative of a union is the first that fails only in nested fields.
+    const alternatives = issue.code === 'invalid_union' ? issue.errors : [];
+    const closest = alternatives.find((errors) => errors.every((each) => each.path.length > 0));
+    if (closest !== undefined) return faultsOf(closest, document, path);
+    return { path, message: `${subjectOf(path.at(-1))} ${problemOf(issue, valueAt(document, path))}` };
+  });
+}
+
+function subjectOf(key: PropertyKey | undefined): string {
+  if (key === undefined) return 'the file';
+  return typeof key === 'number' ? 'the item' : `\`${String(key)}\``;
+}
+
+function problemOf(issue: Issue, value: unknown): string {
+  if (value === undefined) return 'is missing';
+  const refusal = `does not take ${quoted(value)}`;
+  if (issue.code === 'too_small')
+    return typeof value === 'number' ? `${refusal}: give at least ${issue.minimum}` : 'is empty';
+  if (issue.code === 'invalid_type') return `${refusal}: give ${typeNames[issue.expected] ?? issue.expected}`;
+  if (issue.code !== 'invalid_value') return `${refusal}: ${asClause(issue.message)}`;
+  const choices = issue.values.map(String);
+  const hint = typeof value === 'string' ? suggestion(value, choices) : '';
+  if (hint !== '') return `${refusal}${hint}`;
+  return `${refusal}; give ${choices.length > 1 ? 'one of ' : ''}${choices.map(quoted).join(', ')}`;
+}

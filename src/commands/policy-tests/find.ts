@@ -1,0 +1,64 @@
+import { readFileSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
+import { systemCodeOf, usageError } from '../../runtime/errors.ts';
+import { textBytesMax, textOf } from '../../text/input/decode.ts';
+import { whyUnreadable } from '../../text/input/files.ts';
+import { filesBelow, hasManifestName } from '../../text/input/folders.ts';
+import { readManifests } from '../../text/input/manifests.ts';
+
+type Warn = (message: string) => void;
+
+/**
+ * The suite files at a path. A file, or `-` for standard input, is taken as a suite. A folder is searched recursively, except for hidden
+ * folders and node_modules.
+ *
+ * @param warn hears of each LockTest in a file with another name
+ * @throws LockwardenError `UsageInvalid` if the path does not exist, or is a folder without suites
+ */
+export function findSuites(path: string, warn: Warn): readonly string[] {
+  if (path === '-' || !isFolder(path)) return [path];
+  const suites = [...filesBelow(path)].filter((file) => hasSuiteName(file) || runsDespiteName(file, warn));
+  if (suites.length > 0) return suites;
+  throw usageError(`there is no suite in \`${path}\`: give a folder with \`*.locktest.yaml\` files`);
+}
+
+function isFolder(path: string): boolean {
+  try {
+    return statSync(path).isDirectory();
+  } catch (error) {
+    const problem = systemCodeOf(error) === 'ENOENT' ? 'does not exist' : 'cannot be accessed';
+    throw usageError(`\`${path}\` ${problem}; give the path of a suite or a folder`);
+  }
+}
+
+export function hasSuiteName(path: string): boolean {
+  return /\.locktest\.ya?ml$/.test(path);
+}
+
+/** A name such as `a.locktest.yaml.orig` is more likely a copy than a mistake, so that file is only reported. */
+function runsDespiteName(path: string, warn: Warn): boolean {
+  const isManifest = hasManifestName(path);
+  const name = basename(path);
+  const isSuspect = /lock.?test/i.test(name);
+  if (!isManifest && !isSuspect && !/\.(?:ya?ml|txt)|^[^.]*$/i.test(name)) return false;
+  try {
+    if (!hasLockTest(path)) return false;
+    warn(
+      `\`${path}\` has a LockTest, ${isManifest ? 'and is run' : 'but is NOT run'}; name it \`*.locktest.yaml\``,
+    );
+    return isManifest;
+  } catch (error) {
+    if (isManifest || isSuspect) warn(`\`${path}\` was not searched for a LockTest: ${whyUnreadable(error)}`);
+    return false;
+  }
+}
+
+function hasLockTest(name: string): boolean {
+  const stats = statSync(name);
+  if (!stats.isFile() || stats.size >= textBytesMax) return false;
+  const text = textOf(readFileSync(name));
+  if (!text.includes('LockTest')) return false;
+  const read = readManifests({ name, text });
+  if ('faults' in read) return /\bkind["']?\s*:\s*["']?LockTest\b/.test(text);
+  return read.manifests.some(({ value }) => value['kind'] === 'LockTest');
+}

@@ -1,0 +1,200 @@
+/**
+ * The format of policy tests (`*.locktest.yaml`). This is the only source of its TypeScript types, its validation and the
+ * JSON Schema for editors. Most fields have defaults, so that a simple test takes a few lines. Durations are parsed to milliseconds.
+ */
+import { z } from 'zod';
+import { lockKinds } from '../../core/lock.ts';
+import { apiVersion, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
+import { durationForm, durationMs } from '../../policy/duration.ts';
+import type { JsonSchema } from '../../text/input/json-schema.ts';
+import { editorSchemaOf } from '../../policy/json-schema.ts';
+import { reportedReasons, type Expectation } from './outcome.ts';
+
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */
+const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
+export const subdomain = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
+
+const text = z.string().min(1);
+const anyObject = z.record(z.string(), z.unknown());
+const namespaceName = z.string().regex(label, 'it is not a valid namespace name');
+const objectName = z.string().regex(subdomain, 'it is not a valid object name');
+
+/** Converts a duration with an optional sign; 0 if it is invalid. */
+export function signedMs(given: string): number {
+  const ms = durationMs(given.replace(/^[+-]/, '')) ?? 0;
+  return given.startsWith('-') ? -ms : ms;
+}
+
+const durationText = z
+  .string()
+  .regex(new RegExp(`^${durationForm}$`), 'give numbers with units, such as `500ms`, `15s` or `1m30s`');
+const duration = durationText.transform(signedMs);
+
+/** Lock records store whole seconds, at least one. */
+const leaseDuration = durationText
+  .refine((given) => {
+    const ms = durationMs(given) ?? 0;
+    return ms > 0 && ms % 1_000 === 0;
+  }, 'give whole seconds, minutes or hours, such as `15s`')
+  .transform(signedMs);
+
+const offset = z
+  .string()
+  .regex(new RegExp(`^[+-]${durationForm}$`), 'give an offset with a sign, such as `+20s` or `-1m`')
+  .transform(signedMs);
+
+const start = z
+  .strictObject({
+    holder: text
+      .optional()
+      .describe('The actor that holds the lock, after an ordinary write. Default: none.'),
+    leaseDuration: leaseDuration.optional().describe('The lease duration. Default: that of the lock.'),
+    renewed: duration.optional().describe('How long before time 0 the holder took the lock. Default: 0s.'),
+    transitions: z.int().min(0).optional().describe('How often the holder has changed. Default: 0.'),
+  })
+  .describe('The state of the lock at time 0. Default: the lock does not exist.');
+
+const lock = z.strictObject({
+  kind: z.enum(lockKinds).optional().describe('The kind of object that stores the lock. Default: Lease.'),
+  namespace: namespaceName
+    .optional()
+    .describe('The namespace of the lock. An existing one is used unchanged. Default: one for each test.'),
+  name: objectName.optional().describe('The name of the lock. Default: `lock`.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration that actors write. Default: 15s.'),
+  start: start.nullable().optional(),
+});
+
+const actor = z.strictObject({
+  serviceAccount: objectName.optional().describe('Its ServiceAccount; not with user. Default: `candidate`.'),
+  namespace: namespaceName.optional().describe('The namespace of its account and pod. Default: the lock’s.'),
+  pod: objectName
+    .nullish()
+    .describe('The pod that its token is bound to; null for a long-lived token. Default: the actor’s name.'),
+  user: text.optional().describe('The user it writes as, instead of a ServiceAccount.'),
+  groups: z.array(text).optional().describe('The groups of that user.'),
+  identity: text.optional().describe('Its holder identity. Default: the name of its pod, or else its own.'),
+  clock: offset.optional().describe('How far its clock is ahead (`+20s`) or behind (`-20s`). Default: +0s.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration it writes. Default: the lock’s.'),
+  fieldManager: text.max(128).optional().describe('Its field manager. Default: its ServiceAccount or user.'),
+});
+
+const actors = z.record(z.string(), actor.nullable()).optional();
+
+const reason = z.enum([...reportedReasons, 'any']);
+const message = text
+  .optional()
+  .describe('With deny or warn: text that the message must contain, such as the name of a policy.');
+
+function expected(kind: Expectation['kind'], given: z.infer<typeof reason>, says?: string): Expectation {
+  return { kind, reasons: given === 'any' ? [] : [given], says };
+}
+
+const expectation = z
+  .union(
+    [
+      z.enum(['allow', 'deny', 'warn', 'audit']),
+      z.strictObject({ deny: reason.describe('Refused, for this reason or for `any`.'), message }),
+      z.strictObject({
+        warn: reason.describe(
+          'Allowed, with a warning for this reason or for `any`. There may be more warnings.',
+        ),
+        message,
+      }),
+      z.strictObject({ audit: reason.describe('Allowed and recorded, for this reason or for `any`.') }),
+    ],
+    'give `allow`, `deny`, `warn`, `audit`, `{ deny: REASON }`, `{ warn: REASON }` or `{ audit: REASON }`',
+  )
+  .describe(
+    'The expected result; required for all actions except crash and freeze. allow: without a warning or a record. deny, warn, audit: for any reason of lockwarden. On a cluster, a client cannot see records, so a write that is only recorded counts as allowed.',
+  )
+  .transform((given) => {
+    if (typeof given === 'string') return expected(given, 'any');
+    if ('deny' in given) return expected('deny', given.deny, given.message);
+    if ('warn' in given) return expected('warn', given.warn, given.message);
+    return expected('audit', given.audit);
+  });
+
+export const actions = {
+  acquire: 'Takes a free lock, or creates it.',
+  renew: 'Renews its own lock.',
+  takeOver: 'Takes the lock from its holder, whether the lease has run out or not.',
+  release: 'Clears the holder, whoever that is.',
+  delete: 'Deletes the object.',
+  recreate: 'Creates the lock again after a deletion, as its holder.',
+  patch: 'Sends the merge patch in `patch`.',
+  crash: 'Its container ends, which the kubelet reports within a second.',
+  freeze: 'Stops writing, and nobody notices.',
+  write: 'Changes an object that a fence of the suite protects. Runs only offline.',
+} as const;
+
+const actionHelp = Object.entries(actions).map(([name, meaning]) => `${name}: ${meaning}`);
+
+const step = z.strictObject({
+  at: duration.optional().describe('The time since time 0. Default and minimum: that of the previous step.'),
+  actor: text.describe('The name of the actor.'),
+  action: z
+    .enum(Object.keys(actions) as (keyof typeof actions)[])
+    .describe(['What the actor does. It writes as client-go would.', ...actionHelp].join('\n')),
+  holder: text.optional().describe('The holder identity to write. Default: the actor’s identity.'),
+  leaseDuration: leaseDuration.optional().describe('The lease duration to write in this step.'),
+  patch: anyObject
+    .optional()
+    .describe(
+      'For the action patch: a JSON merge patch. `$(now)`, `$(now-1h)` or `$(now+20s)` in a string is a time on the actor’s clock.',
+    ),
+  expect: expectation.optional(),
+});
+
+const test = z.strictObject({
+  name: text.max(256).describe('What the test shows, as a sentence. Unique in its suite.'),
+  lock: lock.optional().describe('Overrides fields of the suite’s lock.'),
+  actors: actors.describe('Additional actors. They replace the suite’s actors of the same name.'),
+  coveredBy: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'The policies that must cover the lock, as `clusterlockpolicy/NAME` or `lockpolicy/NAMESPACE/NAME`. An empty list means that none may. Default: any policy of the suite, if it has policies.',
+    ),
+  steps: z.array(step).min(1).describe('What happens, in order.'),
+});
+
+const namespace = z.strictObject({
+  name: namespaceName.describe('The name.'),
+  labels: z.record(z.string(), z.string()).optional().describe('Its labels.'),
+});
+
+/** Accepts any object. suite.ts validates it as the API server would, with error messages specific to policies. */
+const inlinePolicy = anyObject.meta({
+  anyOf: [lockPolicy, clusterLockPolicy].map((kind) => ({ ...editorSchemaOf(kind), $schema: undefined })),
+});
+
+export const suiteSchema = z.strictObject({
+  apiVersion: z.literal(apiVersion).describe('The version of the format.'),
+  kind: z.literal('LockTest').describe('LockTest.'),
+  metadata: z
+    .strictObject({ name: text.max(253).describe('The name in reports and for `--run`.') })
+    .optional()
+    .describe('The name of the suite. Default: the name of its folder or file.'),
+  policies: z
+    .array(z.union([text, inlinePolicy]))
+    .optional()
+    .describe(
+      'The policies under test: inline, or as paths of files or folders, relative to this file. Files may also contain LockFences. A LockPolicy without a namespace covers the locks without a namespace. Default: only the built-in defaults.',
+    ),
+  namespaces: z.array(namespace).optional().describe('Namespaces with labels. Others need not be listed.'),
+  lock: lock.optional().describe('The default lock of all tests.'),
+  actors: actors.describe('The actors. If suite and test list none, every name in a step is an actor.'),
+  tests: z.array(test).min(1).describe('The tests.'),
+});
+
+export type SuiteFile = z.infer<typeof suiteSchema>;
+export type TestEntry = z.infer<typeof test>;
+export type ActorEntry = z.infer<typeof actor>;
+export type StepEntry = z.infer<typeof step>;
+
+/** This schema forbids unknown fields. */
+export const suiteJsonSchema: JsonSchema = {
+  ...(z.toJSONSchema(suiteSchema, { io: 'input', target: 'draft-7', reused: 'inline' }) as JsonSchema),
+  title: 'LockTest',
+  description: 'A suite of tests of lock policies, for `lockwarden test`.',
+};

@@ -1,0 +1,105 @@
+/** The actors of a test on a cluster: ServiceAccounts, pods that never run, their tokens, and impersonated users. */
+import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
+import {
+  createAccount,
+  createPod,
+  grant,
+  requestToken,
+  untilAllowed,
+  withToken,
+  type Subject,
+} from '../../../api-server/identity.ts';
+import { kinds } from '../../../core/locks/lock-object.ts';
+import type { Actor, Principal, Test } from '../test-case.ts';
+import { CreatedObjects } from './created.ts';
+import type { Session } from './session.ts';
+
+/** LIMIT: longer than any test. */
+const tokenSeconds = 3_600;
+const verbs = ['get', 'update', 'patch', 'delete'];
+
+export class LiveActors {
+  readonly #session: Session;
+  readonly #created: CreatedObjects;
+  /** By the JSON of the principal, because several actors may share one. */
+  readonly #clients = new Map<string, KubeClient>();
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.#created = new CreatedObjects(session.admin);
+  }
+
+  /** Creates the actors of the test, and waits until the API server authenticates and authorizes them. */
+  async create(test: Test, roleName: string): Promise<void> {
+    const { admin, signal } = this.#session;
+    const { namespace, kind, name } = test.lock;
+    const { group, resource } = kinds[kind];
+    const principals = principalsOf(test);
+    for (const account of principals.filter((as) => as.kind === 'account')) {
+      const path = `/api/v1/namespaces/${account.namespace}/serviceaccounts/${account.name}`;
+      await this.#created.createIfAbsent(path, () => createAccount(admin, account));
+    }
+
+    const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
+    const locks = { apiGroups: [group], resources: [resource] };
+    // An actor may be a real user or ServiceAccount, which must gain no rights to other locks. RBAC cannot limit `create` to a name.
+    const rules = [
+      { ...locks, verbs, resourceNames: [name] },
+      { ...locks, verbs: ['create'] },
+    ];
+    const access = { namespace, group, resource, name, verb: 'delete' };
+    this.#created.track(`${rbac}/roles/${roleName}`, `${rbac}/rolebindings/${roleName}`);
+    await grant(admin, { namespace, name: roleName }, { rules, subjects: principals.map(subjectOf) });
+
+    await Promise.all(
+      principals.map(async (as) => {
+        const client = await this.#connect(as);
+        this.#clients.set(JSON.stringify(as), client);
+        await untilAllowed(client, access, describe(as), signal);
+      }),
+    );
+  }
+
+  clientOf({ as, name }: Actor): KubeClient {
+    const client = this.#clients.get(JSON.stringify(as));
+    if (client === undefined) throw new Error(`the actor ${name} has not been created`);
+    return client;
+  }
+
+  /** Returns the paths that could not be deleted. */
+  remove(): Promise<readonly string[]> {
+    for (const client of this.#clients.values()) client.close();
+    return this.#created.removeAll();
+  }
+
+  async #connect(as: Principal): Promise<KubeClient> {
+    const { admin, config } = this.#session;
+    if (as.kind === 'user')
+      return createKubeClient(config, { impersonate: { user: as.name, groups: as.groups } });
+    const { namespace, pod: name } = as;
+    let pod = null;
+    if (name !== null) {
+      const path = `/api/v1/namespaces/${namespace}/pods/${name}`;
+      pod = await this.#created.create(path, () => createPod(admin, { namespace, name }, as.name));
+    }
+    const token = await requestToken(admin, as, { pod, expirationSeconds: tokenSeconds });
+    return createKubeClient(withToken(config, token));
+  }
+}
+
+/** The distinct principals of a test. */
+export function principalsOf({ start, steps }: Test): readonly Principal[] {
+  const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
+  return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];
+}
+
+function subjectOf(as: Principal): Subject {
+  return as.kind === 'user'
+    ? { kind: 'User', apiGroup: 'rbac.authorization.k8s.io', name: as.name }
+    : { kind: 'ServiceAccount', namespace: as.namespace, name: as.name };
+}
+
+function describe(as: Principal): string {
+  if (as.kind === 'user') return `the user \`${as.name}\``;
+  return as.pod === null ? `the ServiceAccount \`${as.name}\`` : `the pod \`${as.pod}\``;
+}

@@ -1,0 +1,158 @@
+/** A test's lock on a real API server, written by real identities, in real time. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
+import { KubeError } from '../../../api-server/errors.ts';
+import { collectionOfLocks, pathOfLock } from '../../../api-server/lock-resources.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { isObject, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import {
+  changedLock,
+  newLock,
+  releasedLock,
+  storedRecordOf,
+  type ClientRecord,
+} from '../../../core/locks/lock-object.ts';
+import type { LockRequest } from '../model/api-server.ts';
+import type { Answer } from '../outcome.ts';
+import type { TestCluster } from '../play.ts';
+import type { Actor } from '../test-case.ts';
+import type { LiveActors } from './actors.ts';
+import { setupError, type Session } from './session.ts';
+
+const mergePatchType = 'application/merge-patch+json';
+
+export class LiveCluster implements TestCluster {
+  readonly seesAudit = false;
+  /** The longest delay from a write's scheduled time to its response. The API server processed the write somewhere in between. */
+  delayMs = 0;
+  readonly #lock: LockRef;
+  readonly #session: Session;
+  readonly #actors: Pick<LiveActors, 'clientOf'>;
+  readonly #container: string;
+  readonly #collection: string;
+  readonly #path: string;
+  #dueMs = Infinity;
+  /** The actor that took the lock last, unless it has released it. */
+  #holder: { readonly actor: Actor; readonly record: ClientRecord } | null = null;
+
+  /** @param container the container that runs the elector */
+  constructor(lock: LockRef, session: Session, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
+    this.#lock = lock;
+    this.#session = session;
+    this.#actors = actors;
+    this.#container = container;
+    this.#collection = collectionOfLocks(lock.kind, lock.namespace);
+    this.#path = pathOfLock(lock);
+  }
+
+  nowMs(): number {
+    return this.#session.nowMs();
+  }
+
+  until(ms: number): Promise<void> {
+    this.#dueMs = ms;
+    return this.#session.sleep(ms - this.nowMs());
+  }
+
+  /** @throws LockwardenError if somebody else has created the lock, so that no step writes to it */
+  async read(): Promise<JsonObject | null> {
+    const object = await this.#session.get(this.#path);
+    if (object === null || this.#isOwn(object)) return object;
+    throw setupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
+  }
+
+  async write(actor: Actor, request: LockRequest): Promise<Answer> {
+    this.#session.signal.throwIfAborted();
+    const answer = await this.#send(actor, request);
+    this.delayMs = Math.max(this.delayMs, this.nowMs() - this.#dueMs);
+    return answer;
+  }
+
+  /** Test pods never run, so this writes the status that their kubelet would report. */
+  async crash({ as }: Actor): Promise<void> {
+    if (as.kind === 'user' || as.pod === null) return;
+    const { admin, signal } = this.#session;
+    const finishedAt = new Date(this.nowMs()).toISOString();
+    const terminated = { containerID: 'locktest://crashed', exitCode: 137, reason: 'Error', finishedAt };
+    const name = this.#container;
+    const status = { name, image: '', imageID: '', ready: false, restartCount: 0, state: { terminated } };
+    const path = `/api/v1/namespaces/${as.namespace}/pods/${as.pod}/status`;
+    const body = { status: { containerStatuses: [status] } };
+    await admin.request({ method: 'PATCH', path, contentType: mergePatchType, body, signal });
+  }
+
+  /**
+   * Releases the lock and then deletes it, so that no tombstone affects the next test of the same lock. If the release is refused,
+   * waits for the lease to run out before deleting. Also works after the run was aborted.
+   */
+  async removeLock(): Promise<void> {
+    const { admin } = this.#session;
+    const path = this.#path;
+    await this.#releaseAsHolder();
+    const object = await this.#session.get(path, new AbortController().signal);
+    if (object === null || !this.#isOwn(object)) return;
+    const record = storedRecordOf(this.#lock.kind, object);
+    if (record !== null && record.holder !== '') {
+      const body = releasedLock(this.#lock.kind, object, this.nowMs());
+      const query = { fieldManager: 'lockwarden-test' };
+      const { status } = await send(admin, { method: 'PUT', path, query, body });
+      if (status >= 300) await sleep(record.leaseDurationMs);
+    }
+    const preconditions = { uid: textAt(object, 'metadata', 'uid') };
+    await send(admin, {
+      method: 'DELETE',
+      path,
+      body: { apiVersion: 'v1', kind: 'DeleteOptions', preconditions },
+    });
+  }
+
+  /** Only the holder can end its lease early. If another actor has deleted or released the lock, the holder first takes it back. */
+  async #releaseAsHolder(): Promise<void> {
+    if (this.#holder === null) return;
+    const { actor, record } = this.#holder;
+    const { kind } = this.#lock;
+    const nowMs = this.nowMs();
+    let object: unknown = await this.#session.get(this.#path, new AbortController().signal);
+    if (!isObject(object))
+      object = (await this.#send(actor, { method: 'POST', body: newLock(this.#lock, record, nowMs) })).body;
+    else if (!this.#isOwn(object)) return;
+    else if (storedRecordOf(kind, object)?.holder !== record.holder)
+      object = (await this.#send(actor, { method: 'PUT', body: changedLock(kind, object, record, nowMs) }))
+        .body;
+    if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
+  }
+
+  /** An interruption does not abort a write, because the cleanup needs its answer. */
+  async #send(actor: Actor, request: LockRequest): Promise<Reply> {
+    const reply = await send(this.#actors.clientOf(actor), {
+      ...request,
+      path: request.method === 'POST' ? this.#collection : this.#path,
+      query: request.method === 'DELETE' ? {} : { fieldManager: actor.fieldManager },
+      contentType: request.method === 'PATCH' ? mergePatchType : 'application/json',
+    });
+    if (!isObject(reply.body) || request.method === 'DELETE') return reply;
+    if (request.method === 'POST') this.#session.ownLocks.add(textAt(reply.body, 'metadata', 'uid'));
+    const record = storedRecordOf(this.#lock.kind, reply.body);
+    if (record === null || record.holder === this.#holder?.record.holder) return reply;
+    if (record.holder !== '') this.#holder = { actor, record };
+    else if (actor.name === this.#holder?.actor.name) this.#holder = null;
+    return reply;
+  }
+
+  #isOwn(object: JsonObject): boolean {
+    return this.#session.ownLocks.has(textAt(object, 'metadata', 'uid'));
+  }
+}
+
+/** Only a successful write has a body. */
+type Reply = Answer & { readonly body?: unknown };
+
+/** Rejects only if there is no response. */
+async function send(client: KubeClient, request: KubeRequest): Promise<Reply> {
+  try {
+    return await client.request(request);
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.status === null) throw error;
+    return { status: error.status, message: error.message };
+  }
+}

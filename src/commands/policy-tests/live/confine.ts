@@ -1,0 +1,118 @@
+/**
+ * Narrows the `match` of a suite's policies, so that they cover no locks but those of its tests. `match` also decides which policy wins,
+ * so a narrower form is used only if each tested lock keeps the same policies in the same order. Pure.
+ */
+import type { LockRef } from '../../../core/lock.ts';
+import type { ClusterLockPolicySpec } from '../../../policy/api.ts';
+import { isUnguardedNamespace } from '../../../policy/built-in.ts';
+import { describePolicy } from '../../../policy/policy-ref.ts';
+import { parsePolicy, type Policy } from '../../../policy/policy.ts';
+import { resolve } from '../../../policy/resolve.ts';
+import { nameLabel, type Labels } from '../../../policy/selector.ts';
+
+export interface Surroundings {
+  /** The locks of the tests. */
+  readonly locks: readonly LockRef[];
+  /** The namespaces that the cluster has before the suite starts. */
+  readonly existing: readonly string[];
+  readonly labelsOf: (namespace: string) => Labels;
+  /** The policies that the cluster has already. */
+  readonly installed: readonly Policy[];
+}
+
+type Match = NonNullable<ClusterLockPolicySpec['match']>;
+type Narrowing = (policy: Policy, surroundings: Surroundings) => Match;
+
+/** The result may still cover other locks, so the caller must look for them. */
+export function confined(policies: readonly Policy[], surroundings: Surroundings): readonly Policy[] {
+  const inNamespaces =
+    narrowed(policies, toTestedNamespaces, surroundings) ??
+    narrowed(policies, withoutOtherNamespaces, surroundings) ??
+    policies;
+  return narrowed(inNamespaces, toTestedNames, surroundings) ?? inNamespaces;
+}
+
+/** A webhook selects namespaces, so two settings also change how the API server treats the locks that a policy does not cover. */
+export function affects(policy: Policy, lock: LockRef, surroundings: Surroundings): boolean {
+  const { spec, scope } = policy;
+  const { namespace } = lock;
+  const changesCalls =
+    (spec.failurePolicy === 'Fail' || spec.inspectRenewals === true) && !isUnguardedNamespace(namespace);
+  return changesCalls
+    ? scope.namespaceRank(namespace, surroundings.labelsOf(namespace)) !== null
+    : covers(policy, lock, surroundings);
+}
+
+function covers(policy: Policy, lock: LockRef, { labelsOf }: Surroundings): boolean {
+  const request = { lock, namespaceLabels: labelsOf(lock.namespace), policies: [policy], ownNamespace: '' };
+  return resolve(request)?.policies.length === 1;
+}
+
+/** The existing namespaces in which a policy may cover locks. */
+export function reachOf({ scope }: Policy, { existing, labelsOf }: Surroundings): readonly string[] {
+  return existing.filter((name) => scope.namespaceRank(name, labelsOf(name)) !== null);
+}
+
+/** Null if a list gets too long, or if the order of the policies changes. */
+function narrowed(
+  policies: readonly Policy[],
+  narrowing: Narrowing,
+  surroundings: Surroundings,
+): readonly Policy[] | null {
+  const result: Policy[] = [];
+  for (const policy of policies) {
+    const match = { ...policy.spec.match, ...narrowing(policy, surroundings) };
+    const parsed = parsePolicy({ ...policy, spec: { ...policy.spec, match } });
+    if (!parsed.ok) return null;
+    result.push(parsed.policy);
+  }
+  const keepsOrder = (lock: LockRef): boolean =>
+    orderOf(result, lock, surroundings) === orderOf(policies, lock, surroundings);
+  return surroundings.locks.every(keepsOrder) ? result : null;
+}
+
+/** Names the policies that cover a lock, each with the number of less specific ones. */
+function orderOf(policies: readonly Policy[], lock: LockRef, surroundings: Surroundings): string {
+  const labels = surroundings.labelsOf(lock.namespace);
+  const ranked = [...policies, ...surroundings.installed]
+    .filter((policy) => covers(policy, lock, surroundings))
+    .map(({ ref, scope }) => ({ name: describePolicy(ref), rank: scope.lockRank(lock, labels) ?? 0 }));
+  return ranked.map(({ name, rank }) => `${name} ${ranked.filter((each) => each.rank < rank).length}`).join();
+}
+
+function toTestedNamespaces({ ref, spec }: Policy, { locks }: Surroundings): Match {
+  if (ref.kind === 'LockPolicy') return {};
+  const selector = spec.match?.namespaceSelector;
+  const values = [...new Set(locks.map(({ namespace }) => namespace))];
+  const tested = { key: nameLabel, operator: 'In' as const, values };
+  return {
+    namespaceSelector: { ...selector, matchExpressions: [...(selector?.matchExpressions ?? []), tested] },
+  };
+}
+
+/** Exclusions never change the order. Short prefixes keep the list within its limit in a cluster with thousands of namespaces. */
+function withoutOtherNamespaces(policy: Policy, surroundings: Surroundings): Match {
+  const tested = surroundings.locks.map(({ namespace }) => namespace);
+  const others = reachOf(policy, surroundings).filter((name) => !tested.includes(name));
+  if (policy.ref.kind === 'LockPolicy' || others.length === 0) return {};
+  const patterns = others.map((name) => widestPattern(name, tested));
+  return { excludeNamespaces: [...new Set([...(policy.spec.match?.excludeNamespaces ?? []), ...patterns])] };
+}
+
+/** A pattern that matches `name`, and none of `spared`. */
+function widestPattern(name: string, spared: readonly string[]): string {
+  for (let length = 1; length <= name.length; length += 1) {
+    const prefix = name.slice(0, length);
+    if (!spared.some((each) => each.startsWith(prefix))) return `${prefix}*`;
+  }
+  return name;
+}
+
+function toTestedNames(policy: Policy, surroundings: Surroundings): Match {
+  if (reachOf(policy, surroundings).length === 0) return {};
+  const names = surroundings.locks
+    .filter((lock) => covers(policy, lock, surroundings))
+    .map(({ name }) => name);
+  // The schema forbids an empty list.
+  return { names: names.length === 0 ? ['locktest-none'] : [...new Set(names)] };
+}

@@ -1,0 +1,59 @@
+/** Tracks the objects that tests create on a cluster, to delete them afterwards. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind, KubeError } from '../../../api-server/errors.ts';
+
+export class CreatedObjects {
+  readonly #admin: KubeClient;
+  readonly #paths: string[] = [];
+
+  constructor(admin: KubeClient) {
+    this.#admin = admin;
+  }
+
+  /** Registers paths for deletion. Only this run may use them. The objects need not ever exist. */
+  track(...paths: readonly string[]): void {
+    this.#paths.push(...paths);
+  }
+
+  /** Takes back the last registration of a path. */
+  untrack(path: string): void {
+    this.#paths.splice(this.#paths.lastIndexOf(path), 1);
+  }
+
+  /** Creates an object and registers its path for deletion, unless the API server rejects the creation. */
+  async create<T>(path: string, send: () => Promise<T>): Promise<T> {
+    // Register the path first: the object may be created even if the response is lost.
+    this.#paths.push(path);
+    try {
+      return await send();
+    } catch (error) {
+      if (error instanceof KubeError && error.status !== null) this.untrack(path);
+      throw error;
+    }
+  }
+
+  /** Like `create`, but leaves an existing object alone. Returns whether the object was created. */
+  async createIfAbsent(path: string, send: () => Promise<unknown>): Promise<boolean> {
+    try {
+      await this.create(path, send);
+      return true;
+    } catch (error) {
+      if (isKind(error, 'already-exists')) return false;
+      throw error;
+    }
+  }
+
+  /** Deletes all registered objects, the newest first. Returns the paths that could not be deleted. */
+  async removeAll(): Promise<readonly string[]> {
+    const body = { apiVersion: 'v1', kind: 'DeleteOptions', gracePeriodSeconds: 0 };
+    const leftovers: string[] = [];
+    for (let path = this.#paths.pop(); path !== undefined; path = this.#paths.pop()) {
+      try {
+        await this.#admin.request({ method: 'DELETE', path, body });
+      } catch (error) {
+        if (!isKind(error, 'not-found')) leftovers.push(path);
+      }
+    }
+    return leftovers;
+  }
+}

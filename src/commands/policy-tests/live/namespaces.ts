@@ -1,0 +1,137 @@
+/** The namespaces of a run on a cluster. They stay until its end. Those that it did not create are neither changed nor deleted. */
+import { isDeepStrictEqual } from 'node:util';
+import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { labelsOf } from '../../../api-server/resource.ts';
+import { until } from '../../../api-server/until.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { Labels } from '../../../policy/selector.ts';
+import { listed } from '../../../text/print/words.ts';
+import { CreatedObjects } from './created.ts';
+import { setupError, type Session } from './session.ts';
+
+const collection = '/api/v1/namespaces';
+/** Lets a later run recognise the namespaces of this one. */
+const ownAnnotation = 'lockwarden.dev/test';
+/** LIMIT: the namespace controller takes some seconds to empty a namespace, and the previous run may have left it dozens. */
+const terminationMs = 120_000;
+/** LIMIT: the namespace controller starts five seconds after a deletion, and then reports its progress in conditions. */
+const unattendedMs = 10_000;
+
+export class TestNamespaces {
+  readonly #session: Session;
+  readonly #created: CreatedObjects;
+  /** The present labels of the namespaces that this run has created. */
+  readonly #own = new Map<string, Labels>();
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.#created = new CreatedObjects(session.admin);
+  }
+
+  /** The labels that a namespace will have after `provide`. @throws LockwardenError if it cannot get the wanted ones */
+  async labelsDuringSuite(name: string, wanted: Labels): Promise<Labels> {
+    if (this.#own.has(name)) {
+      const others = isDeepStrictEqual(this.#own.get(name), wanted) ? '' : await this.#otherLocksIn(name);
+      if (others === '') return wanted;
+      throw setupError(`other labels on the namespace \`${name}\` could change the policies of ${others}`);
+    }
+    const object = await this.#session.get(`${collection}/${name}`);
+    if (object === null || isTerminating(object)) return wanted;
+    const labels = labelsOf(object);
+    for (const [key, value] of Object.entries(wanted))
+      if (labels[key] !== value)
+        throw setupError(
+          `the namespace \`${name}\` already exists, without the suite’s label ${key}=${value}`,
+        );
+    return labels;
+  }
+
+  /** Creates a namespace, or replaces the labels of an earlier suite. Resolves to whether caches may still have an earlier state of it. */
+  async provide(name: string, labels: Labels): Promise<boolean> {
+    const earlier = this.#own.get(name);
+    if (earlier === undefined) return this.#createIfAbsent(name, labels);
+    if (isDeepStrictEqual(earlier, labels)) return false;
+    const removed = Object.fromEntries(Object.keys(earlier).map((key) => [key, null]));
+    await this.#session.admin.request({
+      method: 'PATCH',
+      path: `${collection}/${name}`,
+      contentType: 'application/merge-patch+json',
+      body: { metadata: { labels: { ...removed, ...labels } } },
+    });
+    this.#own.set(name, labels);
+    return true;
+  }
+
+  /** Keeps a namespace into which somebody else has put a lock. Returns what was not deleted. */
+  async removeAll(): Promise<readonly string[]> {
+    const kept: string[] = [];
+    for (const name of this.#own.keys()) {
+      const others = await this.#otherLocksIn(name).catch((error: unknown) => {
+        if (!(error instanceof KubeError)) throw error;
+        return `locks that cannot be listed: ${error.message}`;
+      });
+      if (others === '') continue;
+      this.#created.untrack(`${collection}/${name}`);
+      kept.push(`${collection}/${name}, because of ${others}`);
+    }
+    return [...kept, ...(await this.#created.removeAll())];
+  }
+
+  /** Resolves to whether it has replaced a terminating namespace. */
+  async #createIfAbsent(name: string, labels: Labels): Promise<boolean> {
+    const path = `${collection}/${name}`;
+    const object = await this.#session.get(path);
+    if (object !== null && !isTerminating(object)) return false;
+    if (object !== null) await this.#untilGone(name);
+    const body = { metadata: { name, labels, annotations: { [ownAnnotation]: 'true' } } };
+    await this.#created.create(path, () =>
+      this.#session.admin.request({ method: 'POST', path: collection, body }),
+    );
+    this.#own.set(name, labels);
+    return object !== null;
+  }
+
+  async #otherLocksIn(name: string): Promise<string> {
+    return listed((await this.#session.otherLocksIn(name)).map(describeLock));
+  }
+
+  async #untilGone(name: string): Promise<void> {
+    const isGone = async (): Promise<true | null> => {
+      const object = await this.#session.get(`${collection}/${name}`);
+      if (object === null) return true;
+      if (await this.#isAbandoned(name, object)) await this.#finalize(name, object);
+      return null;
+    };
+    const what = `the terminating namespace \`${name}\` is gone`;
+    await until(isGone, { what, timeoutMs: terminationMs, signal: this.#session.signal });
+  }
+
+  /**
+   * An API server without controllers, such as that of `npm start`, never ends the namespace of an earlier run. Controllers would have
+   * given it the ServiceAccount `default`, or have reported on its deletion.
+   */
+  async #isAbandoned(name: string, object: JsonObject): Promise<boolean> {
+    const deletedMs = Date.parse(textAt(object, 'metadata', 'deletionTimestamp'));
+    return (
+      textAt(object, 'metadata', 'annotations', ownAnnotation) !== '' &&
+      listAt(object, 'status', 'conditions').length === 0 &&
+      this.#session.nowMs() - deletedMs > unattendedMs &&
+      (await this.#session.get(`${collection}/${name}/serviceaccounts/default`)) === null
+    );
+  }
+
+  async #finalize(name: string, object: JsonObject): Promise<void> {
+    const finalizers = listAt(object, 'spec', 'finalizers').filter((each) => each !== 'kubernetes');
+    const body = { ...object, spec: { finalizers } };
+    try {
+      await this.#session.admin.request({ method: 'PUT', path: `${collection}/${name}/finalize`, body });
+    } catch (error) {
+      if (!isKind(error, 'conflict') && !isKind(error, 'not-found')) throw error;
+    }
+  }
+}
+
+export function isTerminating(namespace: JsonObject): boolean {
+  return textAt(namespace, 'metadata', 'deletionTimestamp') !== '';
+}

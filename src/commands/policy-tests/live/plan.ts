@@ -1,0 +1,105 @@
+/** Reads the cluster before a suite's first write, and works out which policies the suite can safely create. */
+import { labelsOf, scopedToNamespace } from '../../../api-server/resource.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { apiVersion, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
+import { describePolicy } from '../../../policy/policy-ref.ts';
+import { parsePolicy, type Policy, type PolicyObject } from '../../../policy/policy.ts';
+import { nameLabel, type Labels } from '../../../policy/selector.ts';
+import { policyObjectOf } from '../../../policy/stored-object.ts';
+import { listed } from '../../../text/print/words.ts';
+import type { SuitePolicy } from '../suite.ts';
+import { affects, confined, reachOf, type Surroundings } from './confine.ts';
+import { isTerminating, type TestNamespaces } from './namespaces.ts';
+import { setupError, type Session } from './session.ts';
+import { checkSameSpec } from './setup.ts';
+
+/** The objects of a suite, with their names on the cluster. */
+export interface Needs {
+  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly policies: readonly SuitePolicy[];
+  readonly locks: readonly LockRef[];
+}
+
+/** LIMIT: a report shows about a thousand characters of an error. */
+const namedMax = 10;
+
+/**
+ * The policies to create. Those that the cluster has already are left out.
+ *
+ * @throws LockwardenError if they would cover a lock of somebody else, or if a namespace or a policy exists in another form
+ */
+export async function planPolicies(
+  needs: Needs,
+  session: Session,
+  namespaces: TestNamespaces,
+): Promise<readonly Policy[]> {
+  const used = new Map<string, Labels>();
+  for (const [name, labels] of needs.namespaces)
+    used.set(name, await namespaces.labelsDuringSuite(name, labels));
+  if (needs.policies.length === 0) return [];
+
+  const all = await session.list({ path: '/api/v1/namespaces' });
+  // The suite waits for the end of a terminating namespace that it uses, and creates a new one.
+  const staying = all.filter(({ name, object }) => !used.has(name) || !isTerminating(object));
+  const labels = new Map(staying.map(({ name, object }) => [name, labelsOf(object)]));
+  const existing = [...labels.keys()];
+  const installed = await installedPolicies(
+    session,
+    existing.filter((name) => used.has(name)),
+  );
+  const missing: PolicyObject[] = [];
+  for (const policy of needs.policies) {
+    const stored = installed.find(({ ref }) => describePolicy(ref) === describePolicy(policy.ref));
+    if (stored === undefined) missing.push({ ...policy, generation: 1 });
+    else await checkSameSpec(policy, stored.spec, session);
+  }
+
+  const surroundings: Surroundings = {
+    locks: needs.locks,
+    existing,
+    labelsOf: (name) => ({ ...(used.get(name) ?? labels.get(name)), [nameLabel]: name }),
+    installed: valid(installed),
+  };
+  const policies = confined(valid(missing), surroundings);
+  await checkOtherLocks(policies, surroundings, session);
+  return policies;
+}
+
+/** The ClusterLockPolicies, and the LockPolicies of these namespaces. */
+async function installedPolicies(session: Session, namespaces: readonly string[]): Promise<PolicyObject[]> {
+  const collections = [
+    { path: `/apis/${apiVersion}/${clusterLockPolicy.plural}` },
+    ...namespaces.map((name) =>
+      scopedToNamespace({ path: `/apis/${apiVersion}/${lockPolicy.plural}` }, name),
+    ),
+  ];
+  const lists = await Promise.all(collections.map((each) => session.list(each)));
+  return lists
+    .flat()
+    .map(({ namespace, name, object }) =>
+      policyObjectOf(
+        { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name },
+        object,
+      ),
+    );
+}
+
+function valid(objects: readonly PolicyObject[]): readonly Policy[] {
+  return objects.map(parsePolicy).flatMap((parsed) => (parsed.ok ? parsed.policy : []));
+}
+
+async function checkOtherLocks(
+  policies: readonly Policy[],
+  surroundings: Surroundings,
+  session: Session,
+): Promise<void> {
+  const covered: string[] = [];
+  for (const namespace of new Set(policies.flatMap((policy) => reachOf(policy, surroundings))))
+    for (const lock of await session.otherLocksIn(namespace))
+      if (policies.some((policy) => affects(policy, lock, surroundings))) covered.push(describeLock(lock));
+  if (covered.length === 0) return;
+  const rest = covered.length > namedMax ? [`${covered.length - namedMax} more`] : [];
+  throw setupError(
+    `its policies would apply to locks that it did not create: ${listed([...covered.slice(0, namedMax), ...rest])}; use another namespace or cluster, or run it without --cluster`,
+  );
+}

@@ -1,0 +1,48 @@
+/** Retries tests that failed on a slow cluster, because such a failure says nothing about the policies. */
+import { KubeError } from '../../../api-server/errors.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { delayMaxMs } from '../offline/run.ts';
+import type { TestResult } from '../result.ts';
+
+/** A test to run, and its smallest time scale. */
+export type Attempt = Pick<TestResult, 'test' | 'scale'>;
+
+export interface LiveResult extends TestResult {
+  /** The longest delay from a write's scheduled time to its response. */
+  readonly delayMs: number;
+}
+
+/** LIMIT: a brief slowdown of the cluster does not last for three runs of a test. */
+const runsMax = 3;
+const slowdown = 1.5;
+
+/** A shortened test is retried more slowly. If a retry cannot run, the previous result stands. */
+export async function runWithRetries(
+  attempts: readonly Attempt[],
+  run: (attempts: readonly Attempt[]) => Promise<readonly LiveResult[]>,
+  signal: AbortSignal,
+): Promise<readonly TestResult[]> {
+  const results = new Map((await run(attempts)).map((result) => [result.test, result]));
+  const latest = (): LiveResult[] => attempts.flatMap(({ test }) => results.get(test) ?? []);
+  let runs = 1;
+  try {
+    for (; runs < runsMax && latest().some(failedLate); runs += 1) {
+      const late = latest().filter(failedLate);
+      const retried = await run(
+        late.map(({ test, scale }) => ({ test, scale: Math.min(1, scale * slowdown) })),
+      );
+      for (const result of retried) if (result.steps.length > 0) results.set(result.test, result);
+    }
+  } catch (error) {
+    if (signal.aborted || !(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+  }
+  return latest().map((result) => {
+    if (!failedLate(result)) return result;
+    const note = `the cluster is too slow for this test: a write was answered ${Math.round(result.delayMs)} ms after its time, and it was played ${runs} times`;
+    return { ...result, why: result.why === null ? note : `${result.why}; ${note}` };
+  });
+}
+
+function failedLate({ passed, delayMs }: LiveResult): boolean {
+  return !passed && delayMs > delayMaxMs;
+}

@@ -1,0 +1,219 @@
+/** Runs suites on a cluster that lockwarden guards, with real policies, identities and waiting. Cleans up afterwards. */
+import { randomBytes } from 'node:crypto';
+import { KubeError } from '../../../api-server/errors.ts';
+import { configurationName, configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { apiVersion } from '../../../policy/api.ts';
+import type { ShownProgress } from '../../../text/print/progress.ts';
+import { fittingScale } from '../offline/run.ts';
+import { Player, type Play } from '../play.ts';
+import { coverageError, resultOf, type SuiteResult, type TestResult } from '../result.ts';
+import type { Suite } from '../suite.ts';
+import { defaultNamespace, type Actor, type Test } from '../test-case.ts';
+import { LiveActors, principalsOf } from './actors.ts';
+import { LiveCluster } from './cluster.ts';
+import { CreatedObjects } from './created.ts';
+import { TestNamespaces } from './namespaces.ts';
+import { planPolicies, type Needs } from './plan.ts';
+import { runWithRetries, type Attempt, type LiveResult } from './retry.ts';
+import { setupError, type Session } from './session.ts';
+import { createPolicy, untilInForce } from './setup.ts';
+
+type Output = Pick<ShownProgress, 'progress' | 'intervalMs'>;
+
+interface Job extends Attempt {
+  /** A unique name for the test's Role, and for the namespace that replaces the default one. */
+  readonly id: string;
+  /** The test after that replacement. */
+  readonly moved: Test;
+}
+
+/** LIMIT: a change of policies takes effect within two seconds, and API servers see a webhook configuration within a second or so. */
+const settleMs = 3_000;
+
+export class LiveRunner {
+  readonly #session: Session;
+  readonly #output: Output;
+  readonly #runId = randomBytes(3).toString('hex');
+  readonly #namespaces: TestNamespaces;
+  /** The paths that could not be deleted. */
+  readonly #leftovers: string[] = [];
+  #policiesChangedMs = -Infinity;
+  #jobs = 0;
+
+  constructor(session: Session, output: Output) {
+    this.#session = session;
+    this.#output = output;
+    this.#namespaces = new TestNamespaces(session);
+  }
+
+  /**
+   * @param scale the smallest time scale for a test. A larger one is used if this one would change the result.
+   * @throws LockwardenError or KubeError if the cluster cannot be used; the reason of the session's signal if that aborts
+   */
+  async run(suites: readonly Suite[], scale: number): Promise<readonly SuiteResult[]> {
+    const { admin, config } = this.#session;
+    const { progress } = this.#output;
+    progress(`lockwarden: acting on ${admin.server}, context ${config.currentContext}`);
+    await this.#checkInstallation(suites);
+    await this.#session.measureTime();
+    try {
+      const results: SuiteResult[] = [];
+      for (const suite of suites) results.push({ ...suite, tests: await this.#runSuite(suite, scale) });
+      return results;
+    } finally {
+      this.#leftovers.push(...(await this.#namespaces.removeAll()));
+      for (const path of this.#leftovers) progress(`lockwarden: could not be removed: ${path}`);
+    }
+  }
+
+  /** An error of the suite or the cluster fails the tests of this suite, and of no other. */
+  async #runSuite(suite: Suite, scale: number): Promise<readonly TestResult[]> {
+    const { signal } = this.#session;
+    this.#output.progress(`lockwarden: playing ${suite.name}`);
+    const attempts = suite.tests.map((test) => ({ test, scale }));
+    try {
+      return await runWithRetries(attempts, (due) => this.#runOnce(suite, due), signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
+      this.#output.progress(`lockwarden: ${suite.name} cannot run: ${error.message}`);
+      const why = `the suite cannot run: ${error.message}`;
+      return suite.tests.map((test) => resultOf({ test, steps: [], why, scale: 1, tookMs: 0 }, suite));
+    }
+  }
+
+  async #checkInstallation(suites: readonly Suite[]): Promise<void> {
+    if ((await this.#session.get(configurationPath)) === null)
+      throw setupError(
+        `lockwarden does not guard the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${configurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
+      );
+    const hasPolicies = suites.some(({ policies }) => policies.length > 0);
+    if (hasPolicies && (await this.#session.get(`/apis/${apiVersion}`)) === null)
+      throw setupError(
+        'the cluster has no LockPolicy and ClusterLockPolicy; install them: kubectl apply -k manifests/crds',
+      );
+  }
+
+  async #runOnce(suite: Suite, attempts: readonly Attempt[]): Promise<readonly LiveResult[]> {
+    const jobs: Job[] = [];
+    for (const { test, scale } of attempts) {
+      this.#jobs += 1;
+      const id = `${defaultNamespace}-${this.#runId}-${this.#jobs}`;
+      jobs.push({ test, scale: await fittingScale(test, suite, scale), id, moved: movedTo(id, test) });
+    }
+    const policies = new CreatedObjects(this.#session.admin);
+    try {
+      await this.#setUp(needsOf(suite, jobs), policies);
+      return await this.#runJobs(suite, jobs);
+    } finally {
+      this.#leftovers.push(...(await policies.removeAll()));
+      if (suite.policies.length > 0) this.#policiesChangedMs = this.#session.clock.monotonicMs();
+    }
+  }
+
+  /** Also waits until the policies are in force everywhere, and those of the previous suite are not. */
+  async #setUp(needs: Needs, created: CreatedObjects): Promise<void> {
+    const session = this.#session;
+    const policies = await planPolicies(needs, session, this.#namespaces);
+    for (const [name, labels] of needs.namespaces)
+      if (await this.#namespaces.provide(name, labels)) this.#policiesChangedMs = session.clock.monotonicMs();
+    for (const policy of policies) {
+      this.#policiesChangedMs = session.clock.monotonicMs();
+      await createPolicy(policy, session, created);
+    }
+    await Promise.all(needs.policies.map(({ ref }) => untilInForce(ref, session)));
+    await session.sleep(this.#policiesChangedMs + settleMs - session.clock.monotonicMs());
+  }
+
+  /** Runs tests concurrently. Those in the same namespace run one after another, because they may share a lock. */
+  async #runJobs(suite: Suite, jobs: readonly Job[]): Promise<readonly LiveResult[]> {
+    const { clock } = this.#session;
+    const { progress, intervalMs } = this.#output;
+    const queues = [...Map.groupBy(jobs, ({ moved }) => moved.lock.namespace).values()];
+    const endMs = clock.monotonicMs() + Math.max(...queues.map(durationOf));
+    const results: LiveResult[] = [];
+    const showProgress = (): void => {
+      const seconds = Math.ceil(Math.max(0, endMs - clock.monotonicMs()) / 1_000);
+      const left = results.length === jobs.length ? '' : `, up to ${seconds} s left`;
+      progress(`lockwarden: playing ${suite.name} (${results.length} of ${jobs.length} tests${left})`);
+    };
+    const runQueue = async (queue: readonly Job[]): Promise<void> => {
+      for (const job of queue) {
+        results.push(await this.#runJob(suite, job));
+        showProgress();
+      }
+    };
+    showProgress();
+    const timer = setInterval(showProgress, intervalMs);
+    const runs = queues.map(runQueue);
+    // After an error, the other tests must still clean up before the next suite starts.
+    await Promise.allSettled(runs);
+    clearInterval(timer);
+    await Promise.all(runs);
+    return results;
+  }
+
+  /** An API refusal or a LockwardenError fails only this test. Other errors, such as a lost connection or an abort, are rethrown. */
+  async #runJob(suite: Suite, { test, moved, scale, id }: Job): Promise<LiveResult> {
+    const { clock, signal } = this.#session;
+    const startedMs = clock.monotonicMs();
+    const actors = new LiveActors(this.#session);
+    const container = suite.store.effectiveFor(test.lock)?.deadHolder.container ?? undefined;
+    const cluster = new LiveCluster(moved.lock, this.#session, actors, container);
+    let played: Play;
+    try {
+      if ((await cluster.read()) !== null)
+        throw setupError(`${describeLock(moved.lock)} could not be removed after an earlier test`);
+      await actors.create(moved, id);
+      played = await new Player(moved, cluster, scale).play();
+    } catch (error) {
+      signal.throwIfAborted();
+      const isRefusal = error instanceof KubeError && error.status !== null;
+      if (!isRefusal && !(error instanceof LockwardenError)) throw error;
+      played = { steps: [], why: error.message };
+    } finally {
+      try {
+        // A generated namespace is deleted with its contents, so its lock needs no cleanup.
+        if (moved.lock.namespace !== id) await cluster.removeLock();
+      } finally {
+        this.#leftovers.push(...(await actors.remove()));
+      }
+    }
+    const result = resultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
+    // A test with wrong policy coverage fails at any speed, so do not retry it as late.
+    return { ...result, delayMs: coverageError(test, suite) === null ? cluster.delayMs : 0 };
+  }
+}
+
+function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
+  const locks = jobs.map(({ moved }) => moved.lock);
+  const accounts = jobs.flatMap(({ moved }) => principalsOf(moved)).filter((as) => as.kind === 'account');
+  const generated = jobs.filter(({ test }) => test.lock.namespace === defaultNamespace);
+  const policies = suite.policies.flatMap((policy) => {
+    if (policy.ref.kind === 'ClusterLockPolicy' || policy.hasNamespace) return policy;
+    return generated.map(({ id }) => ({ ...policy, ref: { ...policy.ref, namespace: id } }));
+  });
+  const local = policies.map(({ ref }) => ref).filter(({ kind }) => kind === 'LockPolicy');
+  const namespaces = [...locks, ...accounts, ...local].map(({ namespace }) => {
+    const isGenerated = jobs.some(({ id }) => id === namespace);
+    return [namespace, suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {}] as const;
+  });
+  return { namespaces: new Map(namespaces), policies, locks };
+}
+
+/** A copy of the test in which `namespace` replaces the default namespace. */
+function movedTo(namespace: string, test: Test): Test {
+  const move = <T extends object>(owner: T): T =>
+    'namespace' in owner && owner.namespace === defaultNamespace ? { ...owner, namespace } : owner;
+  const moveActor = (actor: Actor): Actor => ({ ...actor, as: move(actor.as) });
+  const start = test.start === null ? null : { ...test.start, actor: moveActor(test.start.actor) };
+  const steps = test.steps.map((step) => ({ ...step, actor: moveActor(step.actor) }));
+  return { ...test, lock: move(test.lock), start, steps };
+}
+
+function durationOf(queue: readonly Job[]): number {
+  const lengthOf = ({ start, steps }: Test): number => (start?.renewedMs ?? 0) + (steps.at(-1)?.at ?? 0);
+  return queue.reduce((sum, { test, scale }) => sum + lengthOf(test) * scale, 0);
+}

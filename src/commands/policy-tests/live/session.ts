@@ -1,0 +1,92 @@
+/** The connection to the cluster that tests run on. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
+import { nullIf } from '../../../api-server/errors.ts';
+import { listPages } from '../../../api-server/list.ts';
+import { lockResources } from '../../../api-server/lock-resources.ts';
+import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../../../api-server/resource.ts';
+import { sampleServerTime } from '../../../api-server/server-time.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { lockKinds, type LockRef } from '../../../core/lock.ts';
+import { sampleDate, serverTimeAt, unknownClock } from '../../../core/server-clock.ts';
+import { serverMs } from '../../../core/time.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { isObject, type JsonObject } from '../../../core/locks/json.ts';
+
+/** LIMIT: `Date` headers have whole seconds. Eight samples spread over a second reduce the uncertainty to an eighth of a second. */
+const samples = 8;
+const sampleIntervalMs = 130;
+
+export class Session {
+  readonly config: KubeConfig;
+  /** A client of the user who runs the tests. The caller closes it. */
+  readonly admin: KubeClient;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  /** Aborts the run. Created objects are still deleted. */
+  readonly signal: AbortSignal;
+  /** The uids of the locks that tests have created. */
+  readonly ownLocks = new Set<string>();
+  #serverClock = unknownClock;
+
+  constructor(config: KubeConfig, clock: Session['clock'], signal: AbortSignal) {
+    this.config = config;
+    this.admin = createKubeClient(config);
+    this.clock = clock;
+    this.signal = signal;
+  }
+
+  /** Samples the API server's clock. Takes about a second. */
+  async measureTime(): Promise<void> {
+    for (let count = 0; count < samples; count += 1) {
+      const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
+      if (sample !== null) {
+        const { sentAt, receivedAt, dateMs } = sample;
+        this.#serverClock = sampleDate(this.#serverClock, sentAt, receivedAt, serverMs(dateMs));
+      }
+      await this.sleep(sampleIntervalMs);
+    }
+  }
+
+  /** The API server's time, in Unix milliseconds. */
+  nowMs(): number {
+    const now = serverTimeAt(this.#serverClock, this.clock.monotonicMs());
+    if (now === null) throw new Error('the API server’s time has not been measured');
+    return (now.min + now.max) / 2;
+  }
+
+  async sleep(ms: number): Promise<void> {
+    this.signal.throwIfAborted();
+    if (ms > 0) await sleep(ms, undefined, { signal: this.signal });
+  }
+
+  /** Null if the object does not exist. */
+  async get(path: string, signal = this.signal): Promise<JsonObject | null> {
+    const response = await this.admin.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
+    return isObject(response?.body) ? response.body : null;
+  }
+
+  async list(resource: WatchedResource, signal = this.signal): Promise<readonly WatchedObject[]> {
+    const objects: WatchedObject[] = [];
+    const passes = ({ object }: WatchedObject): boolean => resource.passes?.(object) ?? true;
+    await listPages(this.admin, resource, (page) => objects.push(...page.filter(passes)), signal);
+    return objects;
+  }
+
+  /** The locks of a namespace that no test has created. Also works after the run was aborted. */
+  async otherLocksIn(namespace: string): Promise<readonly LockRef[]> {
+    const { signal } = new AbortController();
+    const lists = lockKinds.map(async (kind) => {
+      const objects = await this.list(scopedToNamespace(lockResources[kind], namespace), signal);
+      return objects
+        .filter(({ uid }) => !this.ownLocks.has(uid))
+        .map(({ name }) => ({ kind, namespace, name }));
+    });
+    return (await Promise.all(lists)).flat();
+  }
+}
+
+/** The cluster is not in a state in which the tests can run. */
+export function setupError(message: string): LockwardenError {
+  return new LockwardenError('ScenarioFailed', message);
+}

@@ -1,0 +1,171 @@
+/**
+ * A model of how an API server handles writes to one lock: it decodes, stamps, calls webhooks, stores, and sends watch events.
+ * Time is virtual, so nothing waits. test/conformance compares the model with a real API server.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { secondTime } from '../../../core/locks/recorded-time.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { at, isObject, listAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { AdmissionReviewResponse } from '../../../enforcement/judge/response.ts';
+import { apiVersionOf, kinds } from '../../../core/locks/lock-object.ts';
+import type { Answer } from '../outcome.ts';
+import { withMetadata } from './json.ts';
+import { managedFieldsFor } from './managed-fields.ts';
+import { mergePatch } from '../../../core/locks/merge-patch.ts';
+import { ApiRejection, typedObject } from './typed.ts';
+
+/** The body of a PATCH is a JSON merge patch. */
+export type LockRequest =
+  { readonly method: 'POST' | 'PUT' | 'PATCH'; readonly body: JsonObject } | { readonly method: 'DELETE' };
+
+export interface Caller {
+  readonly userInfo: JsonObject;
+  readonly fieldManager: string;
+}
+
+export type Responses = readonly AdmissionReviewResponse['response'][];
+
+interface Environment {
+  readonly nowMs: () => number;
+  /** Calls the webhooks that match the `request` of an AdmissionReview. */
+  readonly admit: (review: JsonObject) => Promise<Responses>;
+  /** Receives watch events. For a deletion, `object` is the last state. */
+  readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
+}
+
+/** Metadata that a writer cannot change. */
+const serverFields = [
+  'uid',
+  'creationTimestamp',
+  'resourceVersion',
+  'deletionTimestamp',
+  'deletionGracePeriodSeconds',
+  'generation',
+  'selfLink',
+];
+
+export class ApiServerModel {
+  readonly #lock: LockRef;
+  readonly #environment: Environment;
+  #stored: JsonObject | null = null;
+  #revision = 0;
+  #uids = 0;
+
+  constructor(lock: LockRef, environment: Environment) {
+    this.#lock = lock;
+    this.#environment = environment;
+  }
+
+  get object(): JsonObject | null {
+    return this.#stored;
+  }
+
+  async handle(request: LockRequest, caller: Caller): Promise<Answer> {
+    try {
+      const old = request.method === 'POST' ? null : this.#existing();
+      const object = this.#prepare(request, old, caller);
+      const responses = await this.#admit(object, old, caller);
+      this.#commit(object, old);
+      return {
+        status: 200,
+        warnings: responses.flatMap(({ warnings }) => warnings ?? []),
+        audited: responses.flatMap(({ auditAnnotations }) => auditAnnotations?.['reason'] ?? []),
+        skippedWebhook: responses.length === 0,
+      };
+    } catch (error) {
+      if (!(error instanceof ApiRejection)) throw error;
+      return { status: error.status, message: error.message };
+    }
+  }
+
+  /** The object to store: typed, with the API server's own metadata, and stamped. Null for a deletion. */
+  #prepare(request: LockRequest, old: JsonObject | null, { fieldManager }: Caller): JsonObject | null {
+    if (request.method === 'DELETE') return null;
+    const { kind } = this.#lock;
+    const nowMs = this.#environment.nowMs();
+    const body = request.method === 'PATCH' ? mergePatch(this.#existing(), request.body) : request.body;
+    const typed = typedObject(kind, body);
+    if (old !== null) this.#checkPreconditions(typed, old);
+
+    const own = old?.['metadata'] ?? { uid: this.#newUid(), creationTimestamp: secondTime(nowMs) };
+    const object = withMetadata(typed, Object.fromEntries(serverFields.map((key) => [key, at(own, key)])));
+    const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
+    const stamps = managedFieldsFor(old, object, writer);
+    // An object without field tracking has no `managedFields` at all, not an empty list.
+    const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
+    // A write that changes only the times of stamps is a no-op.
+    return old !== null && isDeepStrictEqual(withoutTimes(old), withoutTimes(stamped)) ? old : stamped;
+  }
+
+  #checkPreconditions(object: JsonObject, old: JsonObject): void {
+    const differs = (key: string): boolean =>
+      at(object, 'metadata', key) !== undefined && at(object, 'metadata', key) !== at(old, 'metadata', key);
+    if (differs('name')) throw new ApiRejection(400, 'the name of the object is not that of the request');
+    if (differs('uid') || differs('resourceVersion'))
+      throw new ApiRejection(409, `${this.#name}: the object has been modified`);
+  }
+
+  async #admit(object: JsonObject | null, oldObject: JsonObject | null, caller: Caller): Promise<Responses> {
+    const { kind, namespace, name } = this.#lock;
+    const { group, version, resource } = kinds[kind];
+    const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
+    const responses = await this.#environment.admit({
+      uid: this.#newUid(),
+      kind: { group, version, kind },
+      resource: { group, version, resource },
+      name,
+      namespace,
+      operation: verb.toUpperCase(),
+      userInfo: caller.userInfo,
+      object,
+      oldObject,
+      dryRun: false,
+      options: { apiVersion: 'meta.k8s.io/v1', kind: `${verb}Options`, fieldManager: caller.fieldManager },
+    });
+    const refusal = responses.find(({ allowed }) => !allowed)?.status;
+    if (refusal === undefined) return responses;
+    throw new ApiRejection(refusal.code, `admission webhook denied the request: ${refusal.message}`);
+  }
+
+  #commit(object: JsonObject | null, old: JsonObject | null): void {
+    // The API server calls webhooks before it checks whether the name is taken.
+    if (old === null && this.#stored !== null) throw new ApiRejection(409, `${this.#name} already exists`);
+    const next = object ?? this.#existing();
+    const isTerminating = at(next, 'metadata', 'deletionTimestamp') !== undefined;
+    const hasFinalizers = listAt(next, 'metadata', 'finalizers').length > 0;
+    if ((object === null || isTerminating) && !hasFinalizers) {
+      this.#store('DELETED', next);
+    } else if (object === null && !isTerminating) {
+      const deletionTimestamp = secondTime(this.#environment.nowMs());
+      this.#store('MODIFIED', withMetadata(next, { deletionTimestamp, deletionGracePeriodSeconds: 0 }));
+    } else if (next !== old) {
+      this.#store(old === null ? 'ADDED' : 'MODIFIED', next);
+    }
+  }
+
+  #store(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
+    this.#revision += 1;
+    const versioned = withMetadata(object, { resourceVersion: String(this.#revision) });
+    this.#stored = type === 'DELETED' ? null : versioned;
+    this.#environment.onEvent(type, versioned);
+  }
+
+  #existing(): JsonObject {
+    if (this.#stored === null) throw new ApiRejection(404, `${this.#name} not found`);
+    return this.#stored;
+  }
+
+  #newUid(): string {
+    this.#uids += 1;
+    return `00000000-0000-4000-8000-${String(this.#uids).padStart(12, '0')}`;
+  }
+
+  get #name(): string {
+    return `${kinds[this.#lock.kind].resource} "${this.#lock.name}"`;
+  }
+}
+
+function withoutTimes(object: JsonObject): JsonObject {
+  const stamps = listAt(object, 'metadata', 'managedFields').filter(isObject);
+  return withMetadata(object, { managedFields: stamps.map((stamp) => ({ ...stamp, time: null })) });
+}

@@ -1,0 +1,67 @@
+/**
+ * Evaluates CEL match conditions as an API server does. The expressions are those that lockwarden registers with a cluster, so this
+ * provides the Kubernetes functions that they use.
+ * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-cel-libraries
+ */
+import { Environment } from '@marcbachmann/cel-js';
+import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { mapScalars } from './json.ts';
+
+/** LIMIT: the API server bounds expressions by their cost; lockwarden's own need no bound here. */
+const limits = { maxAstNodes: 100_000, maxDepth: 1_000, maxListElements: 1_000, maxCallArguments: 32 };
+
+interface Optional {
+  orValue(value: unknown): unknown;
+}
+
+export const environment = new Environment({
+  unlistedVariablesAreDyn: true,
+  enableOptionalTypes: true,
+  limits,
+})
+  .registerFunction('string(google.protobuf.Timestamp): string', (time: Date) =>
+    time.toISOString().replace('.000Z', 'Z'),
+  )
+  .registerFunction(
+    'string.find(string): string',
+    (text: string, pattern: string) => new RegExp(pattern, 'u').exec(text)?.[0] ?? '',
+  )
+  .registerFunction('string.findAll(string): list<string>', (text: string, pattern: string) =>
+    [...text.matchAll(new RegExp(pattern, 'gu'))].map(([found]) => found),
+  )
+  .registerFunction('string.replace(string, string): string', (text: string, old: string, by: string) =>
+    text.replaceAll(old, by),
+  )
+  .registerOperator(
+    'optional == optional',
+    (a: Optional, b: Optional) => a.orValue(null) === b.orValue(null),
+  );
+
+/** The model has no authorizer. lockwarden asks it only one question, which the variable `isSuspended` answers instead. */
+export const suspensionCheck = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
+
+const programs = new Map<string, (variables: JsonObject) => unknown>();
+
+/** Throws if the evaluation fails, which must never happen for lockwarden's expressions. */
+export function evaluate(expression: string, variables: JsonObject): unknown {
+  const program =
+    programs.get(expression) ?? environment.parse(expression.replace(suspensionCheck, 'isSuspended'));
+  programs.set(expression, program);
+  return program({ isSuspended: false, ...variables });
+}
+
+export function holds(expression: string, variables: JsonObject): boolean {
+  const value = evaluate(expression, variables);
+  if (typeof value === 'boolean') return value;
+  throw new Error(`the expression is not of type bool: ${expression}`);
+}
+
+/** Whether all `matchConditions` of a webhook, or of an admission policy's spec, hold. */
+export function meetsConditions(owner: unknown, variables: JsonObject): boolean {
+  return listAt(owner, 'matchConditions').every((each) => holds(textAt(each, 'expression'), variables));
+}
+
+/** Converts JSON for the CEL library: integers become bigints. */
+export function celVariables(json: JsonObject): JsonObject {
+  return mapScalars(json, (value) => (Number.isInteger(value) ? BigInt(Number(value)) : value)) as JsonObject;
+}

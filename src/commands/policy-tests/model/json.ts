@@ -1,0 +1,20 @@
+/** Changed copies of JSON values. */
+import { isObject, objectAt, type JsonObject } from '../../../core/locks/json.ts';
+
+export function mapScalars(value: unknown, change: (scalar: unknown) => unknown): unknown {
+  if (Array.isArray(value)) return value.map((item) => mapScalars(item, change));
+  if (!isObject(value)) return change(value);
+  const copy = { ...value };
+  for (const key of Object.keys(copy)) copy[key] = mapScalars(copy[key], change);
+  return copy;
+}
+
+export function filtered(object: JsonObject, keeps: (key: string, value: unknown) => boolean): JsonObject {
+  return Object.fromEntries(Object.entries(object).filter(([key, value]) => keeps(key, value)));
+}
+
+/** Sets fields of `metadata`. `undefined` removes a field. */
+export function withMetadata(object: JsonObject, changes: JsonObject): JsonObject {
+  const metadata = { ...objectAt(object, 'metadata'), ...changes };
+  return { ...object, metadata: filtered(metadata, (_, value) => value !== undefined) };
+}

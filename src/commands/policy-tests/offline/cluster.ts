@@ -1,0 +1,235 @@
+/**
+ * The offline cluster of one test: a virtual clock, a model of the API server, and lockwarden replicas. The replicas run the real
+ * webhook code, from parsing a review to building the response.
+ */
+import { secondTime } from '../../../core/locks/recorded-time.ts';
+import { createHandler } from '../../../enforcement/judge/handler.ts';
+import { answered, Judge } from '../../../enforcement/judge/judge.ts';
+import { LockMemories } from '../../../enforcement/judge/lock-memories.ts';
+import { parseReview } from '../../../enforcement/judge/review.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { processState, type PodReport } from '../../../core/process.ts';
+import { samePair } from '../../../core/stored.ts';
+import { monotonicMs, serverMs, type MonotonicMs } from '../../../core/time.ts';
+import { afterRenewal, renewalOf, type Rhythm } from '../../../enforcement/failover/rhythm.ts';
+import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { mayBeLock, readLock } from '../../../core/locks/registry.ts';
+import { waiting } from '../../../policy/policy.ts';
+import { refusalBy } from '../model/admission-policy.ts';
+import { ApiServerModel, type LockRequest, type Responses } from '../model/api-server.ts';
+import { matchingWebhooks } from '../model/webhooks.ts';
+import type { Answer } from '../outcome.ts';
+import type { TestCluster } from '../play.ts';
+import type { Suite } from '../suite.ts';
+import type { Actor, Principal } from '../test-case.ts';
+import { crashed, dueRelease, type DueRelease } from './early-release.ts';
+
+/** The timing and routing of one run of a test. The result must not depend on them. */
+export interface Variation {
+  /** The offset of the start time from a whole second. */
+  readonly phaseMs: number;
+  /** The latencies of successive requests. The list repeats. */
+  readonly delaysMs: readonly number[];
+  /**
+   * Uses two replicas, and sends each write to the one that did not allow the previous write. That replica knows the age of a promise
+   * only from the API server's stamps, which have whole seconds. Default: one replica.
+   */
+  readonly isSplit?: boolean;
+}
+
+interface Replica {
+  readonly memories: LockMemories;
+  readonly review: ReturnType<typeof createHandler>;
+}
+
+/** LIMIT: an arbitrary whole second, fixed so that times in messages and objects are reproducible. */
+const epochMs = Date.parse('2026-01-01T00:00:00Z');
+/** LIMIT: as often as a replica asks the API server for its time. */
+const sampleIntervalMs = 10_000;
+const releaser = { username: 'system:serviceaccount:lockwarden-system:lockwarden', groups: [], extra: {} };
+
+export class OfflineCluster implements TestCluster {
+  readonly seesAudit = true;
+  readonly #lock: LockRef;
+  readonly #suite: Suite;
+  readonly #variation: Variation;
+  readonly #replicas: readonly [Replica, ...Replica[]];
+  #lastAllowedBy: Replica | null = null;
+  readonly #apiServer: ApiServerModel;
+  #nowMs: number;
+  #nextSampleMs: number;
+  #requests = 0;
+  /** Whether the watch currently tracks the object as a lock. */
+  #isWatched = false;
+  /** The pending early release after a leader's crash. */
+  #release: DueRelease | null = null;
+  /** The pods of the leaders that have crashed, by uid. */
+  readonly #crashed = new Map<string, PodReport>();
+  #rhythm: Rhythm | null = null;
+
+  constructor(lock: LockRef, suite: Suite, variation: Variation) {
+    this.#lock = lock;
+    this.#suite = suite;
+    this.#variation = variation;
+    this.#nowMs = epochMs + variation.phaseMs;
+    this.#nextSampleMs = this.#nowMs;
+    const others = variation.isSplit === true ? [this.#createReplica()] : [];
+    this.#replicas = [this.#createReplica(), ...others];
+    this.#replicas[0].memories.onShown((_, before, after) => {
+      if (before !== null && after !== null && samePair(before, after)) return;
+      const earlier = before?.holder === after?.holder ? this.#rhythm : null;
+      this.#rhythm = after && afterRenewal(earlier, { ...renewalOf(after), shownAt: this.#nowMs });
+    });
+    this.#apiServer = new ApiServerModel(lock, {
+      nowMs: () => this.#nowMs,
+      admit: (review) => this.#admit(review),
+      onEvent: (type, object) => this.#watch(type, object),
+    });
+  }
+
+  nowMs(): number {
+    return this.#nowMs;
+  }
+
+  async until(ms: number): Promise<void> {
+    const { delaysMs } = this.#variation;
+    const untilMs = Math.max(this.#nowMs, ms + (delaysMs[this.#requests % delaysMs.length] ?? 0));
+    this.#requests += 1;
+    if (this.#release !== null && this.#release.atMs <= untilMs) {
+      const { atMs, patch } = this.#release;
+      this.#release = null;
+      this.#advanceTo(atMs);
+      // This fails with a conflict if the lock was written since the crash.
+      const caller = { userInfo: releaser, fieldManager: 'lockwarden' };
+      await this.#apiServer.handle({ method: 'PATCH', body: patch }, caller);
+    }
+    this.#advanceTo(untilMs);
+  }
+
+  crash({ as, clockMs }: Actor): void {
+    const { memories } = this.#replicas[0];
+    const state = memories.shown(this.#lock, this.#monotonicMs())?.state ?? null;
+    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? waiting;
+    const pod = memories.holderPod(this.#lock);
+    const { kind } = this.#lock;
+    const rhythm = this.#rhythm;
+    if (pod?.uid === podUidOf(as)) this.#crashed.set(pod.uid, crashed(pod, 'main', this.#nowMs + clockMs));
+    if (state === null || rhythm === null || pod?.uid !== podUidOf(as)) return;
+    this.#release = dueRelease(state, { kind, pod, deadHolder, rhythm, nowMs: this.#nowMs, clockMs });
+  }
+
+  read(): Promise<JsonObject | null> {
+    return Promise.resolve(this.#apiServer.object);
+  }
+
+  write({ as, fieldManager }: Actor, request: LockRequest): Promise<Answer> {
+    return this.#apiServer.handle(request, { userInfo: userInfoOf(as), fieldManager });
+  }
+
+  /** Evaluates the fence's admission policy against the current lock and the stamps of the protected object. */
+  writeProtected(actor: Actor): Answer | null {
+    const { namespace, name } = this.#lock;
+    const fence = this.#suite.fences.find((each) => each.lock === name && each.namespace === namespace);
+    if (fence === undefined || this.#lock.kind !== 'Lease') return null;
+    const writtenAt = (ms: number): JsonObject => ({
+      metadata: { managedFields: [{ manager: actor.fieldManager, time: secondTime(ms) }] },
+    });
+    const refusal = refusalBy(fenceObjects(fence)[0] ?? {}, {
+      request: { userInfo: userInfoOf(actor.as) },
+      object: writtenAt(this.#nowMs),
+      oldObject: writtenAt(0),
+      params: this.#apiServer.object,
+    });
+    if (refusal === null) return { status: 200 };
+    if (fence.enforcement === 'Audit') return { status: 200, audited: ['NotTheHolder'] };
+    if (fence.enforcement === 'Warn') return { status: 200, warnings: [refusal] };
+    return { status: 403, message: refusal };
+  }
+
+  /** Moves the clock, and gives the replicas the samples of it that they would have taken meanwhile. */
+  #advanceTo(ms: number): void {
+    this.#nowMs = ms;
+    for (; this.#nextSampleMs <= ms; this.#nextSampleMs += sampleIntervalMs) {
+      const at = monotonicMs(this.#nextSampleMs - epochMs);
+      const date = serverMs(Math.floor(this.#nextSampleMs / 1_000) * 1_000);
+      for (const { memories } of this.#replicas)
+        memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: date });
+    }
+  }
+
+  #createReplica(): Replica {
+    const { store } = this.#suite;
+    const memories = new LockMemories();
+    memories.onFacts((lock, facts) => {
+      const others = this.#replicas.filter((each) => each.memories !== memories);
+      for (const other of others) other.memories.addSharedFacts(lock, facts, this.#monotonicMs());
+    });
+    const judge = new Judge({
+      memories,
+      monotonicNow: () => this.#monotonicMs(),
+      settingsFor: (lock) => store.effectiveFor(lock)?.settings ?? null,
+      // The pods of a test exist for its whole duration.
+      processOf: ({ pod, tenancy }) => {
+        const report = this.#crashed.get(pod.uid);
+        return answered(report === undefined ? 'running' : processState(report, tenancy));
+      },
+      isReleaser: ({ requester }) => requester.username === releaser.username,
+    });
+    return { memories, review: createHandler(judge) };
+  }
+
+  async #admit(review: JsonObject): Promise<Responses> {
+    const { store, webhooks } = this.#suite;
+    const matching = matchingWebhooks(webhooks, review, store.labelsOf(this.#lock.namespace));
+    if (matching.length === 0) return [];
+    const envelope = { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', request: review };
+    const parsed = parseReview(JSON.stringify(envelope));
+    if (!parsed.ok) throw new Error(`a review of the model cannot be read: ${parsed.message}`);
+    const [first, second = first] = this.#replicas;
+    const replica = this.#lastAllowedBy === second ? first : second;
+    const responses = await Promise.all(
+      matching.map(async () => (await replica.review(parsed.request)).response),
+    );
+    if (responses.every(({ allowed }) => allowed)) this.#lastAllowedBy = replica;
+    return responses;
+  }
+
+  /** Delivers a watch event to all replicas without delay. */
+  #watch(type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject): void {
+    const { kind } = this.#lock;
+    const isLock = mayBeLock(kind, object);
+    if (!isLock && !this.#isWatched) return;
+    const state = readLock(kind, object);
+    for (const { memories } of this.#replicas) {
+      if (type === 'DELETED') memories.deleted(this.#lock, state, this.#monotonicMs());
+      else memories.stored(this.#lock, state, this.#monotonicMs(), true);
+    }
+    this.#isWatched = isLock && type !== 'DELETED';
+  }
+
+  #monotonicMs(): MonotonicMs {
+    return monotonicMs(this.#nowMs - epochMs);
+  }
+}
+
+function podUidOf(as: Principal): string {
+  return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
+}
+
+/** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens */
+function userInfoOf(as: Principal): JsonObject {
+  const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
+  const groups = new Set(as.kind === 'user' ? as.groups : []);
+  // The API server also adds a ServiceAccount's groups if a client impersonates one without naming groups.
+  const namespace = /^system:serviceaccount:([^:]+):[^:]+$/.exec(username)?.[1];
+  if (namespace !== undefined && groups.size === 0)
+    groups.add('system:serviceaccounts').add(`system:serviceaccounts:${namespace}`);
+  groups.add('system:authenticated');
+  if (as.kind === 'user' || as.pod === null) return { username, groups: [...groups], extra: {} };
+  const extra = {
+    'authentication.kubernetes.io/pod-name': [as.pod],
+    'authentication.kubernetes.io/pod-uid': [podUidOf(as)],
+  };
+  return { username, groups: [...groups], extra };
+}

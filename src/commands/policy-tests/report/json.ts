@@ -1,0 +1,33 @@
+/** Results as JSON for programs. Times are in milliseconds; line numbers refer to the suite's file. */
+import { apiVersion } from '../../../policy/api.ts';
+import { printData } from '../../../text/print/data.ts';
+import { describeVerdict } from '../outcome.ts';
+import type { StepResult } from '../play.ts';
+import { countOf, type SuiteResult, type TestResult } from '../result.ts';
+import type { TestStep } from '../test-case.ts';
+
+export function jsonOf(results: readonly SuiteResult[], tookMs: number): string {
+  const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
+  const { passed, failed } = countOf(results);
+  const report = { apiVersion, kind: 'LockTestReport', passed, failed, tookMs: Math.round(tookMs), suites };
+  return printData(report, 'json');
+}
+
+function testReport({ test, passed, why, steps: played, coveredBy, scale, tookMs }: TestResult): object {
+  const { name, line, lock } = test;
+  const steps = test.steps.map((step, index) => stepReport(step, played[index]));
+  return { name, line, passed, why, lock, coveredBy, scale, tookMs: Math.round(tookMs), steps };
+}
+
+function stepReport(step: TestStep, played: StepResult | undefined): object {
+  return {
+    line: step.line,
+    atMs: step.at,
+    actor: step.actor.name,
+    action: step.action,
+    expected: describeVerdict(step.expect),
+    got: played === undefined ? null : describeVerdict(played.outcome),
+    passed: played?.passed ?? null,
+    message: played?.outcome.message ?? null,
+  };
+}

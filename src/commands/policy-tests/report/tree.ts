@@ -1,0 +1,83 @@
+/** Results as a tree for people. */
+import type { Paint } from '../../../text/print/terminal.ts';
+import { printable, withoutCommands } from '../../../text/print/text.ts';
+import { describeVerdict } from '../outcome.ts';
+import type { StepResult } from '../play.ts';
+import { countOf, type SuiteResult, type TestResult } from '../result.ts';
+
+const indent = ' '.repeat(11);
+/** LIMIT: lockwarden's messages have at most 1,024 characters. */
+const textMax = 1_100;
+
+export function treeOf(suites: readonly SuiteResult[], tookMs: number, paint: Paint): string {
+  const lines = suites.flatMap((suite) => [...suiteLines(suite, paint), '']);
+  const { passed, failed } = countOf(suites);
+  const counts =
+    failed === 0
+      ? paint('green', `${passed} passed`)
+      : `${paint('red', `${failed} failed`)}, ${passed} passed`;
+  const took = tookMs < 1_000 ? `${Math.round(tookMs)} ms` : `${(tookMs / 1_000).toFixed(1)} s`;
+  // A long tree scrolls the first line away, so the last one repeats the result.
+  const next =
+    failed === 0
+      ? 'All passed. Next: apply the policies with kubectl.'
+      : 'Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one test.';
+  return [`${counts} in ${took}`, '', ...lines.map(withoutCommands), `${next}\n`].join('\n');
+}
+
+function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generator<string> {
+  yield `${paint('bold', withoutCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
+  for (const test of tests) {
+    const isLast = test === tests.at(-1);
+    yield `${isLast ? '└─' : '├─'} ${titleOf(test, paint)}`;
+    for (const line of testLines(test, printable(path, textMax), paint))
+      yield `${isLast ? '  ' : '│ '} ${line}`.trimEnd();
+  }
+}
+
+function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: Paint): string {
+  const title = `${passed ? paint('green', 'ok') : paint('red', 'FAILED')} ${printable(test.name, textMax)}`;
+  const notes = (coveredBy ?? ['not guarded']).map((note) => printable(note, textMax));
+  if (scale !== 1) notes.push(`in ${scale.toFixed(2)} of its time`);
+  return notes.length === 0 ? title : `${title}${paint('dim', ` (${notes.join(', ')})`)}`;
+}
+
+function* testLines({ test, why, steps }: TestResult, path: string, paint: Paint): Generator<string> {
+  const width = Math.max(...steps.map((step) => labelOf(step).length));
+  const skipped = test.steps.length - steps.length;
+  for (const step of steps) {
+    const { outcome } = step;
+    const label = `   ${labelOf(step).padEnd(width)}  `;
+    if (step.passed) {
+      yield paint('dim', `${label}${describeVerdict(outcome)}${noteOn(step)}`);
+      continue;
+    }
+    yield `${label}${paint('red', 'not as expected')}`;
+    yield paint('green', `${indent}- expected: ${describeVerdict(step.expect)}`);
+    yield paint('red', `${indent}+ got:      ${describeVerdict(outcome)}`);
+    if (outcome.message !== undefined) yield `${indent}${printable(outcome.message, textMax)}`;
+    yield paint('dim', `${indent}at ${path}:${step.line}`);
+    if (skipped > 0) yield paint('dim', `   ${skipped} more not played`);
+  }
+  if (why === null) return;
+  yield `   ${paint('red', printable(why, textMax))}`;
+  yield paint('dim', `   at ${path}:${test.line}`);
+}
+
+function noteOn({ expect, outcome }: StepResult): string {
+  if (outcome.skippedWebhook === true) return ' (lockwarden is not asked)';
+  return outcome.kind === expect.kind ? '' : ' (whether it was recorded cannot be seen)';
+}
+
+function labelOf({ at, actor, action }: StepResult): string {
+  return `${describeMs(at).padStart(6)}  ${printable(`${actor.name} ${action}`, textMax)}`;
+}
+
+/** `5s`, `1m30s`, `250ms`. */
+export function describeMs(ms: number): string {
+  if (ms > 0 && ms < 1_000) return `${ms}ms`;
+  const minutes = Math.floor(ms / 60_000);
+  const seconds = (ms % 60_000) / 1_000;
+  if (minutes === 0) return `${seconds}s`;
+  return seconds === 0 ? `${minutes}m` : `${minutes}m${seconds}s`;
+}

@@ -1,0 +1,67 @@
+/** The results of offline and live runs. */
+import { describeLock } from '../../core/lock.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { hasPassed, type Play } from './play.ts';
+import type { Suite } from './suite.ts';
+import { defaultNamespace, type Test } from './test-case.ts';
+
+export interface TestRun extends Play {
+  readonly test: Test;
+  /** The time scale of the run; 1 is real time. */
+  readonly scale: number;
+  readonly tookMs: number;
+}
+
+export interface TestResult extends TestRun {
+  readonly passed: boolean;
+  /** The policies that cover the lock; null if lockwarden does not guard it. */
+  readonly coveredBy: readonly string[] | null;
+}
+
+export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
+  readonly tests: readonly TestResult[];
+}
+
+/** A test also fails if its lock is not covered by the right policies, because it would prove nothing. */
+export function resultOf(run: TestRun, suite: Suite): TestResult {
+  const checked = { ...run, why: coverageError(run.test, suite) ?? run.why };
+  return { ...checked, passed: hasPassed(checked), coveredBy: coverageOf(run.test, suite) };
+}
+
+/** One failed test stands for a suite that cannot be read, so that a report does not look green without it. */
+export function invalidSuite(path: string, why: string): SuiteResult {
+  const lock = { kind: 'Lease', namespace: defaultNamespace, name: 'lock' } as const;
+  const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };
+  return {
+    name: path,
+    path,
+    tests: [{ test, steps: [], why, scale: 1, tookMs: 0, passed: false, coveredBy: [] }],
+  };
+}
+
+export function coverageError(test: Test, suite: Suite): string | null {
+  const actual = coverageOf(test, suite);
+  if (test.coveredBy !== undefined) {
+    if (listed(test.coveredBy.toSorted()) === listed(actual?.toSorted())) return null;
+    return `it should be covered by ${listed(test.coveredBy)}, and is by ${listed(actual ?? [])}`;
+  }
+  const lock = describeLock(test.lock);
+  const advice = '(say `coveredBy: []` if that is meant)';
+  if (actual === null) return `lockwarden does not guard ${lock}: nothing is tested ${advice}`;
+  if (actual.length > 0 || suite.policies.length === 0) return null;
+  return `no policy of the suite covers ${lock}: nothing of them is tested ${advice}`;
+}
+
+function coverageOf({ lock }: Test, { store }: Suite): readonly string[] | null {
+  return store.effectiveFor(lock)?.policies.map(describePolicy) ?? null;
+}
+
+function listed(policies: readonly string[] = []): string {
+  return policies.length === 0 ? 'no policy' : policies.join(', ');
+}
+
+export function countOf(suites: readonly SuiteResult[]): Record<'passed' | 'failed', number> {
+  const tests = suites.flatMap((suite) => suite.tests);
+  const passed = tests.filter((test) => test.passed).length;
+  return { passed, failed: tests.length - passed };
+}

@@ -1,0 +1,243 @@
+/** Parses a `*.locktest.yaml` file into a runnable suite, or into errors with line numbers. */
+import { readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
+import type { LockFence } from '../../enforcement/fence/api.ts';
+import { readFences } from '../../enforcement/fence/parse.ts';
+import { textOf } from '../../text/input/decode.ts';
+import { whyUnreadable } from '../../text/input/files.ts';
+import { filesBelow, hasManifestName } from '../../text/input/folders.ts';
+import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
+import { unknownFieldFaults } from '../../text/input/unknown-fields.ts';
+import { faultsMax, readYaml, type Fault, type Path, type YamlDocument } from '../../text/input/yaml.ts';
+import { isPolicy, readPolicy } from '../../policy/lint/read-policy.ts';
+import { textAt, type JsonObject } from '../../core/locks/json.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { Labels } from '../../policy/selector.ts';
+import { PolicyStore } from '../../policy/store.ts';
+import { faultsOf } from './faults.ts';
+import { hasSuiteName } from './find.ts';
+import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
+import { webhooksFor } from './model/webhooks.ts';
+import { defaultNamespace, resolveTest, type Test } from './test-case.ts';
+
+export interface SuitePolicy {
+  readonly ref: PolicyRef;
+  /** A LockPolicy whose manifest has no namespace applies to the tests that use the default namespace. */
+  readonly hasNamespace: boolean;
+  readonly spec: unknown;
+}
+
+export interface Suite {
+  readonly name: string;
+  readonly path: string;
+  readonly policies: readonly SuitePolicy[];
+  readonly fences: readonly LockFence[];
+  readonly namespaces: ReadonlyMap<string, Labels>;
+  readonly tests: readonly Test[];
+  /** The suite's policies and namespaces, as a replica would know them. */
+  readonly store: PolicyStore;
+  /** The webhooks that lockwarden would register for them. */
+  readonly webhooks: readonly JsonObject[];
+}
+
+type FileFault = Fault & { readonly file: string };
+
+export interface ReadSuite {
+  /** Null if there are faults. */
+  readonly suite: Suite | null;
+  readonly faults: readonly FileFault[];
+  /** The suite's file and the policy files that it names. */
+  readonly files: readonly string[];
+}
+
+const ownNamespace = 'lockwarden-system';
+const firstLine = { line: 1, column: 1 };
+
+/** Never throws: any text gives a suite or at least one fault. Policy files are read relative to `path`. */
+export function readSuite(path: string, text: string): ReadSuite {
+  const invalid = (faults: readonly Fault[]): ReadSuite => failure(inFile(path, faults), [path]);
+  const yaml = readYaml(text);
+  if ('faults' in yaml) return invalid(yaml.faults);
+  const [document, second] = yaml.documents;
+  if (document === undefined) return invalid([{ ...firstLine, message: 'the file is empty' }]);
+  if (second !== undefined)
+    return invalid([{ ...second.placeOf([]), message: 'a file holds one suite; move this to its own file' }]);
+
+  const { value, placeOf } = document;
+  const parsed = suiteSchema.safeParse(value);
+  const faults = [
+    ...unknownFieldFaults(value, suiteJsonSchema),
+    ...faultsOf(parsed.error?.issues ?? [], value),
+  ];
+  // Each field of an expectation may be known, although they do not go together.
+  if (!parsed.success && faults.length === 0)
+    for (const { path } of parsed.error.issues)
+      faults.push({ path, message: 'these fields cannot be used together' });
+  if (parsed.success && faults.length === 0) return new SuiteReader(path, document).read(parsed.data);
+  return invalid(faults.map((fault) => ({ ...placeOf(fault.path), message: fault.message })));
+}
+
+/** Builds a suite from a file that matches the schema, and collects the remaining faults. */
+class SuiteReader {
+  readonly #path: string;
+  readonly #document: YamlDocument;
+  readonly #files: string[];
+  readonly #faults: FileFault[] = [];
+  readonly #policies: SuitePolicy[] = [];
+  readonly #fences: LockFence[] = [];
+
+  constructor(path: string, document: YamlDocument) {
+    this.#path = path;
+    this.#document = document;
+    this.#files = [path];
+  }
+
+  read(file: SuiteFile): ReadSuite {
+    file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
+    const tests = file.tests.map((test, index) =>
+      resolveTest(file, test, {
+        lineOf: (path) => this.#document.placeOf(['tests', index, ...path]).line,
+        report: (path, message) => this.#report(['tests', index, ...path], message),
+      }),
+    );
+    this.#checkUniqueNames(file);
+    if (this.#faults.length > 0) return failure(this.#faults, this.#files);
+
+    const namespaces = new Map(file.namespaces?.map(({ name, labels = {} }) => [name, labels]));
+    const store = new PolicyStore(ownNamespace);
+    for (const { ref, spec } of this.#policies) store.put({ ref, generation: 1, spec });
+    for (const name of [...namespaces.keys(), ...tests.map(({ lock }) => lock.namespace)])
+      store.putNamespace(name, { ...namespaces.get(name), 'kubernetes.io/metadata.name': name });
+    const suite = {
+      name: file.metadata?.name ?? defaultName(this.#path),
+      path: this.#path,
+      policies: this.#policies,
+      fences: this.#fences,
+      namespaces,
+      tests,
+      store,
+      webhooks: webhooksFor(store, ownNamespace),
+    };
+    return { suite, faults: [], files: this.#files };
+  }
+
+  #checkUniqueNames({ namespaces = [], tests }: SuiteFile): void {
+    for (const [name] of duplicates(this.#policies.map(({ ref }) => describePolicy(ref))))
+      this.#report(['policies'], `the policy \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(namespaces.map((each) => each.name)))
+      this.#report(['namespaces', index], `the namespace \`${name}\` appears twice`);
+    for (const [name, index] of duplicates(tests.map((each) => each.name)))
+      this.#report(['tests', index, 'name'], `the name \`${name}\` appears twice`);
+  }
+
+  /** Adds an item of `policies`: an inline policy, or the path of a file or a folder. */
+  #addEntry(entry: JsonObject | string, path: Path): void {
+    if (typeof entry !== 'string') {
+      const { placeOf } = this.#document;
+      this.#addPolicy({ file: this.#path, value: entry, placeOf: (inner) => placeOf([...path, ...inner]) });
+      return;
+    }
+    const name = resolve(dirname(this.#path), entry);
+    this.#reading(name, path, () => {
+      if (statSync(name).isDirectory()) this.#addFolder(name, path);
+      else this.#addFile({ name, text: textOf(readFileSync(name)) });
+    });
+  }
+
+  #addFolder(folder: string, path: Path): void {
+    // A watch follows the folder of each file, and this one may be empty.
+    this.#files.push(join(folder, '*'));
+    const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
+    const before = count();
+    for (const name of [...filesBelow(folder)].filter((each) => hasManifestName(each) && !hasSuiteName(each)))
+      this.#reading(name, path, () => {
+        const file = { name, text: textOf(readFileSync(name)) };
+        if (mayHavePolicies(file)) this.#addFile(file);
+      });
+    if (count() === before)
+      this.#report(path, `there is no policy in the folder \`${this.#relative(folder)}\``);
+  }
+
+  /** Reports an error of `read` at the item of `policies` that has led to the file. */
+  #reading(name: string, path: Path, read: () => void): void {
+    this.#files.push(name);
+    try {
+      read();
+    } catch (error) {
+      this.#report(path, `\`${this.#relative(name)}\` cannot be read: ${whyUnreadable(error)}`);
+    }
+  }
+
+  #relative(name: string): string {
+    return relative(dirname(this.#path), name) || '.';
+  }
+
+  #addFile(file: SourceFile): void {
+    const read = readManifests(file);
+    if ('faults' in read) {
+      this.#faults.push(...inFile(file.name, read.faults));
+      return;
+    }
+    const policies = read.manifests.filter(isPolicy);
+    const found = readFences(file);
+    const fences = 'fences' in found ? found.fences : [];
+    if (policies.length + fences.length === 0)
+      this.#faults.push({ ...firstLine, file: file.name, message: 'there is no policy in it' });
+    for (const { manifest, parsed } of fences) {
+      if ('fence' in parsed) this.#fences.push(parsed.fence);
+      else for (const { path, message } of parsed.faults) this.#faults.push(faultIn(manifest, path, message));
+    }
+    for (const manifest of policies) this.#addPolicy(manifest);
+  }
+
+  #addPolicy(manifest: Manifest): void {
+    const { policy, remarks } = readPolicy(manifest, defaultNamespace);
+    for (const { path, message, suggestion } of remarks)
+      this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
+    if (policy === null) return;
+    const { ref, spec } = policy;
+    const hasNamespace = ref.kind === 'LockPolicy' && textAt(manifest.value, 'metadata', 'namespace') !== '';
+    this.#policies.push({ ref, hasNamespace, spec });
+  }
+
+  /** Reports a fault of the suite's own file, once per line. */
+  #report(path: Path, message: string): void {
+    const place = this.#document.placeOf(path);
+    if (!this.#faults.some((known) => known.line === place.line && known.message === message))
+      this.#faults.push({ ...place, file: this.#path, message });
+  }
+}
+
+/** A folder may hold any other files, so their errors count only if they seem to be meant for lockwarden. */
+function mayHavePolicies(file: SourceFile): boolean {
+  const read = readManifests(file);
+  if ('faults' in read) return /lockwarden\.dev\/v|Lock(?:Policy|Fence)\b/.test(file.text);
+  return read.manifests.some((manifest) => isPolicy(manifest) || manifest.value['kind'] === 'LockFence');
+}
+
+/** `policies/audit-only/suite.locktest.yaml` is called `audit-only`, and `x/orders.locktest.yaml` is called `orders`. */
+function defaultName(path: string): string {
+  const name = basename(path).replace(/\.locktest\.ya?ml$/, '');
+  return name === 'suite' ? basename(dirname(resolve(path))) : name;
+}
+
+function* duplicates(names: readonly string[]): Generator<[name: string, index: number]> {
+  const seen = new Set<string>();
+  for (const [index, name] of names.entries()) {
+    if (seen.has(name)) yield [name, index];
+    seen.add(name);
+  }
+}
+
+function faultIn({ file, placeOf }: Manifest, path: Path, message: string): FileFault {
+  return { ...placeOf(path), file, message };
+}
+
+function inFile(file: string, faults: readonly Fault[]): readonly FileFault[] {
+  return faults.map((fault) => ({ ...fault, file }));
+}
+
+function failure(faults: readonly FileFault[], files: readonly string[]): ReadSuite {
+  const sorted = faults.toSorted((a, b) => a.line - b.line || a.column - b.column);
+  return { suite: null, faults: sorted.slice(0, faultsMax), files };
+}

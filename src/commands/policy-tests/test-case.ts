@@ -1,0 +1,143 @@
+/** Fills in the defaults of one test, and checks what the schema cannot. Durations are in milliseconds. */
+import type { LockRef } from '../../core/lock.ts';
+import { suggestion } from '../../text/input/nearest.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import { subdomain, type ActorEntry, type StepEntry, type SuiteFile, type TestEntry } from './format.ts';
+import { allowed, type Expectation } from './outcome.ts';
+
+/** On a cluster, each test gets its own namespace with this prefix instead. */
+export const defaultNamespace = 'locktest';
+/** LIMIT: client-go's own default. */
+const defaultLeaseMs = 15_000;
+
+/** An actor's identity. `pod` is the pod that the ServiceAccount's token is bound to. */
+export type Principal =
+  | { kind: 'account'; namespace: string; name: string; pod: string | null }
+  | { kind: 'user'; name: string; groups: readonly string[] };
+
+export interface Actor {
+  readonly name: string;
+  readonly as: Readonly<Principal>;
+  readonly identity: string;
+  readonly clockMs: number;
+  readonly leaseDurationMs: number;
+  readonly fieldManager: string;
+}
+
+export interface TestStep extends Omit<StepEntry, 'actor'> {
+  readonly line: number;
+  readonly at: number;
+  readonly actor: Actor;
+  readonly expect: Expectation;
+}
+
+/** The state of the lock at time 0. */
+interface Start {
+  /** The actor that creates the lock: its holder, if it is held. */
+  readonly actor: Actor;
+  readonly isHeld: boolean;
+  readonly leaseDurationMs: number;
+  readonly renewedMs: number;
+  readonly transitions: number;
+}
+
+export interface Test extends Pick<TestEntry, 'name' | 'coveredBy'> {
+  readonly line: number;
+  readonly lock: LockRef;
+  /** Null: the lock does not exist at the beginning. */
+  readonly start: Start | null;
+  readonly steps: readonly TestStep[];
+}
+
+/** The test's place in its file. Paths are relative to the test. */
+interface Source {
+  readonly lineOf: (path: Path) => number;
+  readonly report: (path: Path, message: string) => void;
+}
+
+/** The test's fields override the suite's, which override the defaults. */
+export function resolveTest(suite: SuiteFile, test: TestEntry, { lineOf, report }: Source): Test {
+  const lock = { ...suite.lock, ...test.lock };
+  const {
+    kind = 'Lease',
+    namespace = defaultNamespace,
+    name = 'lock',
+    leaseDuration = defaultLeaseMs,
+  } = lock;
+  const declared = { ...suite.actors, ...test.actors };
+  const checked = new Set<string>();
+
+  /** An actor's errors are reported at its first use. */
+  function actorAt(path: Path, actor: string): Actor {
+    if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
+    checked.add(actor);
+    return actorOf(actor, declared[actor] ?? {}, namespace, leaseDuration);
+  }
+
+  function resolveStart(start: NonNullable<typeof lock.start>): Start {
+    // An error in a starting state inherited from the suite is reported at each test that uses it.
+    const path = test.lock?.start === undefined ? [] : ['lock', 'start', 'holder'];
+    const bystander = actorOf('bystander', { pod: null }, namespace, leaseDuration);
+    return {
+      actor: start.holder === undefined ? bystander : actorAt(path, start.holder),
+      isHeld: start.holder !== undefined,
+      leaseDurationMs: start.leaseDuration ?? leaseDuration,
+      renewedMs: start.renewed ?? 0,
+      transitions: start.transitions ?? 0,
+    };
+  }
+
+  const start = lock.start == null ? null : resolveStart(lock.start);
+  let at = 0;
+  const steps = test.steps.map((step, index): TestStep => {
+    const path = ['steps', index];
+    for (const [field, message] of stepFaults(step, at)) report([...path, field], message);
+    at = Math.max(at, step.at ?? 0);
+    const actor = actorAt([...path, 'actor'], step.actor);
+    return { ...step, line: lineOf(path), at, actor, expect: step.expect ?? allowed };
+  });
+  return { ...test, line: lineOf([]), lock: { kind, namespace, name }, start, steps };
+}
+
+function actorOf(name: string, entry: ActorEntry, lockNamespace: string, lockLeaseMs: number): Actor {
+  const { user, groups = [], serviceAccount = 'candidate', namespace = lockNamespace, pod = name } = entry;
+  const account: Principal = { kind: 'account', namespace, name: serviceAccount, pod };
+  return {
+    name,
+    as: user === undefined ? account : { kind: 'user', name: user, groups },
+    identity: entry.identity ?? pod ?? name,
+    clockMs: entry.clock ?? 0,
+    leaseDurationMs: entry.leaseDuration ?? lockLeaseMs,
+    fieldManager: entry.fieldManager ?? user ?? serviceAccount,
+  };
+}
+
+function* actorFaults(name: string, declared: NonNullable<SuiteFile['actors']>): Generator<string> {
+  const names = Object.keys(declared);
+  const { user, groups, serviceAccount, namespace, pod } = declared[name] ?? {};
+  if (names.length > 0 && !names.includes(name))
+    yield `there is no actor \`${name}\`${suggestion(name, names)}`;
+  if (user !== undefined && [serviceAccount, namespace, pod].some((field) => field !== undefined))
+    yield `\`${name}\` is a user, and so has no serviceAccount, namespace or pod`;
+  if (user === undefined && groups !== undefined)
+    yield `\`${name}\` has groups, which only a user can have: those of a ServiceAccount are fixed`;
+  if (user === undefined && pod === undefined && !subdomain.test(name))
+    yield `\`${name}\` is not a valid pod name: give the actor a pod`;
+}
+
+function* stepFaults(step: StepEntry, previousMs: number): Generator<[field: string, message: string]> {
+  const { action } = step;
+  const writesHolder = ['acquire', 'takeOver', 'recreate', 'renew'].includes(action);
+  const applies = {
+    patch: action === 'patch',
+    holder: writesHolder,
+    leaseDuration: writesHolder,
+    expect: action !== 'crash' && action !== 'freeze',
+  };
+  if (step.at !== undefined && step.at < previousMs) yield ['at', '`at` is before the step above'];
+  for (const [field, isApplicable] of Object.entries(applies))
+    if (!isApplicable && field in step) yield [field, `\`${field}\` has no meaning for \`${action}\``];
+  if (applies.patch && step.patch === undefined)
+    yield ['action', '`patch` is missing: the JSON merge patch to send'];
+  if (applies.expect && step.expect === undefined) yield ['expect', '`expect` is missing'];
+}

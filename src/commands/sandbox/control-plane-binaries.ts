@@ -1,0 +1,206 @@
+/**
+ * Provides the sandbox's kube-apiserver and etcd: from `KUBEBUILDER_ASSETS`, the cache, the official release, conda-forge, or a
+ * build from Go modules, in this order.
+ */
+import { access, constants } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+
+import { LockwardenError, messageOf } from '../../runtime/errors.ts';
+import { cacheFolder, ensureEntry, findEntry, type CacheEntry } from './cache-entry.ts';
+import { findConda, installFromConda } from './conda-forge.ts';
+import { downloadEnvtest, type DownloadOptions } from './envtest-release.ts';
+import { gibibyte, requireSpace } from './free-space.ts';
+import { findGo, goBuild, type BuildOptions } from './go-program.ts';
+import * as pins from './pins.ts';
+import { withElapsed } from '../../text/print/progress.ts';
+import { runCommand } from './run-command.ts';
+
+/** The paths of both binaries, and the version of kube-apiserver, such as `1.36.3`. */
+export interface ControlPlaneBinaries {
+  readonly kubeApiserver: string;
+  readonly etcd: string;
+  readonly version: string;
+}
+
+interface Options extends BuildOptions, Pick<DownloadOptions, 'source'> {
+  /** Leaves out conda-forge, whose Kubernetes is older, even if that means a build. */
+  readonly needsNewest?: boolean;
+}
+
+const binaries = ['kube-apiserver', 'etcd'] as const;
+type Binary = (typeof binaries)[number];
+
+const versionPatterns = {
+  'kube-apiserver': /Kubernetes v(\d+\.\d+\.\d+)/,
+  etcd: /etcd Version: (\d+\.\d+\.\d+)/,
+};
+
+const programs = [
+  { name: 'etcd', version: pins.etcdVersion, packagePath: 'go.etcd.io/etcd/server/v3' },
+  {
+    name: 'kube-apiserver',
+    version: pins.kubernetesVersion,
+    packagePath: 'k8s.io/kubernetes/cmd/kube-apiserver',
+    // Without `gitVersion` it reports v0.0.0-master, and clients that compare versions refuse it.
+    linkerFlags: `-s -w -X k8s.io/component-base/version.gitVersion=v${pins.kubernetesVersion}`,
+  },
+] as const;
+
+/**
+ * Finds kube-apiserver and etcd, or downloads, installs or builds them once. Runs both to verify that they work.
+ *
+ * @throws LockwardenError with one sentence that says what to do.
+ */
+export function ensureControlPlane(options: Options = {}): Promise<ControlPlaneBinaries> {
+  const { env = process.env } = options;
+  const assets = env['KUBEBUILDER_ASSETS'] ?? '';
+  return assets === '' ? fromCache(cacheFolder(env), options) : fromAssets(resolve(assets), options);
+}
+
+async function fromAssets(folder: string, options: Options): Promise<ControlPlaneBinaries> {
+  const unusable = (why: string): Error =>
+    new LockwardenError('ToolMissing', `\`KUBEBUILDER_ASSETS\` ${why}`);
+  const advice = 'point it to a folder with kube-apiserver and etcd, or unset it';
+  for (const name of binaries) {
+    await access(join(folder, name), constants.X_OK).catch(() => {
+      throw unusable(`names \`${folder}\`, which has no executable \`${name}\`; ${advice}`);
+    });
+  }
+  const found = await workingBinaries(folder, options).catch((error: unknown) => {
+    throw unusable(`cannot be used: ${messageOf(error)}`);
+  });
+  const [major, minor = 0] = found.version.split('.').map(Number);
+  const oldest = pins.oldestKubernetes;
+  if (major !== oldest.major || minor >= oldest.minor) return found;
+  throw unusable(
+    `has kube-apiserver \`${found.version}\`; lockwarden needs ${oldest.major}.${oldest.minor} or newer`,
+  );
+}
+
+async function fromCache(root: string, options: Options): Promise<ControlPlaneBinaries> {
+  const { platform } = process;
+  if (platform !== 'linux' && platform !== 'darwin') {
+    const problem = `the embedded control plane runs on Linux and macOS, not on \`${platform}\``;
+    throw new LockwardenError('ToolMissing', `${problem}; name a cluster with --kubeconfig`);
+  }
+  const folder = (await findCached(root, options)) ?? (await fill(root, options));
+  return workingBinaries(folder, options).catch((error: unknown) => {
+    throw new LockwardenError('StorageFailed', `${messageOf(error)}; remove \`${folder}\` and start again`);
+  });
+}
+
+/** The older versions of conda-forge have an entry of their own, so that they never pass for the newest. */
+function entries(): Record<'newest' | 'conda', Omit<CacheEntry, 'make'>> {
+  const entry = (versions: string) => ({
+    name: `control-plane-${versions}-${process.platform}-${process.arch}`,
+    files: binaries,
+  });
+  return {
+    newest: entry(`v${pins.kubernetesVersion}-etcd-v${pins.etcdVersion}-envtest-v${pins.envtestVersion}`),
+    conda: entry(`v${pins.condaVersions.kubernetes}-etcd-v${pins.condaVersions.etcd}-conda-forge`),
+  };
+}
+
+async function findCached(root: string, { needsNewest = false }: Options): Promise<string | null> {
+  const { newest, conda } = entries();
+  return (await findEntry(root, newest)) ?? (needsNewest ? null : findEntry(root, conda));
+}
+
+/** Tries the sources from the quickest to the slowest, and returns the folder of the new entry. */
+async function fill(root: string, options: Options): Promise<string> {
+  const { newest, conda } = entries();
+  const from = (entry: Omit<CacheEntry, 'make'>, make: CacheEntry['make']): Promise<string> =>
+    ensureEntry(root, { ...entry, make }, options);
+  const condaProgram = options.needsNewest === true ? null : await findConda(options);
+  const building = 'building from Go modules';
+  try {
+    return await from(newest, (folder) => download(root, folder, options));
+  } catch (error) {
+    moveOn(error, 'no download', condaProgram === null ? building : 'using conda-forge', options);
+  }
+  try {
+    if (condaProgram !== null) return await from(conda, (folder) => install(condaProgram, folder, options));
+  } catch (error) {
+    moveOn(error, 'nothing from conda-forge', building, options);
+  }
+  return from(newest, (folder) => build(root, folder, options)).catch((error: unknown) => {
+    if (!(error instanceof LockwardenError)) throw error;
+    const message = `kube-apiserver and etcd could be neither downloaded nor built: ${error.message}`;
+    throw new LockwardenError(error.code, message, { cause: error });
+  });
+}
+
+/** Says why a source has failed. Throws if the next one would fail for the same reason. */
+function moveOn(error: unknown, result: string, next: string, { signal, progress }: Options): void {
+  signal?.throwIfAborted();
+  if (error instanceof LockwardenError && error.code === 'StorageFailed') throw error;
+  // The message of a fetch error is only "fetch failed". The details are in its cause.
+  const details = error instanceof Error && error.cause instanceof Error ? `: ${error.cause.message}` : '';
+  progress?.(`${result}: ${messageOf(error)}${details}; ${next} instead`);
+}
+
+async function download(root: string, folder: string, options: Options): Promise<string> {
+  // LIMIT: an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
+  await requireSpace([{ folder: root, bytes: gibibyte / 2 }]);
+  const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
+  await withElapsed(line, options, () => downloadEnvtest(folder, options));
+  requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, pins.envtestVersion);
+  return 'download';
+}
+
+async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
+  const { kubernetes, etcd } = pins.condaVersions;
+  // LIMIT: archives of 90 MiB, 290 MiB when they are unpacked, a copy of that, and the channel's index, rounded up.
+  await requireSpace([{ folder, bytes: gibibyte }]);
+  const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
+  const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
+  await withElapsed(line, options, () =>
+    installFromConda(condaProgram, { packages, programs: binaries, folder }, options),
+  );
+  requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, kubernetes);
+  return 'conda-forge';
+}
+
+async function build(root: string, folder: string, given: Options): Promise<string> {
+  const options = { ...given, advice: pins.installAdvice };
+  const go = await findGo(pins.moduleFolder('kube-apiserver'), options);
+  // LIMIT: measured on linux/amd64 with Go 1.26: compiling both adds 2.3 GiB to Go's build cache, their modules are 0.8 GiB,
+  // and the binaries 0.13 GiB, of which the linker holds a copy. Each is rounded up by a quarter or more.
+  await requireSpace([
+    { folder: root, bytes: gibibyte / 4 },
+    { folder: go.buildCache, bytes: 3 * gibibyte },
+    { folder: go.moduleCache, bytes: gibibyte },
+  ]);
+  for (const program of programs) {
+    const { name, version } = program;
+    await withElapsed(`building ${name} ${version} from Go modules (once, some minutes)`, options, () =>
+      goBuild({ ...program, moduleDir: pins.moduleFolder(name) }, folder, options),
+    );
+    requireVersion(name, await versionOf(folder, name, options), version);
+  }
+  return 'build';
+}
+
+/** Rejects unless both binaries run and print their versions. */
+async function workingBinaries(folder: string, options: Options): Promise<ControlPlaneBinaries> {
+  const version = await versionOf(folder, 'kube-apiserver', options);
+  await versionOf(folder, 'etcd', options);
+  return { kubeApiserver: join(folder, 'kube-apiserver'), etcd: join(folder, 'etcd'), version };
+}
+
+async function versionOf(folder: string, name: Binary, options: Options): Promise<string> {
+  const path = join(folder, name);
+  const { stdout, lastLines } = await runCommand(path, ['--version'], options).catch((error: unknown) => {
+    options.signal?.throwIfAborted();
+    return { stdout: '', lastLines: [messageOf(error)] };
+  });
+  const version = versionPatterns[name].exec(stdout)?.[1];
+  if (version !== undefined) return version;
+  throw new LockwardenError('ToolFailed', `\`${path}\` does not print its version (${lastLines.join(' ')})`);
+}
+
+function requireVersion(name: Binary, actual: string, expected: string): void {
+  if (actual === expected) return;
+  const problem = `${name} has version \`${actual}\` instead of \`${expected}\``;
+  throw new LockwardenError('ToolFailed', problem);
+}

@@ -1,0 +1,99 @@
+/**
+ * One candidate of the demo, as a process of its own, so that it can be killed and frozen. It runs lockwarden's elector, and has the
+ * flags, the output and the exit codes that `Elector` in elector.ts expects.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { createKubeClient } from '../../../api-server/client.ts';
+import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { Elector, leaseLock, type ElectorOptions, type LeaseClient } from '../../../election/elector.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { textAt } from '../../../core/locks/json.ts';
+import type { ElectorEvent } from './elector.ts';
+
+type Report = (event: ElectorEvent['event'], details?: Partial<ElectorEvent>) => void;
+
+/** LIMIT: often enough to look busy, and cheap for a small machine. */
+const numberPeriodMs = 250;
+
+const text = { type: 'string', default: '' } as const;
+const flags = {
+  kubeconfig: text,
+  namespace: text,
+  name: text,
+  identity: text,
+  numbers: text,
+  'lease-duration': text,
+  'renew-deadline': text,
+  'retry-period': text,
+  'release-on-cancel': text,
+};
+
+/** Resolves to the exit code: 0 after SIGTERM, and 1 if it has lost the lock. */
+export async function runCandidate(args: readonly string[]): Promise<number> {
+  const { values } = parseArgs({ args, options: flags });
+  const { namespace, name, identity } = values;
+  const report: Report = (event, details) =>
+    console.log(JSON.stringify({ event, at: new Date().toISOString(), identity, ...details }));
+  const api = loadKubeconfig({ file: values.kubeconfig });
+  const client = createKubeClient(api);
+  const path = `/api/v1/namespaces/${namespace}/configmaps/${values.numbers}`;
+  const elector = new Elector({
+    lock: leaseLock({ api, namespace, name, identity }),
+    leaseDurationMs: Number.parseInt(values['lease-duration']),
+    renewDeadlineMs: Number.parseInt(values['renew-deadline']),
+    retryPeriodMs: Number.parseInt(values['retry-period']),
+    releaseOnStop: values['release-on-cancel'] === 'true',
+    onStartedLeading: ({ signal }) => {
+      report('started-leading');
+      return handOutNumbers({ client, path, identity, signal, report });
+    },
+    onStoppedLeading: () => report('stopped-leading'),
+    onNewLeader: (leader) => report('new-leader', { leader: leader ?? '' }),
+    log: errorLog(report),
+  });
+  const stop = new AbortController();
+  process.once('SIGTERM', () => stop.abort());
+  report('started');
+  const end = await elector.run(stop.signal).finally(() => client.close());
+  return end === 'stopped' ? 0 : 1;
+}
+
+interface Work {
+  readonly client: LeaseClient;
+  /** The ConfigMap that keeps the last number. */
+  readonly path: string;
+  readonly identity: string;
+  readonly signal: AbortSignal;
+  readonly report: Report;
+}
+
+/**
+ * The work of a leader. It is careless on purpose, so that the fence has something to refuse: it never calls `term.guard()`, and like
+ * many controllers it writes once more when it is told to stop.
+ */
+async function handOutNumbers({ client, path, identity, signal, report }: Work): Promise<void> {
+  let last: number | undefined;
+  const handOut = async (): Promise<void> => {
+    try {
+      last ??= Number(textAt((await client.request({ method: 'GET', path })).body, 'data', 'last'));
+      // The name makes each write a change: the API server accepts a write that changes nothing from anybody.
+      const body = { data: { last: String(last + 1), by: identity } };
+      await client.request({ method: 'PATCH', path, contentType: 'application/merge-patch+json', body });
+      last += 1;
+    } catch (error) {
+      report('error', { message: 'could not hand out a number', error: messageOf(error) });
+    }
+  };
+  while (!signal.aborted) {
+    await handOut();
+    await sleep(numberPeriodMs);
+  }
+  await handOut();
+}
+
+function errorLog(report: Report): NonNullable<ElectorOptions['log']> {
+  const asError = (fields: object, message: string): void =>
+    report('error', { message, error: textAt(fields, 'reason') });
+  return { info: () => undefined, warn: asError, error: asError };
+}

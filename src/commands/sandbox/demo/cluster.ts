@@ -1,0 +1,117 @@
+/**
+ * The Kubernetes objects of the demo. Its pods never run. They exist so that the API server authenticates the name of the pod that
+ * writes.
+ */
+import { writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
+import * as identity from '../../../api-server/identity.ts';
+import { listAt, textAt } from '../../../core/locks/json.ts';
+import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { until } from '../../../api-server/until.ts';
+import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
+import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+import { apiVersion, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
+import { crdOf } from '../../../policy/crd.ts';
+import type { ControlPlane } from '../control-plane.ts';
+import { formatKubeconfig } from '../kubeconfig.ts';
+
+export const lockwardenNamespace = 'lockwarden-system';
+export const namespace = 'demo';
+/** The name of the candidates' Lease, ServiceAccount and fence. */
+export const lock = 'orders';
+/** The name of the rogue client's pod and ServiceAccount. */
+export const rogueName = 'rogue';
+/** The ConfigMap that the leader writes. */
+export const numbers = 'numbers';
+
+/** LIMIT: the API server's minimum is ten minutes. A demo that runs for more than a day has been forgotten. */
+const expirationSeconds = 86_400;
+/** LIMIT: a policy is in force after a second or two; a busy machine takes longer. */
+const policyTimeoutMs = 30_000;
+
+/** Creates the namespaces, the CRDs, the accounts, and the leader's ConfigMap with a fence against the other candidates. */
+export async function createObjects(admin: KubeClient): Promise<void> {
+  const create = (path: string, body: object) => admin.request({ method: 'POST', path, body });
+  for (const name of [lockwardenNamespace, namespace])
+    await create('/api/v1/namespaces', { metadata: { name } });
+  for (const kind of [lockPolicy, clusterLockPolicy])
+    await create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', crdOf(kind));
+
+  // Like many real controllers, both accounts may write all Leases of their namespace.
+  const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
+  await createAccount(admin, rogueName, [
+    { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
+  ]);
+  await createAccount(admin, lock, [
+    { ...leases, verbs: ['get', 'create', 'update'] },
+    { apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] },
+  ]);
+
+  const counter = { metadata: { name: numbers }, data: { last: '0' } };
+  await create(`/api/v1/namespaces/${namespace}/configmaps`, counter);
+  const writes = [{ resources: ['configmaps'], namespaces: [namespace] }];
+  const fence = { name: lock, namespace, lock, candidates: { serviceAccount: lock }, writes };
+  for (const object of fenceObjects(fence)) await create(collectionOf(object), object);
+}
+
+async function createAccount(admin: KubeClient, name: string, rules: identity.PolicyRule[]): Promise<void> {
+  const account = { namespace, name };
+  await identity.createAccount(admin, account);
+  await identity.grant(admin, account, { rules, subjects: [{ kind: 'ServiceAccount', ...account }] });
+}
+
+/** Creates a pod, and a kubeconfig with its token in the control plane's folder. Resolves once the API server accepts the token. */
+export async function createPod(
+  { kubeconfig: adminKubeconfig, server, authority }: ControlPlane,
+  admin: KubeClient,
+  { name, account, signal }: { name: string; account: string; signal: AbortSignal },
+): Promise<{ readonly identity: string; readonly kubeconfig: string }> {
+  const pod = await identity.createPod(admin, { namespace, name }, account);
+  const token = await identity.requestToken(admin, { namespace, name: account }, { pod, expirationSeconds });
+  const kubeconfig = join(dirname(adminKubeconfig), `${name}.kubeconfig`);
+  const content = formatKubeconfig({ name, server, authority, user: { token } });
+  await writeFile(kubeconfig, content, { mode: 0o600 });
+  const client = connect(kubeconfig);
+  await identity.untilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
+  return { identity: name, kubeconfig };
+}
+
+export function connect(kubeconfig: string): KubeClient {
+  return createKubeClient(loadKubeconfig({ file: kubeconfig }));
+}
+
+export function reportPodRunning(admin: KubeClient, pod: string): Promise<void> {
+  return reportStatus(admin, pod, 'Running', { running: { startedAt: new Date().toISOString() } });
+}
+
+export function reportPodEnded(admin: KubeClient, pod: string): Promise<void> {
+  const terminated = { containerID: 'demo://1', exitCode: 137, finishedAt: new Date().toISOString() };
+  return reportStatus(admin, pod, 'Failed', { terminated });
+}
+
+/** Does what the kubelet of the pod's node would: there are no nodes here. */
+async function reportStatus(admin: KubeClient, pod: string, phase: string, state: object): Promise<void> {
+  const container = { name: 'main', image: 'none', imageID: '', ready: false, restartCount: 0 };
+  await admin.request({
+    method: 'PATCH',
+    path: `/api/v1/namespaces/${namespace}/pods/${pod}/status`,
+    contentType: 'application/merge-patch+json',
+    body: { status: { phase, containerStatuses: [{ ...container, state }] } },
+  });
+}
+
+/** Creates a policy that releases locks as soon as their leader is known to be dead. Resolves once it is in force. */
+export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
+  const { kind, plural } = lockPolicy;
+  const path = `/apis/${apiVersion}/namespaces/${namespace}/${plural}`;
+  const metadata = { name: 'fast-failover' };
+  const body = { apiVersion, kind, metadata, spec: { deadHolder: { action: 'Release' } } };
+  await admin.request({ method: 'POST', path, body });
+  const isReady = async (): Promise<true | null> => {
+    const policy = await admin.request({ method: 'GET', path: `${path}/${metadata.name}` });
+    const conditions = listAt(policy.body, 'status', 'conditions');
+    return conditions.some((each) => textAt(each, 'type') === 'Ready') ? true : null;
+  };
+  await until(isReady, { what: `policy ${metadata.name} is in force`, timeoutMs: policyTimeoutMs, signal });
+}

@@ -1,0 +1,256 @@
+/**
+ * The demo scenario: four candidates and a rogue client compete for a guarded lock. Each result is printed only after it
+ * was observed, so a demo that finishes has verified its own claims.
+ */
+import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
+import { KubeError, nullIf } from '../../../api-server/errors.ts';
+import { textAt } from '../../../core/locks/json.ts';
+import { microTime } from '../../../core/locks/recorded-time.ts';
+import { until } from '../../../api-server/until.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { seconds } from '../../../core/message.ts';
+import type { Reason } from '../../../core/reasons.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { listed } from '../../../text/print/words.ts';
+import { applyFailoverPolicy, lock, namespace, reportPodEnded, rogueName } from './cluster.ts';
+import type { Elector } from './elector.ts';
+
+interface ScenarioOptions {
+  readonly admin: KubeClient;
+  readonly rogue: KubeClient;
+  readonly clock: Pick<Clock, 'wallMs'>;
+  readonly signal: AbortSignal;
+  readonly print: (line: string) => void;
+}
+
+type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
+
+/** LIMIT: long enough to see what happens, short enough to wait for; client-go's defaults are 15, 10 and 2 s. */
+export const durations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
+/** Two are killed, and one is frozen. */
+export const lostLeaders = 3;
+/** LIMIT: with lockwarden's default tolerance, a takeover may be one second early. */
+const earliestTakeoverMs = durations.leaseDurationMs - 1_000;
+/** LIMIT: a takeover and the first renewal after it need little more than one lease. */
+const renewalTimeoutMs = 5 * durations.leaseDurationMs;
+/** LIMIT: API servers see a new webhook configuration within a second or so; a busy machine takes longer. */
+const guardedTimeoutMs = 20_000;
+
+const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+
+const emptying: KubeRequest = {
+  method: 'PATCH',
+  path: `${leases}/${lock}`,
+  contentType: 'application/merge-patch+json',
+  body: { spec: { holderIdentity: '' } },
+};
+
+/** Its methods throw LockwardenError `ScenarioFailed` at the first unexpected result, or the reason of `signal` if it aborts. */
+export class Scenario {
+  readonly #options: ScenarioOptions;
+
+  constructor(options: ScenarioOptions) {
+    this.#options = options;
+  }
+
+  /** The first step, before lockwarden runs. Resolves to the leader. */
+  async elect(candidates: readonly Elector[]): Promise<Elector> {
+    const leader = holderOf(await this.#nextRenewal('a candidate is elected and renews'), candidates);
+    for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
+    const names = listed(candidates.map(({ identity }) => identity));
+    this.#print(
+      `0. ${names}, four processes that use lockwarden's own elector, compete for lease/${lock} in namespace ${namespace}. ${leader.identity} is elected. Nothing protects its lock yet.`,
+    );
+    return leader;
+  }
+
+  async run(first: Elector, candidates: readonly Elector[]): Promise<void> {
+    await this.#untilProtected(first);
+    await this.#earlyTakeover(first);
+    const second = await this.#crash(first, candidates);
+    const third = await this.#fastFailover(second, candidates);
+    await this.#deleteAndRecreate(third);
+    await this.#freeze(third);
+  }
+
+  /** Waits until the API server calls lockwarden, and lockwarden has found the leader's pod. Only then is a foreign release refused. */
+  async #untilProtected({ identity }: Elector): Promise<void> {
+    const { rogue, signal } = this.#options;
+    const isRefused = async (): Promise<true | null> => {
+      const answer = await rogue
+        .request({ ...emptying, query: { dryRun: 'All' } })
+        .catch(nullIf('forbidden'));
+      return answer === null || null;
+    };
+    await until(isRefused, { what: 'lockwarden protects the lock', timeoutMs: guardedTimeoutMs, signal });
+    this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
+  }
+
+  async #earlyTakeover(leader: Elector): Promise<void> {
+    const { rogue, clock } = this.#options;
+    const refusal = await requireRefusal('PrematureTakeover', rogue, theft(rogueName, clock.wallMs()));
+    this.#print(`2. ${rogueName}, a pod that may update leases, tries to make itself the holder. Refused:`);
+    this.#print(`   ${refusal}`);
+    const second = await requireRefusal('ForeignRelease', rogue, emptying);
+    this.#print('   Then it tries to empty the holder, in order to take the free lock. Refused:');
+    this.#print(`   ${second}`);
+    await this.#stillLeads(leader, 'after the refusals');
+    requireNoRefusals([leader]);
+    this.#print(`   ${leader.identity} has renewed since, and has noticed nothing.`);
+  }
+
+  async #crash(leader: Elector, candidates: readonly Elector[]): Promise<Elector> {
+    const last = await this.#kill(leader);
+    await reportPodEnded(this.#options.admin, leader.identity);
+    const duration = seconds(durations.leaseDurationMs);
+    this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
+    const { successor, gapMs } = await this.#takeover(last, candidates);
+    const when = `${seconds(gapMs)} after the last renewal`;
+    if (gapMs < earliestTakeoverMs) throw failure(`\`${successor.identity}\` took over ${when}`);
+    this.#print(`4. ${successor.identity} leads, ${when}. No candidate was refused.`);
+    return successor;
+  }
+
+  async #fastFailover(leader: Elector, candidates: readonly Elector[]): Promise<Elector> {
+    const { admin, signal } = this.#options;
+    await applyFailoverPolicy(admin, signal);
+    await this.#stillLeads(leader, 'under the policy');
+    const last = await this.#kill(leader);
+    await reportPodEnded(admin, leader.identity);
+    const { successor, gapMs } = await this.#takeover(last, candidates);
+    if (gapMs >= earliestTakeoverMs)
+      throw failure(`\`${successor.identity}\` had to wait although the leader was known to be dead`);
+    this.#print(
+      `5. With the policy \`deadHolder: {action: Release}\`, ${leader.identity} is killed, and its pod is reported to have ended. lockwarden releases the lock, and ${successor.identity} leads ${seconds(gapMs)} after the last renewal.`,
+    );
+    return successor;
+  }
+
+  async #deleteAndRecreate(leader: Elector): Promise<void> {
+    const { rogue, clock } = this.#options;
+    await rogue.request({ method: 'DELETE', path: `${leases}/${lock}` });
+    const recreation = creation(rogueName, clock.wallMs());
+    const refusal = await requireRefusal('PrematureRecreation', rogue, recreation);
+    this.#print(
+      `6. ${rogueName} deletes the lock. That is allowed, because some clients release locks this way. Then it tries to recreate the lock as its own. Refused:`,
+    );
+    this.#print(`   ${refusal}`);
+    await this.#stillLeads(leader, 'after the deletion');
+    this.#print(`   ${leader.identity} has recreated its lock, and still leads.`);
+  }
+
+  async #freeze(leader: Elector): Promise<void> {
+    const { identity } = leader;
+    // The lock is new, and lockwarden can tell that a renewal is late only once it knows the rhythm.
+    await this.#stillLeads(leader, 'a second time');
+    await this.#stillLeads(leader, 'a third time');
+    leader.pause();
+    const next = await this.#nextRenewal('the frozen leader is replaced', (holder) => holder !== identity);
+    const eventsBefore = leader.events.length;
+    leader.resume();
+    const refusal = await leader.untilRefused(eventsBefore);
+    this.#print(
+      `7. ${identity} is frozen past its lease, and ${next.holder} leads. Then ${identity} resumes, and writes as if it still led. A fence makes the API server refuse that:`,
+    );
+    this.#print(`   ${refusal}`);
+  }
+
+  /** Resolves to the Lease as the leader left it. */
+  async #kill(leader: Elector): Promise<Lease> {
+    await leader.kill();
+    const last = await readLease(this.#options.admin);
+    if (last?.holder === leader.identity) return last;
+    throw failure(`\`${leader.identity}\` did not hold the lock when it was killed`);
+  }
+
+  async #takeover(
+    last: Lease,
+    candidates: readonly Elector[],
+  ): Promise<{ successor: Elector; gapMs: number }> {
+    const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
+    const successor = holderOf(next, candidates);
+    requireNoRefusals(candidates.filter(({ identity }) => identity !== last.holder));
+    return { successor, gapMs: Date.parse(next.acquireTime) - Date.parse(last.renewTime) };
+  }
+
+  async #stillLeads({ identity }: Elector, when: string): Promise<void> {
+    await this.#nextRenewal(`${identity} renews ${when}`, (holder) => {
+      if (holder === identity) return true;
+      throw failure(`\`${holder}\` holds the lock, not \`${identity}\``);
+    });
+  }
+
+  /** Resolves to the Lease once an expected holder has renewed it after this call. */
+  #nextRenewal(what: string, isExpected: (holder: string) => boolean = () => true): Promise<Lease> {
+    const { admin, signal } = this.#options;
+    let previous: Lease | null = null;
+    const poll = async (): Promise<Lease | null> => {
+      const lease = await readLease(admin);
+      if (lease === null || lease.holder === '' || !isExpected(lease.holder)) return null;
+      const isRenewal = previous?.holder === lease.holder && previous.renewTime !== lease.renewTime;
+      previous = lease;
+      return isRenewal ? lease : null;
+    };
+    return until(poll, { what, timeoutMs: renewalTimeoutMs, signal });
+  }
+
+  #print(line: string): void {
+    this.#options.print(line);
+  }
+}
+
+async function readLease(client: KubeClient): Promise<Lease | null> {
+  const found = await client.request({ method: 'GET', path: `${leases}/${lock}` }).catch(nullIf('not-found'));
+  if (found === null) return null;
+  const field = (name: string): string => textAt(found.body, 'spec', name);
+  return {
+    holder: field('holderIdentity'),
+    acquireTime: field('acquireTime'),
+    renewTime: field('renewTime'),
+  };
+}
+
+function creation(holder: string, nowMs: number): KubeRequest {
+  const spec = { ...acquiredBy(holder, nowMs), leaseDurationSeconds: durations.leaseDurationMs / 1_000 };
+  return { method: 'POST', path: leases, body: { metadata: { name: lock }, spec } };
+}
+
+/** Replaces the holder without a precondition, as a client with a bug does. */
+function theft(holder: string, nowMs: number): KubeRequest {
+  const body = { spec: acquiredBy(holder, nowMs) };
+  return { method: 'PATCH', path: `${leases}/${lock}`, contentType: 'application/merge-patch+json', body };
+}
+
+function acquiredBy(holderIdentity: string, nowMs: number): object {
+  return { holderIdentity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) };
+}
+
+function holderOf({ holder }: Lease, candidates: readonly Elector[]): Elector {
+  const found = candidates.find(({ identity }) => identity === holder);
+  if (found === undefined) throw failure(`\`${holder}\` has taken the lock, but is not a candidate`);
+  return found;
+}
+
+/** Requires that lockwarden refuses `write` for `reason`, and returns the message. */
+async function requireRefusal(reason: Reason, client: KubeClient, write: KubeRequest): Promise<string> {
+  try {
+    await client.request(write);
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    if (error.kind === 'forbidden' && error.message.includes(` ${reason},`)) return error.message;
+    throw failure(`a write should have been refused as ${reason}, but failed with: ${error.message}`);
+  }
+  throw failure(`the API server accepted a write that should have been refused as ${reason}`);
+}
+
+/** Candidates report every failed write. A refusal by lockwarden contains `denied the request`. */
+function requireNoRefusals(candidates: readonly Elector[]): void {
+  for (const { identity, events } of candidates) {
+    const denied = events.find(({ error = '' }) => error.includes('denied the request'));
+    if (denied !== undefined) throw failure(`\`${identity}\` was refused: ${denied.error ?? ''}`);
+  }
+}
+
+function failure(message: string): LockwardenError {
+  return new LockwardenError('ScenarioFailed', message);
+}

@@ -1,0 +1,48 @@
+/** A lock without lease semantics, with the state of its holders' pods. Pure. */
+import type { LockRef, LockState } from '../lock.ts';
+import { leaselessRemedy, type Leaseless, type LeaselessHolder, type PodEnd } from './leaseless.ts';
+
+interface HoldingPod {
+  readonly namespace: string;
+  readonly name: string;
+  /** `judged`: a replica saw the pod take the lock. `identity`: the lock names it. */
+  readonly told: 'judged' | 'identity';
+  readonly state: 'runs' | 'gone' | 'unknown';
+}
+
+export interface FoundHolder extends LeaselessHolder {
+  /** Null if nothing names a pod. */
+  readonly pod: HoldingPod | null;
+  /** Null if that pod runs, or its state is not known. */
+  readonly end: PodEnd | null;
+}
+
+export interface LeaselessLock extends Leaseless {
+  readonly lock: LockRef;
+  readonly state: LockState;
+  readonly holders: readonly FoundHolder[];
+}
+
+/** A holder whose pod has ended. The texts are printable, because the API server restricts the names and keys in them. */
+export interface Abandonment {
+  readonly pod: HoldingPod;
+  readonly end: PodEnd;
+  /** A clause in lower case. */
+  readonly evidence: string;
+  readonly remedy: string;
+}
+
+const endings: Readonly<Record<PodEnd, string>> = {
+  deleted: 'is gone',
+  finished: 'has ended',
+  stopped: 'has no container that runs',
+};
+
+export function abandonmentsOf({ lock, program, holders }: LeaselessLock): readonly Abandonment[] {
+  return holders.flatMap(({ identity, role, pod, end }) => {
+    if (pod === null || end === null) return [];
+    const held = role === null ? 'it' : `its role ${role}`;
+    const evidence = `the pod ${pod.namespace}/${pod.name} holds ${held}, and ${endings[end]}`;
+    return { pod, end, evidence, remedy: leaselessRemedy(program, { lock, identity, pod, end }) };
+  });
+}

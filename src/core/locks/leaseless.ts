@@ -1,0 +1,196 @@
+/**
+ * The kinds of lock without lease semantics. They promise no time, so there is nothing to enforce, and only commands read them. Anybody who
+ * may write an object can make it look like one of these, so no decision depends on this table.
+ */
+import type { LockKind, LockRef } from '../lock.ts';
+import { carriesRecord } from './annotation.ts';
+import { at, fieldsOf, listAt, objectAt, textAt } from './json.ts';
+
+/** The texts come from the object, so escape them before they are shown. */
+export interface LeaselessHolder {
+  readonly identity: string;
+  /** One ConfigMap may hold several elections. Null if the object has only one. */
+  readonly role: string | null;
+  /** The holder's pod in the lock's namespace, if the program goes by the names of pods. */
+  readonly podName: string | null;
+}
+
+export interface Leaseless {
+  readonly program: LeaselessProgram;
+  /** Empty if the lock is free. */
+  readonly holders: readonly LeaselessHolder[];
+}
+
+/** `deleted`: the pod is gone. `finished`: it has failed, as after an eviction, or succeeded. `stopped`: none of its containers runs. */
+export type PodEnd = 'deleted' | 'finished' | 'stopped';
+
+export interface EndedHolder {
+  readonly lock: LockRef;
+  readonly identity: string;
+  readonly pod: { readonly namespace: string; readonly name: string };
+  readonly end: PodEnd;
+}
+
+interface LeaselessKind {
+  readonly kind: LockKind;
+  /** Reads only metadata, because ConfigMaps are listed without their data. */
+  readonly resembles: (object: unknown) => boolean;
+  /** Reads the whole object. Null if it is no such lock after all. */
+  readonly holdersOf: (object: unknown) => readonly LeaselessHolder[] | null;
+  /** How the lock gets its next holder after the pod of the last one has ended. */
+  readonly remedy: (holder: EndedHolder) => string;
+}
+
+const leaselessKinds = {
+  // SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (ConfigMapLeaseResourceManager.java)
+  'Apache Camel': {
+    ...inData('leader.pod.', { provider: 'camel', kind: 'locks' }),
+    remedy: ({ lock }) =>
+      `Another pod takes it within seconds if it is ready. Look for one: kubectl -n ${lock.namespace} get pods`,
+  },
+  // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes/tree/v3.3.0/spring-cloud-kubernetes-commons (LeadershipController.java)
+  'Spring Cloud Kubernetes': {
+    ...inData('leader.id.', { provider: 'spring-cloud-kubernetes', kind: 'leaders' }),
+    remedy: ({ lock }) =>
+      `Another pod takes it within spring.cloud.kubernetes.leader.update-period (60 s by default), so shorten that. If none does, look for one that is ready: kubectl -n ${lock.namespace} get pods`,
+  },
+  // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
+  'operator-lib': {
+    kind: 'ConfigMap',
+    // A pod may own an empty ConfigMap for other reasons. The SDK's projects call theirs `OPERATOR-lock`.
+    resembles: (object) =>
+      ownerPodOf(object) !== null &&
+      /lock|leader/.test(textAt(object, 'metadata', 'name')) &&
+      dataKeysOf(object).length === 0,
+    holdersOf: (object) => {
+      const name = ownerPodOf(object);
+      return name === null ? null : [podHolder(name, null)];
+    },
+    remedy: ({ lock, pod, end }) =>
+      end === 'deleted'
+        ? `The garbage collector frees it. If it does not: kubectl -n ${lock.namespace} delete configmap ${lock.name}`
+        : `No other pod can lead while that pod exists: kubectl -n ${pod.namespace} delete pod ${pod.name}`,
+  },
+  // The acquire time is a heartbeat, and only the candidates' configuration says how long it counts.
+  // SOURCE: https://github.com/apache/pekko-management/tree/v1.1.1/lease-kubernetes (NativeKubernetesApiImpl.scala, reference.conf)
+  'Pekko or Akka': {
+    kind: 'Lease',
+    resembles: (object) =>
+      managersOf(object).some((manager) => /^(pekko|akka)-http$/.test(manager)) || isHeldByAddress(object),
+    holdersOf: holderOfLease,
+    remedy: ({ lock }) =>
+      `Another node takes it after its heartbeat-timeout (120 s by default). If none does, look for one that runs: kubectl -n ${lock.namespace} get pods`,
+  },
+  // SOURCE: https://github.com/opentofu/opentofu/blob/main/internal/backend/remote-state/kubernetes/client.go
+  'Terraform or OpenTofu': {
+    kind: 'Lease',
+    resembles: (object) => hasLabels(object, { tfstate: 'true' }),
+    holdersOf: holderOfLease,
+    remedy: ({ identity }) =>
+      `The lock never runs out. Make sure that the run has stopped, and free it with terraform or tofu: force-unlock ${/^[-0-9a-f]{36}$/.test(identity) ? identity : 'LOCK_ID'}`,
+  },
+} as const satisfies Readonly<Record<string, LeaselessKind>>;
+
+export type LeaselessProgram = keyof typeof leaselessKinds;
+
+const programs = Object.keys(leaselessKinds) as readonly LeaselessProgram[];
+
+/** Whether the metadata of a ConfigMap makes it worth reading its data. */
+export function mayBeLeaseless(kind: LockKind, object: unknown): boolean {
+  return resembled(kind, object).length > 0;
+}
+
+/** Reads a whole object. Null if it is none of these locks. Never throws. */
+export function leaselessOf(kind: LockKind, object: unknown): Leaseless | null {
+  for (const program of resembled(kind, object)) {
+    const holders = leaselessKinds[program].holdersOf(object);
+    if (holders !== null) return { program, holders };
+  }
+  return null;
+}
+
+/** One or two sentences. They contain no text of the lock's writers but names of objects. */
+export function leaselessRemedy(program: LeaselessProgram, holder: EndedHolder): string {
+  return leaselessKinds[program].remedy(holder);
+}
+
+/** @param pod null if it does not exist */
+export function endOfPod(pod: unknown): PodEnd | null {
+  if (pod === null) return 'deleted';
+  if (['Succeeded', 'Failed'].includes(textAt(pod, 'status', 'phase'))) return 'finished';
+  const statuses = listAt(pod, 'status', 'containerStatuses');
+  const hasStopped = (status: unknown): boolean =>
+    at(status, 'state', 'running') === undefined &&
+    (at(status, 'state', 'terminated') ?? at(status, 'lastState', 'terminated')) !== undefined;
+  return statuses.length > 0 && statuses.every(hasStopped) ? 'stopped' : null;
+}
+
+function resembled(kind: LockKind, object: unknown): readonly LeaselessProgram[] {
+  const hasLease =
+    kind === 'Lease'
+      ? fieldsOf(fieldsOf(object)['spec'])['leaseDurationSeconds'] != null
+      : carriesRecord(object);
+  if (hasLease) return [];
+  return programs.filter(
+    (each) => leaselessKinds[each].kind === kind && leaselessKinds[each].resembles(object),
+  );
+}
+
+/** A ConfigMap whose data maps `PREFIX.ROLE` to the name of a pod. If somebody else created it, it has the default name in place of the labels. */
+function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<LeaselessKind, 'remedy'> {
+  return {
+    kind: 'ConfigMap',
+    resembles: (object) =>
+      hasLabels(object, labels) ||
+      (textAt(object, 'metadata', 'name') === 'leaders' &&
+        dataKeysOf(object).some((key) => key.startsWith(prefix))),
+    holdersOf: (object) => {
+      const holders = Object.keys(objectAt(object, 'data'))
+        .filter((key) => key.startsWith(prefix) && textAt(object, 'data', key) !== '')
+        .map((key) => podHolder(textAt(object, 'data', key), key.slice(prefix.length)));
+      return holders.length > 0 || hasLabels(object, labels) ? holders : null;
+    },
+  };
+}
+
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
+const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
+
+function podHolder(identity: string, role: string | null): LeaselessHolder {
+  return { identity, role, podName: objectName.test(identity) ? identity : null };
+}
+
+function holderOfLease(object: unknown): readonly LeaselessHolder[] {
+  const identity = textAt(object, 'spec', 'holderIdentity');
+  return identity === '' ? [] : [{ identity, role: null, podName: null }];
+}
+
+function ownerPodOf(object: unknown): string | null {
+  const [owner, ...others] = listAt(object, 'metadata', 'ownerReferences');
+  const isPod = textAt(owner, 'apiVersion') === 'v1' && textAt(owner, 'kind') === 'Pod';
+  return isPod && others.length === 0 ? textAt(owner, 'name') : null;
+}
+
+/** `managedFields` names the keys, so they are known without the data. */
+function dataKeysOf(object: unknown): readonly string[] {
+  return ['data', 'binaryData'].flatMap((field) => [
+    ...Object.keys(objectAt(object, field)),
+    ...listAt(object, 'metadata', 'managedFields')
+      .flatMap((entry) => Object.keys(objectAt(entry, 'fieldsV1', `f:${field}`)))
+      .flatMap((key) => (key.startsWith('f:') ? key.slice('f:'.length) : [])),
+  ]);
+}
+
+/** A cluster singleton goes by `SYSTEM@HOST:PORT`. That tells if its user agent was changed. */
+function isHeldByAddress(object: unknown): boolean {
+  const isAddress = /^[-\w]+@[^@]+:\d+$/.test(textAt(object, 'spec', 'holderIdentity'));
+  return isAddress && at(object, 'spec', 'acquireTime') != null && at(object, 'spec', 'renewTime') == null;
+}
+
+function managersOf(object: unknown): readonly string[] {
+  return listAt(object, 'metadata', 'managedFields').map((entry) => textAt(entry, 'manager'));
+}
+
+function hasLabels(object: unknown, labels: Readonly<Record<string, string>>): boolean {
+  return Object.entries(labels).every(([key, value]) => textAt(object, 'metadata', 'labels', key) === value);
+}

@@ -1,0 +1,86 @@
+/** Locks as objects, read and written as client-go does. */
+import type { LockKind, LockRef } from '../lock.ts';
+import { leaderAnnotation } from './annotation.ts';
+import { at, isObject, objectAt, parseJson, textAt, type JsonObject } from './json.ts';
+import { microTime, secondTime } from './recorded-time.ts';
+
+/** The API group, version and resource of each lock kind. */
+export const kinds: Readonly<Record<LockKind, { group: string; version: string; resource: string }>> = {
+  Lease: { group: 'coordination.k8s.io', version: 'v1', resource: 'leases' },
+  ConfigMap: { group: '', version: 'v1', resource: 'configmaps' },
+  Endpoints: { group: '', version: 'v1', resource: 'endpoints' },
+};
+
+/** `coordination.k8s.io/v1`, `v1`. */
+export function apiVersionOf(kind: LockKind): string {
+  const { group, version } = kinds[kind];
+  return group === '' ? version : `${group}/${version}`;
+}
+
+/** An election record as a client sees it. An empty holder means that the lock is free. */
+export interface ClientRecord {
+  readonly holder: string;
+  readonly leaseDurationMs: number;
+  readonly transitions: number;
+  /** Exactly as stored. Without this key, a write sets the current time. */
+  readonly acquireTime?: unknown;
+}
+
+/** LIMIT: the lease duration that client-go writes when it releases a lock. */
+const releasedLeaseMs = 1_000;
+
+/** A new lock object. Its record is empty if `record` is null. */
+export function newLock(lock: LockRef, record: ClientRecord | null, nowMs: number): JsonObject {
+  const { kind, namespace, name } = lock;
+  const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
+  return record === null ? withRecord(kind, bare, {}) : changedLock(kind, bare, record, nowMs);
+}
+
+/** The fields are in client-go's order, because clients compare annotation records byte for byte. */
+export function changedLock(
+  kind: LockKind,
+  old: JsonObject,
+  record: ClientRecord,
+  nowMs: number,
+): JsonObject {
+  const now = kind === 'Lease' ? microTime(nowMs) : secondTime(nowMs);
+  return withRecord(kind, old, {
+    holderIdentity: record.holder,
+    leaseDurationSeconds: record.leaseDurationMs / 1_000,
+    acquireTime: 'acquireTime' in record ? record.acquireTime : now,
+    renewTime: now,
+    [transitionsKey(kind)]: record.transitions,
+  });
+}
+
+/** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
+export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): JsonObject {
+  const transitions = storedRecordOf(kind, old)?.transitions ?? 0;
+  return changedLock(kind, old, { holder: '', leaseDurationMs: releasedLeaseMs, transitions }, nowMs);
+}
+
+/** The record in an object; null if it is missing or unreadable. */
+export function storedRecordOf(kind: LockKind, object: JsonObject): ClientRecord | null {
+  const annotation = textAt(object, 'metadata', 'annotations', leaderAnnotation);
+  const record = kind === 'Lease' ? at(object, 'spec') : parseJson(annotation);
+  if (!isObject(record)) return null;
+  const seconds = record['leaseDurationSeconds'];
+  const transitions = record[transitionsKey(kind)];
+  return {
+    holder: textAt(record, 'holderIdentity'),
+    leaseDurationMs: typeof seconds === 'number' ? seconds * 1_000 : 0,
+    acquireTime: record['acquireTime'],
+    transitions: typeof transitions === 'number' ? transitions : 0,
+  };
+}
+
+function transitionsKey(kind: LockKind): string {
+  return kind === 'Lease' ? 'leaseTransitions' : 'leaderTransitions';
+}
+
+function withRecord(kind: LockKind, object: JsonObject, record: JsonObject): JsonObject {
+  if (kind === 'Lease') return { ...object, spec: { ...objectAt(object, 'spec'), ...record } };
+  const metadata = objectAt(object, 'metadata');
+  const annotations = { ...objectAt(metadata, 'annotations'), [leaderAnnotation]: JSON.stringify(record) };
+  return { ...object, metadata: { ...metadata, annotations } };
+}

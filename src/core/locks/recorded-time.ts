@@ -1,0 +1,101 @@
+/**
+ * Parses the times that clients write into locks. A time without an offset is ambiguous; the official Python client writes its local time
+ * that way. It can still be compared for equality, which is enough to detect a renewal.
+ */
+import type { RecordedTime } from '../lock.ts';
+import { serverMs, type ServerMs } from '../time.ts';
+
+/** SOURCE: https://www.rfc-editor.org/rfc/rfc3339#section-5.6, with the space and the missing offset of other writers. */
+const timePattern = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(?:[.,]\d{1,12})?(?:[Zz]|[+-]\d\d:?\d\d)?$/;
+/** The index after the seconds, at which a fraction or an offset begins. */
+const secondEnd = 19;
+
+/** Go's zero time, which its clients write for "never". */
+const zeroTime = /^0001-01-01[Tt ]00:00:00(?:\.0+)?[Zz]$/;
+
+/** Reads a recorded time; null for an absent, empty or zero one. Anything else is kept, if only as text. */
+export function readRecordedTime(value: unknown, known?: RecordedTime | null): RecordedTime | null {
+  if (known != null && value === known.raw) return known;
+  if (typeof value !== 'string' || value === '') return null;
+  return zeroTime.test(value) ? null : { raw: value, at: instantOf(value) };
+}
+
+/**
+ * Parses a time. Null if it is invalid or has no offset. Digits are read in place because this runs six times per review, and capture
+ * groups take four times as long (550 ns instead of 130 ns).
+ */
+export function instantOf(text: string): ServerMs | null {
+  if (!timePattern.test(text)) return null;
+  const fractionEnd = fractionEndOf(text);
+  if (fractionEnd === text.length) return null;
+  const year = digits(text, 0, 4);
+  const month = digits(text, 5, 7);
+  const day = digits(text, 8, 10);
+  const hour = digits(text, 11, 13);
+  const minute = digits(text, 14, 16);
+  const second = digits(text, 17, secondEnd);
+  const isDay = month >= 1 && month <= 12 && day >= 1 && day <= daysIn(year, month);
+  if (!isDay || hour > 23 || minute > 59 || second > 59) return null;
+  const ms = millisecondsIn(text, fractionEnd);
+  const utc = Date.UTC(year + cycleYears, month - 1, day, hour, minute, second, ms) - cycleMs;
+  return serverMs(utc - offsetMs(text.slice(fractionEnd)));
+}
+
+/** Date.UTC maps years below 100 to the 20th century. To avoid that, years are shifted by one full calendar cycle. */
+const cycleYears = 400;
+const cycleMs = Date.UTC(2000 + cycleYears, 0) - Date.UTC(2000, 0);
+
+/** Parses the decimal digits from `start` up to, but excluding, `end`. */
+function digits(text: string, start: number, end: number): number {
+  let number = 0;
+  for (let at = start; at < end; at += 1) number = number * 10 + digitAt(text, at);
+  return number;
+}
+
+function digitAt(text: string, at: number): number {
+  return text.charCodeAt(at) - zero;
+}
+
+const zero = '0'.charCodeAt(0);
+
+function fractionEndOf(text: string): number {
+  const hasFraction = text[secondEnd] === '.' || text[secondEnd] === ',';
+  let end = hasFraction ? secondEnd + 1 : secondEnd;
+  while (hasFraction && digitAt(text, end) >= 0 && digitAt(text, end) <= 9) end += 1;
+  return end;
+}
+
+/** Truncates the fraction to milliseconds. */
+function millisecondsIn(text: string, fractionEnd: number): number {
+  let ms = 0;
+  for (let at = secondEnd + 1; at <= secondEnd + 3; at += 1)
+    ms = ms * 10 + (at < fractionEnd ? digitAt(text, at) : 0);
+  return ms;
+}
+
+function daysIn(year: number, month: number): number {
+  if (month !== 2) return month === 4 || month === 6 || month === 9 || month === 11 ? 30 : 31;
+  return year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0) ? 29 : 28;
+}
+
+function offsetMs(offset: string): number {
+  if (offset === 'Z' || offset === 'z') return 0;
+  const digits = offset.replace(':', '');
+  const minutes = Number(digits.slice(1, 3)) * 60 + Number(digits.slice(3, 5));
+  return (offset.startsWith('-') ? -minutes : minutes) * 60_000;
+}
+
+/**
+ * `ms` (since the Unix epoch) as a MicroTime, which Leases and Events hold.
+ *
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go: six digits, neither
+ * more nor fewer; anything else is answered with 400.
+ */
+export function microTime(ms: number): string {
+  return new Date(ms).toISOString().replace('Z', '000Z');
+}
+
+/** Formats `ms` in whole seconds, as used in metadata, conditions and annotation records. */
+export function secondTime(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 19)}Z`;
+}

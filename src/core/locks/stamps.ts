@@ -1,0 +1,66 @@
+/**
+ * Reads the parts of `metadata.managedFields` that serve as evidence.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
+ */
+import { stampEntriesMax, type StampEntry, type Stamps } from '../lock.ts';
+import { asText, fieldsOf, follow, isObject, listAt } from './json.ts';
+import { instantOf } from './recorded-time.ts';
+
+/** The paths of the renew time and the holder in an entry's `fieldsV1`. */
+export interface OwnedFields {
+  readonly renewTime: readonly string[];
+  readonly holder: readonly string[];
+}
+
+/** Never throws. An entry that is not an object is counted, but has no time and owns nothing. */
+export function readStamps(managedFields: unknown, fields: OwnedFields): Stamps {
+  const list = listAt(managedFields);
+  const kept = list.length <= stampEntriesMax ? list : ownersFirst(list, fields).slice(0, stampEntriesMax);
+  return {
+    entries: kept.map((entry) => readEntry(entry, fields)),
+    count: list.length,
+  };
+}
+
+/** The API server sorts entries from old to new, so the evidence is at the end of a long list. */
+function ownersFirst(list: readonly unknown[], fields: OwnedFields): readonly unknown[] {
+  const owns = (entry: unknown, path: readonly string[]): boolean =>
+    isObject(follow(entry, ['fieldsV1', ...path]));
+  const isOwner = (entry: unknown): boolean => owns(entry, fields.renewTime) || owns(entry, fields.holder);
+  return [...list.filter(isOwner), ...list.filter((entry) => !isOwner(entry))];
+}
+
+type Writer = Readonly<Record<'key' | 'manager' | 'operation' | 'version' | 'subresource', string>>;
+
+/** LIMIT: a cluster has a few programs that write locks. The API server allows 128 bytes for a manager; a file may have anything. */
+const [writersMax, keyLengthMax] = [1_024, 256];
+/** By manager. All locks of a program share its strings, and a renewal need not compose the key again. */
+const writers = new Map<string, Writer>();
+
+function writerOf(manager: string, operation: string, version: string, subresource: string): Writer {
+  const known = writers.get(manager);
+  if (known?.operation === operation && known.version === version && known.subresource === subresource)
+    return known;
+  const key = JSON.stringify([manager, operation, version, subresource]);
+  const writer = { key, manager, operation, version, subresource };
+  if (writers.size >= writersMax) writers.clear();
+  if (key.length <= keyLengthMax) writers.set(manager, writer);
+  return writer;
+}
+
+function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
+  const { manager, operation, apiVersion, subresource, time, fieldsV1: owned } = fieldsOf(entry);
+  // An applier keeps its entry whatever version it applies in; an updater has one for each version.
+  // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go (BuildManagerIdentifier)
+  const version = operation === 'Apply' ? '' : asText(apiVersion);
+  const writer = writerOf(asText(manager), asText(operation), version, asText(subresource));
+  const read = {
+    key: writer.key,
+    manager: writer.manager,
+    at: instantOf(asText(time)),
+    ownsRenewTime: isObject(follow(owned, fields.renewTime)),
+    ownsHolder: isObject(follow(owned, fields.holder)),
+  };
+  const ownsMetadata = fields.holder[0] === 'f:spec' && isObject(fieldsOf(owned)['f:metadata']);
+  return ownsMetadata ? { ...read, ownsMetadata } : read;
+}

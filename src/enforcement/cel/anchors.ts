@@ -1,0 +1,38 @@
+/**
+ * Anchors: admission policies that match nothing and have a Lease for their parameter.
+ *
+ * An API server watches Leases only while some policy has them as its parameter. Once the last such policy is deleted, it may evaluate
+ * later policies against stale Leases until it restarts (kubernetes#130887). Validating and mutating policies share that watch, so there is
+ * an anchor of each type to keep it running. lockwarden never deletes anchors.
+ */
+import type { JsonObject } from '../../core/locks/json.ts';
+import { retainedAnnotations } from '../../policy/retained.ts';
+import { admissionBinding, admissionPolicy, leaseKind, leaseRef, metadataOf } from './admission-objects.ts';
+
+export const anchorName = 'lockwarden-anchor';
+
+const noResource = {
+  apiGroups: ['lockwarden.dev'],
+  apiVersions: ['v1alpha1'],
+  operations: ['CREATE'],
+  resources: ['anchors'],
+  scope: '*',
+};
+
+const doNothing = {
+  Validating: { validations: [{ expression: 'true' }] },
+  Mutating: {
+    reinvocationPolicy: 'Never',
+    mutations: [{ patchType: 'ApplyConfiguration', applyConfiguration: { expression: 'Object{}' } }],
+  },
+};
+
+/** The policy of a type, and its binding. LIMIT: API servers before Kubernetes 1.36 have no mutating ones. */
+export function anchorObjects(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
+  const metadata = { ...metadataOf('anchor', anchorName), annotations: retainedAnnotations };
+  const matchConstraints = { matchPolicy: 'Equivalent', resourceRules: [noResource] };
+  const policy = { paramKind: leaseKind, matchConstraints, ...doNothing[type] };
+  const actions = type === 'Validating' ? { validationActions: ['Deny'] } : {};
+  const binding = { policyName: anchorName, ...actions, paramRef: leaseRef('default', anchorName) };
+  return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
+}

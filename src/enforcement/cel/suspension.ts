@@ -1,0 +1,47 @@
+/**
+ * How an API server knows that lockwarden is suspended, without lockwarden's help (docs/decisions/0014-suspension.md).
+ *
+ * A suspension is a RoleBinding in lockwarden's namespace. It grants a permission that means nothing else, to a ServiceAccount that does not
+ * exist. Webhook entries and admission policies ask the API server's authorizer for that permission, just before they would refuse.
+ */
+import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { apiGroup } from '../../policy/api.ts';
+import { any, literal } from './cel.ts';
+
+/** The name of the Role, its binding, and the ServiceAccount in it. */
+export const suspensionName = 'lockwarden-suspended';
+
+export const suspensionRule = { apiGroups: [apiGroup], resources: ['suspensions'], verbs: ['use'] } as const;
+
+/**
+ * Whether lockwarden is suspended, in CEL. RBAC names the binding as its reason. Without that test, a cluster that allows everything to all
+ * ServiceAccounts would always be suspended.
+ * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
+ */
+export function isSuspendedIn(ownNamespace: string): string {
+  const [namespace, name] = [literal(ownNamespace), literal(suspensionName)];
+  const resource = `group(${literal(apiGroup)}).resource(${literal(suspensionRule.resources[0])}).namespace(${namespace})`;
+  const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${literal(suspensionRule.verbs[0])})`;
+  return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
+}
+
+/** The admission policy, refusing nothing during a suspension. Any other object is returned as it is. */
+export function suspendable(object: JsonObject, ownNamespace: string): JsonObject {
+  const spec = objectAt(object, 'spec');
+  const validations = listAt(spec, 'validations').map((each) => ({
+    ...objectAt(each),
+    expression: any(textAt(each, 'expression'), 'variables.isSuspended'),
+  }));
+  if (validations.length === 0) return object;
+  // Variables are evaluated on demand, so a write that passes anyway costs no authorization.
+  const isSuspended = { name: 'isSuspended', expression: isSuspendedIn(ownNamespace) };
+  return {
+    ...object,
+    spec: { ...spec, variables: [...listAt(spec, 'variables'), isSuspended], validations },
+  };
+}
+
+/** Whether a stored admission policy or webhook entry takes notice of a suspension. Those of earlier releases do not. */
+export function isSuspendable(object: unknown): boolean {
+  return JSON.stringify(object).includes(literal(suspensionName));
+}

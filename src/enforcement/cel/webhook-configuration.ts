@@ -1,0 +1,207 @@
+/** Builds the desired ValidatingWebhookConfiguration. */
+import type { Enforcement } from '../../core/reasons.ts';
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { apiGroup, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
+import { enforcementLabel, labelledEnforcement } from '../../policy/built-in.ts';
+import type { CallClass, NamespaceClasses } from '../../policy/classes.ts';
+import { apiVersion, ownLabels, selectNamespaces } from './admission-objects.ts';
+import {
+  canaryConditions,
+  lockConditions,
+  probeCondition,
+  type ConditionName,
+  type NotALock,
+} from './match-conditions.ts';
+import { isSuspendable } from './suspension.ts';
+
+export const configurationName = 'lockwarden';
+export const configurationsPath = `/apis/${apiVersion}/validatingwebhookconfigurations`;
+export const configurationPath = `${configurationsPath}/${configurationName}`;
+export const canaryEntryName = 'canary.lockwarden.dev';
+/** The entry that shows why calls fail, if the canary's own fails open. */
+export const causeEntryName = 'canary-cause.lockwarden.dev';
+
+const flagLabel = 'lockwarden.dev/enforcement-flag';
+
+/** The `--enforcement` of the leader that wrote a configuration. Earlier releases have neither the flag nor its label. */
+export function enforcementFlagOf(configuration: JsonObject | null): Enforcement {
+  return labelledEnforcement({
+    [enforcementLabel]: textAt(configuration, 'metadata', 'labels', flagLabel) || 'Deny',
+  });
+}
+
+/** Where the API server finds lockwarden. */
+export type WebhookAddress =
+  | { readonly kind: 'url'; readonly url: string }
+  | {
+      readonly kind: 'service';
+      readonly namespace: string;
+      readonly name: string;
+      readonly port: number;
+      readonly path: string;
+    };
+
+export interface CallClasses extends NamespaceClasses {
+  /** Applies to namespaces in neither list. Their failure policy is always `Ignore`. */
+  readonly renewals: 'skip' | 'inspect';
+}
+
+export interface ConfigurationOptions {
+  readonly address: WebhookAddress;
+  /** The CAs for lockwarden's serving certificate, as PEM text. */
+  readonly caBundle: string;
+  readonly leases: CallClasses;
+  /** ConfigMaps and Endpoints. */
+  readonly records: CallClasses;
+  /** lockwarden's own namespace. The canary is the only lock that is sent from there. */
+  readonly ownNamespace: string;
+  readonly notLocks: readonly NotALock[];
+  /** Whether LockFences are reviewed like policies. */
+  readonly reviewsFences?: boolean;
+  /** Whether the canary's entry fails open, so that no entry for Leases fails closed unless a policy asks for it. */
+  readonly canaryFailsOpen?: boolean;
+  /** Version of lockwarden, as a label, or none. */
+  readonly version?: string;
+  /** The value of `--enforcement`, as a label, so that commands can read it. */
+  readonly enforcement?: Enforcement;
+}
+
+/** A ValidatingWebhookConfiguration with every field that the API server would fill in written out. */
+export interface WebhookConfiguration {
+  readonly apiVersion: 'admissionregistration.k8s.io/v1';
+  readonly kind: 'ValidatingWebhookConfiguration';
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
+  readonly webhooks: readonly JsonObject[];
+}
+
+/**
+ * LIMIT: client-go gives a renewal five seconds. Two seconds for a webhook that does not answer leave three for a second
+ * attempt; ten, the default, have cost whole control planes their leaders.
+ * SOURCE: https://github.com/kubernetes/kubernetes/issues/90217
+ */
+const timeoutSeconds = 2;
+
+const rules = {
+  leases: ruleFor('coordination.k8s.io', ['leases']),
+  records: ruleFor('', ['configmaps', 'endpoints']),
+};
+
+/** Equal options give equal configurations. */
+export function desiredConfiguration(options: ConfigurationOptions): WebhookConfiguration {
+  const { version, enforcement } = options;
+  const labels = {
+    ...ownLabels,
+    ...(version !== undefined && { 'app.kubernetes.io/version': version }),
+    ...(enforcement !== undefined && { [flagLabel]: enforcement }),
+  };
+  const forLocks = [...lockEntries('leases', options), ...lockEntries('records', options)];
+  return {
+    apiVersion,
+    kind: 'ValidatingWebhookConfiguration',
+    metadata: { name: configurationName, labels },
+    webhooks: [...forLocks, policiesEntry(options), ...canaryEntries(options)],
+  };
+}
+
+function lockEntries(group: keyof typeof rules, options: ConfigurationOptions): readonly JsonObject[] {
+  const entry = (prefix: string, condition: ConditionName, namespaceSelector: JsonObject): JsonObject => ({
+    name: `${prefix}${group}.lockwarden.dev`,
+    ...commonFields(options),
+    rules: [rules[group]],
+    matchConditions: lockConditions(group, condition, options.notLocks, options.ownNamespace),
+    namespaceSelector,
+    failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
+  });
+  const { renewals, unguarded, special } = options[group];
+  const listed = new Set([...unguarded, ...special.flatMap(({ namespaces }) => namespaces)]);
+  const others = selectNamespaces('NotIn', [...listed].sort());
+  const entries = [entry('', renewals === 'inspect' ? 'a-lock' : 'not-a-plain-renewal', others)];
+  for (const callClass of special)
+    for (const [prefix, condition] of Object.entries(conditionsOf(callClass)))
+      entries.push(entry(prefix, condition, selectNamespaces('In', callClass.namespaces.toSorted())));
+  return entries;
+}
+
+/**
+ * The conditions of a class's entries, by name prefix.
+ *
+ * INVARIANT: a fail-closed entry never receives renewals, or updates of objects whose renewals cannot be recognised: an outage of
+ * lockwarden must not cost a healthy leader its lock. Nor does it receive writes by system controllers: deleting a namespace must not wait.
+ */
+function conditionsOf({ renewals, failurePolicy }: CallClass): Readonly<Record<string, ConditionName>> {
+  if (failurePolicy === 'Ignore') return { 'inspect.': 'a-lock' };
+  return renewals === 'inspect'
+    ? { 'fail-inspect.': 'fails-closed', 'fail-renewals.': 'fails-open-or-a-plain-renewal' }
+    : { 'fail.': 'fails-closed', 'fail-untracked.': 'fails-open' };
+}
+
+/** The entry that validates policies when they are written. It fails open, so an outage of lockwarden blocks no such write. */
+function policiesEntry(options: ConfigurationOptions): JsonObject {
+  const plurals = [
+    lockPolicy.plural,
+    clusterLockPolicy.plural,
+    ...(options.reviewsFences === true ? ['lockfences'] : []),
+  ];
+  return {
+    name: 'policies.lockwarden.dev',
+    ...commonFields(options),
+    rules: [{ ...ruleFor(apiGroup, plurals), operations: ['CREATE', 'UPDATE'], scope: '*' }],
+    namespaceSelector: {},
+    failurePolicy: 'Ignore',
+  };
+}
+
+/**
+ * The canary's entry has the same address and CA bundle as the others, so its result holds for them too. It fails closed, because the API
+ * server then reports why a call failed. It matches only dry runs on that one Lease.
+ *
+ * Gardener does not hibernate a cluster with a webhook for Leases that fails closed, whatever its selectors. There, the entry that fails
+ * closed is a second one, for dry runs on a ConfigMap.
+ * SOURCE: https://github.com/gardener/gardener/blob/master/pkg/gardenlet/operation/botanist/matchers/matcher.go
+ */
+function canaryEntries(options: ConfigurationOptions): readonly JsonObject[] {
+  const entry = {
+    name: canaryEntryName,
+    ...commonFields(options),
+    rules: [{ ...rules.leases, operations: ['UPDATE'] }],
+    matchConditions: canaryConditions,
+    namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
+    failurePolicy: 'Fail',
+  };
+  const matchConditions = [...canaryConditions, probeCondition(options.ownNamespace)];
+  if (options.canaryFailsOpen !== true) return [{ ...entry, matchConditions }];
+  const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
+  return [
+    { ...entry, matchConditions, failurePolicy: 'Ignore' },
+    { ...entry, name: causeEntryName, rules: [configMaps] },
+  ];
+}
+
+/** Whether a stored configuration has `probeCondition`. That of an earlier release does not. */
+export function revealsSuspension(configuration: JsonObject | null): boolean {
+  const entry = listAt(configuration, 'webhooks').find((each) => textAt(each, 'name') === canaryEntryName);
+  return isSuspendable(listAt(entry, 'matchConditions'));
+}
+
+function commonFields({ address, caBundle }: ConfigurationOptions): JsonObject {
+  return {
+    clientConfig: { ...addressOf(address), caBundle: Buffer.from(caBundle).toString('base64') },
+    matchPolicy: 'Equivalent',
+    objectSelector: {},
+    // Real writes update the lock memory and the log. Dry runs do not.
+    sideEffects: 'NoneOnDryRun',
+    timeoutSeconds,
+    admissionReviewVersions: ['v1'],
+  };
+}
+
+function addressOf(address: WebhookAddress): JsonObject {
+  if (address.kind === 'url') return { url: address.url };
+  const { namespace, name, port, path } = address;
+  return { service: { namespace, name, port, path } };
+}
+
+function ruleFor(apiGroup: string, resources: readonly string[]): JsonObject {
+  const operations = ['CREATE', 'UPDATE', 'DELETE'];
+  return { apiGroups: [apiGroup], apiVersions: ['*'], operations, resources, scope: 'Namespaced' };
+}

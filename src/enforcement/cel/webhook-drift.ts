@@ -1,0 +1,45 @@
+/** Comparing objects of the cluster with those that are wanted: the webhook configuration, and others that lockwarden owns. */
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+
+/** LIMIT: more paths than this mean that nearly everything differs, and are too many for a log line. */
+const pathsMax = 20;
+
+/**
+ * The paths at which `actual` differs from `desired`, at most `pathsMax`; empty when it need not be written.
+ *
+ * lockwarden owns all of `webhooks`. Additions count as drift too, because an extra entry or selector could disable the webhook. Defaults
+ * get no special treatment: the desired entries spell them out. In the metadata, only the desired labels are compared, so others may add
+ * their own.
+ */
+export function drift(actual: unknown, desired: object): readonly string[] {
+  const paths = differences(listAt(actual, 'webhooks'), listAt(desired, 'webhooks'), 'webhooks');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
+}
+
+/** Like `drift`, for an object whose whole `spec` lockwarden owns. `desired` must spell out all non-empty API server defaults. */
+export function specDrift(actual: unknown, desired: JsonObject): readonly string[] {
+  const paths = differences(objectAt(actual, 'spec'), objectAt(desired, 'spec'), 'spec');
+  return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
+}
+
+function labelDrift(actual: unknown, desired: unknown): string[] {
+  return Object.entries(objectAt(desired, 'metadata', 'labels'))
+    .filter(([key, value]) => textAt(actual, 'metadata', 'labels', key) !== value)
+    .map(([key]) => `metadata.labels[${key}]`);
+}
+
+function* differences(actual: unknown, desired: unknown, path: string): Generator<string> {
+  if (Array.isArray(actual) && Array.isArray(desired)) {
+    for (let index = 0; index < Math.max(actual.length, desired.length); index += 1)
+      yield* differences(actual[index], desired[index], `${path}[${index}]`);
+  } else if (isObject(actual) && isObject(desired)) {
+    for (const key of new Set([...Object.keys(desired), ...Object.keys(actual)]))
+      yield* differences(actual[key], desired[key], `${path}.${key}`);
+  } else if (actual !== desired && !(isEmpty(actual) && isEmpty(desired))) yield path;
+}
+
+/** The API server omits an empty list, and may return an empty object that was not sent. */
+function isEmpty(value: unknown): boolean {
+  if (value == null) return true;
+  return Array.isArray(value) ? value.length === 0 : isObject(value) && Object.keys(value).length === 0;
+}

@@ -1,0 +1,199 @@
+/**
+ * Releases the lock of a leader that has died, so that the next one need not wait for the lease to run out.
+ *
+ * While leaders are healthy, this does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for
+ * the next step. `inquiries.ts` finds the evidence that the plan asks for, and `releaser.ts` writes.
+ */
+import { Loop } from '../../api-server/loop.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { tenancyOf } from '../../core/process.ts';
+import { samePair, type Stored } from '../../core/stored.ts';
+import { isKind } from '../../api-server/errors.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import { Fences } from './fences.ts';
+import { Holding, type CoveredLock, type CoveredLocks } from './holding.ts';
+import { Inquiries } from './inquiries.ts';
+import { Obstacles } from './obstacles.ts';
+import { outlookOf, type Outlook } from './outlook.ts';
+import {
+  crowdMin,
+  fellSilentTogether,
+  planRelease,
+  type Evidence,
+  type Silence,
+  type ReleaseStep,
+} from './plan.ts';
+import { Releaser, type ReleaserOptions } from './releaser.ts';
+import { deadlinesOf } from './rhythm.ts';
+import { Surveys } from './surveys.ts';
+
+export interface FailoverOptions extends ReleaserOptions {
+  readonly renewals: CoveredLocks;
+}
+
+/** LIMIT: scanning 10,000 locks takes a fraction of a millisecond. */
+const sweepMs = 100;
+/** LIMIT: after an idle period, a late renewal is noticed within a second. */
+const idleMs = 1_000;
+
+/** Only the leader watches pods and releases locks. Every replica tracks renewals, so a new leader knows their rhythm. */
+export class Failover implements LeaderTask {
+  readonly #options: FailoverOptions;
+  /** The late locks that a fence would allow to release without proof. */
+  readonly #fencedAndLate = new Map<Holding, Silence>();
+  readonly #obstacles: Obstacles;
+  readonly #inquiries: Inquiries;
+  readonly #releaser: Releaser;
+  readonly #surveys: Surveys;
+  readonly #loop: Loop;
+  #isLeading = false;
+
+  constructor(options: FailoverOptions) {
+    const { logger, sleep } = options;
+    const fences = new Fences(options);
+    const obstacles = new Obstacles(options);
+    const logDefect = (err: unknown): void => logger.error({ err }, 'search for dead holders failed');
+    this.#options = options;
+    this.#obstacles = obstacles;
+    this.#surveys = new Surveys({ ...options, fences });
+    this.#releaser = new Releaser(options, { obstacles, fences, plan: (holding) => this.#plan(holding) });
+    this.#inquiries = new Inquiries({
+      ...options,
+      fences,
+      lastWriteAt: () => options.renewals.lastLeaseWriteAt,
+      onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
+      onError: (holding, error) => {
+        if (isKind(error, 'forbidden')) holding.refusal = error.message;
+        else logDefect(error);
+      },
+    });
+    this.#loop = new Loop({ check: () => Promise.resolve(this.#sweep()), onError: logDefect, sleep });
+  }
+
+  async run(term: Term): Promise<void> {
+    this.#isLeading = true;
+    await this.#loop.run(term.signal);
+    this.#isLeading = false;
+    for (const { holding } of this.#options.renewals.covered) holding?.pause();
+    this.#surveys.clear();
+  }
+
+  wake(): void {
+    this.#loop.wake();
+  }
+
+  /** What would happen if the holder of a lock died now; null: nobody holds it. */
+  outlook(lock: LockRef): Outlook | null {
+    const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
+    if (renewed?.holder == null) return null;
+    const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
+    const survey =
+      pod === null ? null : this.#surveys.cached({ lock, holder: renewed.holder, pod }, deadHolder);
+    const hindrances = { obstacle: this.#obstacles.cached(lock), olderKind: this.#options.olderKindOf(lock) };
+    return outlookOf({
+      kind: lock.kind,
+      state: renewed.state,
+      pod,
+      deadHolder,
+      ...hindrances,
+      ...survey,
+    });
+  }
+
+  /** Whether lockwarden is known to lack the right to release a lock. `outlook` starts the check. */
+  lacksRight({ namespace }: LockRef): boolean {
+    return this.#obstacles.lacksRight(namespace);
+  }
+
+  /** Takes the changes that the renewal tracker reports. `before` is null if the lock was unknown or deleted. */
+  changed(covered: CoveredLock, before: Stored | null): void {
+    const { lock, latest, pace, holding } = covered;
+    if (before !== null && latest !== null && samePair(before, latest)) {
+      if (holding === null) return;
+      holding.state = latest.state;
+      if (holding.isExamined) this.#check(holding);
+      return;
+    }
+    if (holding !== null) this.#end(holding);
+    covered.holding = null;
+    if (latest === null) covered.declaration = null;
+    if (pace === null) this.#surveys.forget(lock);
+    else this.#releaser.checkWrite(covered, pace.renewed.state);
+  }
+
+  /** Checks the locks that are due. Returns the delay before the next sweep, in milliseconds. */
+  #sweep(): number {
+    const now = this.#options.clock.monotonicMs();
+    let next = now + idleMs;
+    for (const covered of this.#options.renewals.covered) {
+      const holding = dueAtOf(covered) <= now ? (covered.holding ??= holdingOf(covered)) : null;
+      if (holding !== null) this.#check(holding);
+      next = Math.min(next, dueAtOf(covered));
+    }
+    return Math.max(sweepMs, next - now);
+  }
+
+  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: Holding): ReleaseStep {
+    const { deadHolderFor, holderPodOf, clock } = this.#options;
+    const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
+    return planRelease({ ...known, ...evidence }, clock.monotonicMs());
+  }
+
+  /** Takes the next step for one lock. */
+  #check(holding: Holding): void {
+    if (!this.#isLeading || holding.isSettled) return;
+    const step = this.#plan(holding);
+    if (step.kind === 'expired') {
+      this.#end(holding);
+      // Locks that expired before this replica became leader are not reported.
+      if (holding.isExamined) this.#releaser.notReleased(holding, 'unproven', holding.refusal ?? holding.why);
+    } else if (step.kind === 'wait') {
+      holding.dueAt = step.until;
+      holding.why = step.why;
+      holding.isExamined ||= step.why !== null;
+      this.#inquiries.keep(holding, this.#options.holderPodOf(holding.lock), step.inquiries);
+    } else {
+      // Due at each sweep, until the release is done or no longer wanted.
+      holding.dueAt = 0;
+      if (holding.isRunning('release') || (holding.outdated ?? 0) === holding.state.version) return;
+      holding.why = null;
+      void holding.run('release', (signal) => this.#releaser.release(holding, step.ground, signal));
+    }
+  }
+
+  #takeEvidence(holding: Holding, evidence: Partial<Evidence>): void {
+    if (holding.isSettled) return;
+    holding.evidence = { ...holding.evidence, ...evidence };
+    if (evidence.fencing?.refuses === true) this.#findCrowd(holding);
+    this.#check(holding);
+  }
+
+  /** The mark stays until the lock is renewed, or the last lock of a crowd would be released when the others recover. */
+  #findCrowd(holding: Holding): void {
+    const { rhythm, leaseMs } = holding;
+    const silence = {
+      renewedAt: rhythm.last.shownAt,
+      lateAt: deadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
+    };
+    this.#fencedAndLate.set(holding, silence);
+    const crowd = [...this.#fencedAndLate].filter(([, other]) => fellSilentTogether(silence, other));
+    if (crowd.length < crowdMin) return;
+    for (const [each] of crowd) each.evidence = { ...each.evidence, isInCrowd: true };
+  }
+
+  #end(holding: Holding): void {
+    holding.settle();
+    this.#fencedAndLate.delete(holding);
+  }
+}
+
+function dueAtOf({ holding, pace }: CoveredLock): number {
+  return (holding ?? pace)?.dueAt ?? Infinity;
+}
+
+function holdingOf(covered: CoveredLock): Holding | null {
+  const { pace } = covered;
+  const tenancy = pace && tenancyOf(pace.renewed.state);
+  return pace && tenancy && new Holding(covered, pace, tenancy);
+}

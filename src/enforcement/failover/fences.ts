@@ -1,0 +1,124 @@
+/** Checks whether a fence refuses an old holder's late writes. If so, the lock can be released without proof of its death. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { listPages } from '../../api-server/list.ts';
+import { readPod } from '../../api-server/pod-reports.ts';
+import type { MonotonicClock } from '../../api-server/ports.ts';
+import type { WatchedResource } from '../../api-server/resource.ts';
+import { collectionOf } from '../cel/admission-paths.ts';
+import type { PodRef } from '../../core/facts.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { fenceSelector, installedFences, refusesPod, type InstalledFence } from '../fence/installed.ts';
+import { readServed } from '../fence/served.ts';
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import type { Fencing } from './plan.ts';
+
+export interface FenceQuestion {
+  readonly lock: LockRef;
+  readonly holder: string;
+  readonly pod: PodRef;
+  /** Use nothing that was read before. */
+  readonly isFresh?: boolean;
+}
+
+/** The bindings that deny, by `NAMESPACE/NAME` of their lock. */
+type Bindings = ReadonlyMap<string, readonly JsonObject[]>;
+
+/** LIMIT: however many locks are late, the bindings are listed once in ten seconds, and once more before each release. */
+const bindingsMs = 10_000;
+
+export class Fences {
+  readonly #client: KubeClient;
+  readonly #clock: MonotonicClock;
+  #listed: { readonly until: number; readonly bindings: Promise<Bindings> } | null = null;
+
+  constructor({ client, clock }: { readonly client: KubeClient; readonly clock: MonotonicClock }) {
+    this.#client = client;
+    this.#clock = clock;
+  }
+
+  /** Whether an enforced fence would refuse this very pod. @throws KubeError */
+  async of({ lock, holder, pod, isFresh = false }: FenceQuestion, signal: AbortSignal): Promise<Fencing> {
+    // A fence knows a pod by its token, and this one may write with a kubeconfig.
+    if (pod.isFound === true)
+      return unfenced('lockwarden has not seen its pod write, so a fence may miss it');
+    const bindings = (await this.#bindings(isFresh)).get(`${lock.namespace}/${lock.name}`) ?? [];
+    // A fence is for the pods of its lock's namespace.
+    if (bindings.length === 0 || pod.namespace !== lock.namespace)
+      return unfenced('no fence denies its late writes');
+    const names = new Set(bindings.map((binding) => textAt(binding, 'spec', 'policyName')));
+    const path = collectionOf({ kind: 'ValidatingAdmissionPolicy' });
+    const [object, ...policies] = await Promise.all([
+      readPod(this.#client, pod, signal),
+      ...[...names].map((name) => this.#named(path, name, signal)),
+    ]);
+    if (object === null) return unfenced('its pod is gone');
+    const fences = installedFences(policies, bindings);
+    const served = await readServed(this.#client, fences, signal);
+    const writer = {
+      name: pod.name,
+      serviceAccount: textAt(object, 'spec', 'serviceAccountName'),
+      identity: holder,
+    };
+    for (const fence of fences)
+      if (refusesPod(fence, writer, served) && (await this.#hasNamespaces(fence, signal)))
+        return { refuses: true };
+    return unfenced('its fence does not match its pod, or names a resource or namespace that does not exist');
+  }
+
+  /** Whether each entry covers a namespace that exists. */
+  async #hasNamespaces({ namespace: own, writes }: InstalledFence, signal: AbortSignal): Promise<boolean> {
+    const missing = writes.flatMap(({ namespaces = [own] }) =>
+      namespaces.includes(own) ? [] : [namespaces],
+    );
+    const found = new Set<string>();
+    for (const name of new Set(missing.flat())) {
+      const isNeeded = missing.some(
+        (names) => names.includes(name) && !names.some((each) => found.has(each)),
+      );
+      if (isNeeded && (await this.#named('/api/v1/namespaces', name, signal)) !== null) found.add(name);
+    }
+    return missing.every((names) => names.some((name) => found.has(name)));
+  }
+
+  #bindings(isFresh: boolean): Promise<Bindings> {
+    if (isFresh || this.#listed === null || this.#clock.monotonicMs() >= this.#listed.until) {
+      const listed = { until: Infinity, bindings: this.#listBindings() };
+      this.#listed = listed;
+      // A list that is slow or has failed is kept too, so that an API server in trouble gets no more of them.
+      const keep = (): void => void (listed.until = this.#clock.monotonicMs() + bindingsMs);
+      listed.bindings.then(keep, keep);
+    }
+    return this.#listed.bindings;
+  }
+
+  async #listBindings(): Promise<Bindings> {
+    const path = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
+    // Several locks wait for this list, so none of them may abort it.
+    const all = await this.#list({ path, labelSelector: fenceSelector }, new AbortController().signal);
+    return Map.groupBy(
+      all.filter((binding) => listAt(binding, 'spec', 'validationActions').includes('Deny')),
+      (binding) => ['namespace', 'name'].map((key) => textAt(binding, 'spec', 'paramRef', key)).join('/'),
+    );
+  }
+
+  /** Reads one object with the permission to list, which is all that lockwarden has. */
+  async #named(path: string, name: string, signal: AbortSignal): Promise<JsonObject | null> {
+    const [found = null] = await this.#list({ path, fieldSelector: `metadata.name=${name}` }, signal);
+    return found;
+  }
+
+  async #list(resource: WatchedResource, signal: AbortSignal): Promise<readonly JsonObject[]> {
+    const found: JsonObject[] = [];
+    await listPages(
+      this.#client,
+      resource,
+      (page) => found.push(...page.map(({ object }) => object)),
+      signal,
+    );
+    return found;
+  }
+}
+
+function unfenced(why: string): Fencing {
+  return { refuses: false, why };
+}

@@ -1,0 +1,127 @@
+/** The state that early release keeps for a lock that a policy covers. */
+import type { LockRef, LockState } from '../../core/lock.ts';
+import type { Tenancy } from '../../core/process.ts';
+import type { ResourceVersion } from '../../core/resource-version.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import { noEvidence, type Evidence, type Inquiry } from './plan.ts';
+import { afterRenewal, lookAt, renewalOf, type Rhythm } from './rhythm.ts';
+import type { DeathDeclaration } from './self-check.ts';
+
+/** The part of the renewal tracker that early release reads. */
+export interface CoveredLocks {
+  /** The held Leases that a policy covers. */
+  readonly covered: Iterable<CoveredLock>;
+  /** When the watch last showed a write to any Lease, on the monotonic clock. */
+  readonly lastLeaseWriteAt: number;
+  get(lock: LockRef): CoveredLock | undefined;
+}
+
+export interface CoveredLock {
+  readonly lock: LockRef;
+  /** Null once the lock is gone. */
+  readonly latest: Stored | null;
+  /** Null unless the lock is held and covered. */
+  pace: Pace | null;
+  /** Set from when the next renewal is due until it comes. */
+  holding: Holding | null;
+  /** Set once a holder was declared dead. */
+  declaration: DeathDeclaration | null;
+}
+
+export interface Pace {
+  /** The lock as its last renewal stored it. */
+  readonly renewed: Stored;
+  readonly rhythm: Rhythm;
+  /** When to begin to look at the holder, on the monotonic clock. */
+  readonly dueAt: number;
+}
+
+export function paceAfter(known: Pace | null, before: Stored | null, renewed: Stored): Pace {
+  const leaseMs = leaseMsOf(renewed.state);
+  // A holder that changes its lease may change its rhythm with it.
+  const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
+  const rhythm = afterRenewal(goesOn ? (known?.rhythm ?? null) : null, renewalOf(renewed));
+  return { renewed, rhythm, dueAt: lookAt(rhythm, leaseMs) };
+}
+
+function leaseMsOf(state: LockState): number {
+  return recordOf(state)?.leaseDurationMs ?? 0;
+}
+
+/**
+ * The search for a dead holder, after one renewal.
+ * INVARIANT: the next renewal ends it, so an answer that arrives late cannot count against a later renewal.
+ */
+export class Holding {
+  readonly covered: CoveredLock;
+  readonly lock: LockRef;
+  readonly tenancy: Tenancy;
+  /** The lock as the renewal stored it. */
+  readonly renewed: Stored;
+  readonly rhythm: Rhythm;
+  /** The lock as it is now. Somebody may have labelled it since. */
+  state: LockState;
+  evidence: Evidence = noEvidence;
+  /** When to plan the next step, on the monotonic clock. */
+  dueAt: number;
+  /** Why the lock is not released, for the log. Null if there is nothing to log. */
+  why: string | null = null;
+  /** The API server's message if it refused an inquiry. */
+  refusal: string | null = null;
+  /** A search for its fences has failed, and that was logged. */
+  hasFenceFailed = false;
+  /** This replica has looked for a reason to release the lock. */
+  isExamined = false;
+  /** Nothing more is to be done until the next renewal. */
+  isSettled = false;
+  /** The version at which a release met a conflict. The watch will show a later one. */
+  outdated: ResourceVersion | null = null;
+  readonly #tasks = new Map<Inquiry | 'release', AbortController>();
+
+  constructor(covered: CoveredLock, { renewed, rhythm, dueAt }: Pace, tenancy: Tenancy) {
+    this.covered = covered;
+    this.lock = covered.lock;
+    this.tenancy = tenancy;
+    this.renewed = renewed;
+    this.state = (covered.latest ?? renewed).state;
+    this.rhythm = rhythm;
+    this.dueAt = dueAt;
+  }
+
+  get leaseMs(): number {
+    return leaseMsOf(this.state);
+  }
+
+  isRunning(task: Inquiry | 'release'): boolean {
+    return this.#tasks.has(task);
+  }
+
+  /** Runs `work` unless the task is running already. Its signal aborts when the holding ends. */
+  async run(task: Inquiry | 'release', work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const tasks = this.#tasks;
+    if (tasks.has(task)) return;
+    const controller = new AbortController();
+    tasks.set(task, controller);
+    try {
+      await work(controller.signal);
+    } finally {
+      tasks.delete(task);
+    }
+  }
+
+  stop(task: Inquiry): void {
+    this.#tasks.get(task)?.abort();
+  }
+
+  /** Stops all tasks. */
+  pause(): void {
+    for (const controller of this.#tasks.values()) controller.abort();
+  }
+
+  settle(): void {
+    this.isSettled = true;
+    this.dueAt = Infinity;
+    this.pause();
+  }
+}

@@ -1,0 +1,135 @@
+/** Finds the evidence that a plan asks for: reports about the holder's pod, its fences, and whether it is really silent. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isKind, KubeError } from '../../api-server/errors.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
+import { retryAfterOf } from '../../api-server/loop.ts';
+import { podReports } from '../../api-server/pod-reports.ts';
+import type { Logger, MonotonicClock, Sleep } from '../../api-server/ports.ts';
+import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { describeLock } from '../../core/lock.ts';
+import { isHolderPod } from '../../core/process.ts';
+import type { ResourceVersion } from '../../core/resource-version.ts';
+import { pairOf, samePair } from '../../core/stored.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import type { Fences } from './fences.ts';
+import { afterRead, readEveryMs } from './read-chain.ts';
+import type { Holding } from './holding.ts';
+import type { Evidence, Inquiry } from './plan.ts';
+import { isRare } from './rhythm.ts';
+
+export interface InquiriesOptions {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  readonly sleep: Sleep;
+  readonly logger: Logger;
+  readonly fences: Fences;
+  /** When the watch last showed a write to any Lease. */
+  readonly lastWriteAt: () => number;
+  readonly onEvidence: (holding: Holding, evidence: Partial<Evidence>) => void;
+  /** Called with a refusal of the API server, or with a defect. */
+  readonly onError: (holding: Holding, error: unknown) => void;
+}
+
+/**
+ * LIMIT: after an API server outage, all renewals are late at once. Each pod watch takes a connection and about 7 KB of data. Half of the
+ * watches are reserved for late renewals, however many pods are watched permanently.
+ */
+const podWatchesMax = 500;
+/** LIMIT: each takes a few small requests, and three fenced locks are enough to find a crowd. */
+const fenceChecksMax = 8;
+/** LIMIT: the leaders of a few lost nodes are looked at at once. An API server that makes all renewals late gets few more requests. */
+const podWatchStarts: RateLimit = { burst: podWatchesMax / 2, perSecond: 20 };
+/** LIMIT: how often a pod watch that waits for its turn asks again. */
+const turnMs = 250;
+/** LIMIT: a failed inquiry is repeated several times within a usual lease. */
+const retryMs = 2_000;
+
+export class Inquiries {
+  readonly #options: InquiriesOptions;
+  readonly #running: Record<Inquiry, number> = { pod: 0, fence: 0, lock: 0 };
+  readonly #podWatchStarts = new TokenBucket(podWatchStarts);
+
+  constructor(options: InquiriesOptions) {
+    this.#options = options;
+  }
+
+  /** Starts the inquiries that are wanted, as far as the limits allow, and stops the others. */
+  keep(holding: Holding, pod: PodRef | null, wanted: readonly Inquiry[]): void {
+    const limits = {
+      pod: podWatchesMax / (isRare(holding.rhythm, holding.leaseMs) ? 2 : 1),
+      fence: fenceChecksMax,
+      lock: Infinity,
+    };
+    for (const inquiry of ['pod', 'fence', 'lock'] as const) {
+      if (pod === null || !wanted.includes(inquiry)) holding.stop(inquiry);
+      else if (this.#running[inquiry] < limits[inquiry])
+        void holding.run(inquiry, (signal) => this.#run(inquiry, holding, pod, signal));
+    }
+  }
+
+  /** Never rejects. */
+  async #run(inquiry: Inquiry, holding: Holding, pod: PodRef, signal: AbortSignal): Promise<void> {
+    const { sleep, logger, onError } = this.#options;
+    this.#running[inquiry] += 1;
+    let waitMs = retryMs;
+    try {
+      if (inquiry === 'pod') await this.#watchPod(holding, pod, signal);
+      else if (inquiry === 'fence') await this.#findFence(holding, pod, signal);
+      else await this.#listen(holding, signal);
+    } catch (error) {
+      waitMs = Math.max(waitMs, retryAfterOf(error));
+      if (inquiry === 'fence' && !signal.aborted && !holding.hasFenceFailed) {
+        holding.hasFenceFailed = true;
+        logger.warn({ err: error, lock: describeLock(holding.lock) }, 'fences of a silent holder not known');
+      }
+      // After an outage this fails for every lock. Other components report the outage.
+      if (isKind(error, 'forbidden') || !(error instanceof KubeError)) onError(holding, error);
+    }
+    // The next plan starts the inquiry again if it is still wanted.
+    await sleep(waitMs, signal);
+    this.#running[inquiry] -= 1;
+  }
+
+  /** Watches from the version of the last renewal, so that the end of a pod that is gone by now is seen too. */
+  async #watchPod(holding: Holding, pod: PodRef, signal: AbortSignal): Promise<void> {
+    const { client, clock, sleep, onEvidence } = this.#options;
+    const { tenancy } = holding;
+    const { report: known } = holding.evidence;
+    if (known?.isDeleted === true && isHolderPod(known, pod, tenancy)) return;
+    while (!signal.aborted && !this.#podWatchStarts.take(clock.monotonicMs())) await sleep(turnMs, signal);
+    const watchFrom = async (version: ResourceVersion | null): Promise<void> => {
+      for await (const report of podReports(client, { pod, tenancy, version }, signal))
+        onEvidence(holding, { report });
+    };
+    await watchFrom(holding.renewed.state.version).catch((error: unknown) => {
+      // The watch history lasts a minute or more. If the version is older, the pod's current state may still be proof.
+      if (!isKind(error, 'gone')) throw error;
+      return watchFrom(null);
+    });
+  }
+
+  async #findFence(holding: Holding, pod: PodRef, signal: AbortSignal): Promise<void> {
+    const { fences, onEvidence } = this.#options;
+    const fencing = await fences.of({ lock: holding.lock, holder: holding.tenancy.holder, pod }, signal);
+    onEvidence(holding, { fencing });
+  }
+
+  async #listen(holding: Holding, signal: AbortSignal): Promise<void> {
+    const { client, clock, sleep, lastWriteAt, onEvidence } = this.#options;
+    try {
+      while (!signal.aborted) {
+        const sentAt = clock.monotonicMs();
+        // Without a resource version, the answer comes from etcd and not from a cache.
+        const { body } = await client.request({ method: 'GET', path: pathOfLock(holding.lock), signal });
+        const isRenewed = !samePair(pairOf(readLock('Lease', body)), holding.renewed);
+        if (isRenewed) return;
+        const read = { sentAt, answeredAt: clock.monotonicMs(), otherWriteAt: lastWriteAt() };
+        onEvidence(holding, { reads: afterRead(holding.evidence.reads, read) });
+        await sleep(readEveryMs, signal);
+      }
+    } finally {
+      onEvidence(holding, { reads: null });
+    }
+  }
+}

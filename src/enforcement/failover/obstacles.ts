@@ -1,0 +1,102 @@
+/** The reasons not to release a lock early: the stop after a wrong proof, the rate limit, and missing permissions. */
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { KubeClient } from '../../api-server/client.ts';
+import { isAllowed } from '../../api-server/identity.ts';
+import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import { ReleaseLimit } from './release-limit.ts';
+import { readStopReason, stopReleases } from './stop.ts';
+
+export interface ObstaclesOptions {
+  readonly client: KubeClient;
+  readonly namespace: string;
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+}
+
+/** LIMIT: a granted permission or a lifted stop shows in a policy's status within a minute. */
+const cacheMs = 60_000;
+
+export class Obstacles {
+  readonly #options: ObstaclesOptions;
+  readonly #limit = new ReleaseLimit();
+  /** The reasons for stops that have not been written to their ConfigMaps yet, by namespace. */
+  readonly #unwrittenStops = new Map<string, string>();
+  /** By namespace. */
+  readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
+  readonly #withoutRight = new Set<string>();
+
+  constructor(options: ObstaclesOptions) {
+    this.#options = options;
+  }
+
+  /** Why the lock must not be released now, or null. @throws KubeError */
+  async current(lock: LockRef): Promise<string | null> {
+    return (await this.#stopReason(lock.namespace)) ?? this.#limitReason(lock);
+  }
+
+  /** Like `current`, but also checks permissions. Uses a cache that is refreshed after a minute; null if nothing is known yet. */
+  cached(lock: LockRef): string | null {
+    const { clock, logger } = this.#options;
+    const { namespace } = lock;
+    const now = clock.monotonicMs();
+    const known = this.#cache.get(namespace);
+    if (known === undefined || now - known.at >= cacheMs) {
+      this.#cache.set(namespace, { at: now, obstacle: known?.obstacle ?? null });
+      this.#checkNamespace(namespace).then(
+        (obstacle) => this.#cache.set(namespace, { at: now, obstacle }),
+        (error: unknown) => logger.warn({ err: error, namespace }, 'rights for early releases not known'),
+      );
+    }
+    return known?.obstacle ?? this.#limitReason(lock);
+  }
+
+  /** Whether the last check has shown that lockwarden may not release the Leases of a namespace. */
+  lacksRight(namespace: string): boolean {
+    return this.#withoutRight.has(namespace);
+  }
+
+  released(lock: LockRef): void {
+    this.#limit.released(describeLock(lock), this.#options.clock.monotonicMs());
+  }
+
+  /** Stops the early releases of a namespace at once. */
+  stop(namespace: string, reason: string): void {
+    this.#cache.delete(namespace);
+    this.#unwrittenStops.set(namespace, reason);
+    this.#stopReason(namespace).catch((err: unknown) =>
+      this.#options.logger.error(
+        { err, namespace },
+        'stop of early releases not written, and in force only here',
+      ),
+    );
+  }
+
+  async #stopReason(namespace: string): Promise<string | null> {
+    const { client, namespace: ownNamespace } = this.#options;
+    const unwritten = this.#unwrittenStops.get(namespace);
+    if (unwritten !== undefined) {
+      await stopReleases(client, ownNamespace, namespace, unwritten);
+      this.#unwrittenStops.delete(namespace);
+    }
+    return readStopReason(client, ownNamespace, namespace);
+  }
+
+  #limitReason(lock: LockRef): string | null {
+    const isWithinLimit = this.#limit.allows(describeLock(lock), this.#options.clock.monotonicMs());
+    return isWithinLimit ? null : 'it was released early three times within ten minutes';
+  }
+
+  async #checkNamespace(namespace: string): Promise<string | null> {
+    const reason = await this.#stopReason(namespace);
+    if (reason !== null) return reason;
+    const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
+    const hasRight = await isAllowed(this.#options.client, access);
+    if (hasRight) this.#withoutRight.delete(namespace);
+    else this.#withoutRight.add(namespace);
+    return hasRight ? null : missingRight(namespace);
+  }
+}
+
+export function missingRight(namespace: string): string {
+  return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
+}

@@ -1,0 +1,94 @@
+/** What would happen to a lock if its holder died now, and why. Pure. */
+import type { PodRef } from '../../core/facts.ts';
+import type { LockKind, LockState } from '../../core/lock.ts';
+import { clockBehindMs, isOfOneProcess, tenancyOf, whyNoProof, type PodReport } from '../../core/process.ts';
+import type { DeadHolder } from '../../policy/policy.ts';
+import { whyNotAlone } from './dual-lock.ts';
+import type { Fencing } from './plan.ts';
+
+export interface HeldLock {
+  readonly kind: LockKind;
+  readonly state: LockState;
+  /** The pod that lockwarden saw take the lock; null: none, or nobody knows. */
+  readonly pod: PodRef | null;
+  readonly deadHolder: DeadHolder;
+  /** Why early release is blocked at present. Null if it is not. */
+  readonly obstacle: string | null;
+  /** The kind of another lock that the holder has under this name, if one is known. */
+  readonly olderKind?: LockKind | null;
+  /** The state of that pod, if it was read. */
+  readonly report?: PodReport | null;
+  /** Whether a fence refuses that pod, if that was checked. */
+  readonly fencing?: Fencing | null;
+}
+
+/** `action` is what would be done; `why` is a clause that explains it. */
+export interface Outlook {
+  readonly action: DeadHolder['action'];
+  readonly why: string;
+}
+
+/** LIMIT: stamps have whole seconds, and a slow write takes some more. */
+const clockOffMs = 5_000;
+
+/** Null if nobody holds the lock. */
+export function outlookOf(held: HeldLock): Outlook | null {
+  const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
+  const { action, container } = deadHolder;
+  const tenancy = tenancyOf(state);
+  if (tenancy === null) return null;
+  if (action === 'Wait') return waits('no policy releases it early');
+  if (kind !== 'Lease') return waits('only Leases are released early');
+  if (olderKind !== null) return waits(whyNotAlone(olderKind));
+  if (action !== 'Record' && obstacle !== null) return waits(obstacle);
+  if (held.pod === null) return waits('lockwarden has not seen a pod take it');
+
+  const pod = held.report ?? held.pod;
+  const noProof = whyNoProof(pod, { ...tenancy, container });
+  const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
+  // An identity without a UUID of its own is usually the pod's name, which the next run of the container has again.
+  const restart = isOfOneProcess(pod, tenancy.holder) ? '' : ' and will not be started again';
+  const reported = `the kubelet reports within seconds that ${ended} ended${restart}${clockRemark(state)}`;
+  const unproven = noProof === null ? null : `no proof of a crash will come, because ${noProof}`;
+  if (action !== 'ReleaseSilent') return unproven === null ? { action, why: reported } : waits(unproven);
+  if (fencing?.refuses === false)
+    return unproven === null
+      ? { action: 'Release', why: `${reported}; silence is not enough, because ${fencing.why}` }
+      : waits(`${unproven}; and ${fencing.why}`);
+  const otherwise = unproven === null ? `else once ${reported}` : `else not at all: ${unproven}`;
+  return { action, why: `after two missed renewals if a fence refuses its late writes, ${otherwise}` };
+}
+
+/** The end of the holder's `container` frees its lock, or only that of its whole `pod`. */
+export type ReleasingEnd = 'container' | 'pod';
+
+/** For a lock whose outlook is a release. Null if a wrong clock may prevent the proof. */
+export function releasingEndOf(pod: PodReport, state: LockState): ReleasingEnd | null {
+  if (clockRemark(state) !== '') return null;
+  return isOfOneProcess(pod, tenancyOf(state)?.holder ?? '') ? 'container' : 'pod';
+}
+
+/** An end counts only if it lies after the last renewal by both the holder's clock and the API server's. The node may have either. */
+function clockRemark(state: LockState): string {
+  const behindMs = clockBehindMs(state) ?? 0;
+  if (Math.abs(behindMs) <= clockOffMs) return '';
+  return behindMs > 0
+    ? ', but no proof will come if its node’s clock is as far behind as the times that it writes'
+    : ', but no proof will come unless its node’s clock is as far ahead as the times that it writes';
+}
+
+function waits(why: string): Outlook {
+  return { action: 'Wait', why };
+}
+
+const consequences: Readonly<Record<DeadHolder['action'], string>> = {
+  Wait: 'its lease runs out',
+  Record: 'its lease runs out, and the log says when the lock could have been released',
+  Release: 'the lock is released',
+  ReleaseSilent: 'the lock is released',
+};
+
+/** The outlook as a sentence. */
+export function describeOutlook({ action, why }: Outlook): string {
+  return `If its holder died now, ${consequences[action]}: ${why}.`;
+}

@@ -1,0 +1,145 @@
+/** Decides whether a held lock is released now, and what must be found out first. Pure. */
+import type { PodRef } from '../../core/facts.ts';
+import { hasPodName, workloadOf } from '../../core/pod-names.ts';
+import {
+  hasLeftLockHeld,
+  isHolderPod,
+  processEnd,
+  type EndProof,
+  type PodReport,
+  type Tenancy,
+} from '../../core/process.ts';
+import type { DeadHolder } from '../../policy/policy.ts';
+import { provenSilenceMs, type ReadChain } from './read-chain.ts';
+import { deadlinesOf, lookAt, type Deadlines, type Rhythm } from './rhythm.ts';
+
+/** Whether a fence refuses the late writes of the holder's pod; if not, why. */
+export type Fencing = { readonly refuses: true } | { readonly refuses: false; readonly why: string };
+
+/** The findings since the last renewal. Null: nothing yet. */
+export interface Evidence {
+  readonly report: PodReport | null;
+  readonly fencing: Fencing | null;
+  readonly reads: ReadChain | null;
+  /** Other fenced locks were late at the same time. */
+  readonly isInCrowd: boolean;
+}
+
+export const noEvidence: Evidence = { report: null, fencing: null, reads: null, isInCrowd: false };
+
+export interface Situation extends Evidence {
+  readonly deadHolder: DeadHolder;
+  /** The pod that lockwarden saw take the lock, or has found for its holder. */
+  readonly pod: PodRef | null;
+  readonly tenancy: Tenancy;
+  readonly leaseMs: number;
+  readonly rhythm: Rhythm;
+}
+
+export type Ground = EndProof | 'Silent';
+/** `pod`: watch the holder's pod. `fence`: look for a fence. `lock`: read the lock again and again. */
+export type Inquiry = 'pod' | 'fence' | 'lock';
+
+export type ReleaseStep =
+  | { readonly kind: 'release'; readonly ground: Ground }
+  | Wait
+  /** The lease has run out, so there is nothing to gain. */
+  | { readonly kind: 'expired' };
+
+interface Wait {
+  readonly kind: 'wait';
+  /** When the step may change without new evidence. */
+  readonly until: number;
+  readonly inquiries: readonly Inquiry[];
+  /** Why the lock is not released. Null if nothing speaks for a release. */
+  readonly why: string | null;
+}
+
+/**
+ * LIMIT: leaders rarely die in threes. If that many fall silent together, the cause is more likely between them and etcd, and their
+ * successors would fare no better.
+ */
+export const crowdMin = 3;
+/** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
+const crowdSlackMs = 5_000;
+/** LIMIT: a changed policy, or the holder's pod as another replica reports it, is noticed after a second, or a fifteenth of a long lease. */
+const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
+
+/** When a late lock fell silent: after its last renewal, and before the next one was late. */
+export interface Silence {
+  readonly renewedAt: number;
+  readonly lateAt: number;
+}
+
+/** Whether one event may have silenced two late locks: neither had been late for long when the other was last renewed. */
+export function fellSilentTogether(a: Silence, b: Silence): boolean {
+  return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
+}
+
+/** The next step for a lock at `now`, on the monotonic clock. */
+export function planRelease(situation: Situation, now: number): ReleaseStep {
+  const { deadHolder, pod, rhythm, leaseMs } = situation;
+  const endsAt = rhythm.last.shownAt + leaseMs;
+  if (now >= endsAt) return { kind: 'expired' };
+  const from = lookAt(rhythm, leaseMs);
+  if (now < from) return wait(Math.min(from, endsAt));
+  const soon = Math.min(now + recheckMs(leaseMs), endsAt);
+  if (deadHolder.action === 'Wait') return wait(soon);
+  if (pod === null) return wait(soon, [], 'lockwarden has not seen a pod take it');
+
+  const deadlines = deadlinesOf(rhythm, leaseMs);
+  const dead = byProof(situation, deadlines, now);
+  if (dead.kind === 'release') return dead;
+  const silent = deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, now) : wait(soon);
+  if (silent.kind === 'release') return silent;
+  const why = [...new Set([dead.why, silent.why])].filter((each) => each !== null).join('; ');
+  return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
+}
+
+type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
+
+const unknownRhythm = 'it has not renewed often enough to tell when it is late';
+
+function byProof(situation: Situation, deadlines: Deadlines | null, now: number): Verdict {
+  const { report, pod, tenancy, deadHolder } = situation;
+  if (report === null || pod === null || !isHolderPod(report, pod, tenancy))
+    return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
+  const end = processEnd(report, { ...tenancy, container: deadHolder.container });
+  if (end.proof === null) return wait(Infinity, ['pod'], end.why);
+  if (hasLeftLockHeld(report, tenancy))
+    return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
+  // A policy may name the wrong container, a UUID may be shared, and a pod may be a namesake. Such a proof counts only together with a missing renewal.
+  const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && processEnd(report, tenancy).proof !== null;
+  if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
+    return { kind: 'release', ground: end.proof };
+  return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
+}
+
+/** A pod that was found by a name such as `db-0` may have a namesake in another namespace or cluster, which is the real holder. */
+function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
+  const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
+  return isUnique && hasPodName(holder, name);
+}
+
+function bySilence(
+  { fencing, reads, isInCrowd }: Situation,
+  deadlines: Deadlines | null,
+  now: number,
+): Verdict {
+  if (deadlines === null) return wait(Infinity, [], unknownRhythm);
+  const { lateAt, silentAt, periodMs } = deadlines;
+  if (now < lateAt) return wait(lateAt);
+  if (isInCrowd) return wait(Infinity, [], 'several locks fell silent together');
+  if (fencing === null) return wait(Infinity, ['fence'], 'its fences are not known');
+  if (!fencing.refuses) return wait(Infinity, [], fencing.why);
+  // Reading starts one period, and a little more, before the silence can be long enough.
+  const readFrom = silentAt - 2 * periodMs;
+  if (now < readFrom) return wait(readFrom);
+  if (provenSilenceMs(reads, now) < periodMs)
+    return wait(Infinity, ['lock'], 'lockwarden may not have heard a renewal');
+  return now < silentAt ? wait(silentAt, ['lock']) : { kind: 'release', ground: 'Silent' };
+}
+
+function wait(until: number, inquiries: readonly Inquiry[] = [], why: string | null = null): Wait {
+  return { kind: 'wait', until, inquiries, why: why === '' ? null : why };
+}

@@ -1,0 +1,189 @@
+/** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
+import { isKind, isTransient, isUnanswered } from '../../api-server/errors.ts';
+import type { EventContent } from '../../api-server/event.ts';
+import type { Sleep } from '../../api-server/ports.ts';
+import type { PodRef } from '../../core/facts.ts';
+import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
+import { quote, seconds, shortened } from '../../core/message.ts';
+import { clockBehindMs, tenancyOf } from '../../core/process.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { DeadHolder } from '../../policy/policy.ts';
+import { whyNotAlone } from './dual-lock.ts';
+import type { Fences } from './fences.ts';
+import type { CoveredLock, Holding } from './holding.ts';
+import type { Obstacles, ObstaclesOptions } from './obstacles.ts';
+import type { Ground, ReleaseStep } from './plan.ts';
+import { releaseLease } from './release.ts';
+import { isRefuted } from './self-check.ts';
+import { stopNameOf } from './stop.ts';
+
+/** The outcome for a holder that did not renew in time. */
+export type DeadHolderOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
+
+export interface ReleaserOptions extends ObstaclesOptions {
+  readonly sleep: Sleep;
+  readonly deadHolderFor: (lock: LockRef) => DeadHolder;
+  /** The pod that lockwarden saw take a lock for its present holder. */
+  readonly holderPodOf: (lock: LockRef) => PodRef | null;
+  /** The kind of another lock that the holder of a Lease has under its name. */
+  readonly olderKindOf: (lock: LockRef) => LockKind | null;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  readonly recordEvent: (event: EventContent) => void;
+  readonly count: (outcome: DeadHolderOutcome) => void;
+}
+
+interface Parts {
+  readonly obstacles: Obstacles;
+  readonly fences: Fences;
+  /** The step for a lock at this moment. */
+  readonly plan: (holding: Holding) => ReleaseStep;
+}
+
+/** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
+const attemptsMax = 15;
+const retryMs = 1_000;
+/** LIMIT: a tenant's own webhook or admission policy may refuse a release with a message of any length. */
+const whyLengthMax = 1_024;
+
+export class Releaser {
+  readonly #options: ReleaserOptions;
+  readonly #parts: Parts;
+
+  constructor(options: ReleaserOptions, parts: Parts) {
+    this.#options = options;
+    this.#parts = parts;
+  }
+
+  /** Releases the lock, or logs that it could have. The holding stays unsettled if another attempt makes sense. Never rejects. */
+  async release(holding: Holding, ground: Ground, signal: AbortSignal): Promise<void> {
+    const { deadHolderFor, olderKindOf, sleep, count } = this.#options;
+    const { version } = holding.state;
+    const olderKind = olderKindOf(holding.lock);
+    try {
+      if (olderKind !== null) this.notReleased(holding, 'prevented', whyNotAlone(olderKind));
+      else if (deadHolderFor(holding.lock).action === 'Record') this.#conclude(holding, ground, 'recorded');
+      else await this.#write(holding, ground, signal);
+    } catch (error) {
+      if (isKind(error, 'conflict')) {
+        holding.outdated = version;
+        count('conflict');
+      } else if (isTransient(error)) {
+        holding.why = error.message;
+        // The holder's renewals may have failed in the same way.
+        holding.evidence = { ...holding.evidence, reads: null };
+        await sleep(Math.max(retryMs, holding.leaseMs / attemptsMax, error.retryAfterMs), signal);
+      } else if (!signal.aborted) this.notReleased(holding, 'prevented', messageOf(error));
+    }
+  }
+
+  /** @throws KubeError */
+  async #write(holding: Holding, ground: Ground, signal: AbortSignal): Promise<void> {
+    const { client, deadHolderFor, holderPodOf, nowMs, logger } = this.#options;
+    const { obstacles, fences, plan } = this.#parts;
+    const { lock, tenancy } = holding;
+    const pod = holderPodOf(lock);
+    if (ground === 'Silent' && pod !== null) {
+      const fencing = await fences.of({ lock, holder: tenancy.holder, pod, isFresh: true }, signal);
+      holding.evidence = { ...holding.evidence, fencing };
+    }
+    const obstacle = await obstacles.current(lock);
+    // INVARIANT: nothing is awaited between this plan and the write. A renewal, a pause or another policy may have come meanwhile.
+    const step = plan(holding);
+    const isWanted =
+      step.kind === 'release' && step.ground === ground && deadHolderFor(lock).action !== 'Record';
+    if (signal.aborted || !isWanted) return;
+    // INVARIANT: without the version, the release would also overwrite a renewal.
+    const { version } = holding.state;
+    if (obstacle !== null || version === null) {
+      this.notReleased(holding, 'prevented', obstacle ?? 'the lock has no resource version');
+      return;
+    }
+    // The watch may show the release before the answer arrives, so the request must outlive `signal`, and the pod is noted before.
+    await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
+      if (isUnanswered(error))
+        logger.warn(
+          { ...this.#logFields(holding, pod), proof: ground, reason: shortened(error.message, whyLengthMax) },
+          'release of a lock not confirmed',
+        );
+      throw error;
+    });
+    obstacles.released(lock);
+    this.#conclude(holding, ground, 'released', pod);
+  }
+
+  #conclude(
+    holding: Holding,
+    proof: Ground,
+    outcome: 'released' | 'recorded',
+    pod = this.#options.holderPodOf(holding.lock),
+  ): void {
+    const { recordEvent, count, logger, deadHolderFor } = this.#options;
+    const { lock, state, evidence } = holding;
+    holding.settle();
+    if (evidence.report !== null && proof !== 'Silent') {
+      const tenancy = { ...holding.tenancy, container: deadHolderFor(lock).container };
+      holding.covered.declaration = {
+        tenancy,
+        version: state.version,
+        behindMs: clockBehindMs(state),
+        report: evidence.report,
+      };
+    }
+    const fields = this.#logFields(holding, pod);
+    const savedMs = Math.max(0, Math.round(holding.leaseMs - fields.silentMs));
+    const message = outcome === 'recorded' ? 'lock could have been released' : 'lock released';
+    logger.info({ ...fields, proof, savedMs }, `${message} for its dead holder`);
+    count(outcome);
+    if (outcome === 'recorded') return;
+    const what = proof === 'Silent' ? 'has missed two renewals' : 'has died';
+    recordEvent({
+      regarding: { apiVersion: 'coordination.k8s.io/v1', ...lock, uid: state.uid },
+      type: 'Normal',
+      reason: 'DeadHolderReleased',
+      action: 'Release',
+      note: `its holder ${quote(fields.holder)} ${what}; released ${seconds(savedMs)} before its lease would have run out`,
+    });
+  }
+
+  notReleased(holding: Holding, outcome: 'unproven' | 'prevented', why: string | null): void {
+    const { count, logger, holderPodOf } = this.#options;
+    holding.settle();
+    count(outcome);
+    if (why !== null)
+      logger.info(
+        { ...this.#logFields(holding, holderPodOf(holding.lock)), why: shortened(why, whyLengthMax) },
+        'silent holder not released',
+      );
+  }
+
+  #logFields({ lock, tenancy, rhythm }: Holding, pod: PodRef | null) {
+    return {
+      lock: describeLock(lock),
+      pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
+      holder: shortened(tenancy.holder),
+      silentMs: Math.round(this.#options.clock.monotonicMs() - rhythm.last.shownAt),
+    };
+  }
+
+  /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock. */
+  checkWrite(covered: CoveredLock, state: LockState): void {
+    const { holderPodOf, count, logger } = this.#options;
+    const { lock, declaration } = covered;
+    const tenancy = declaration && tenancyOf(state);
+    if (declaration === null || tenancy === null) return;
+    const key = describeLock(lock);
+    const podUid = holderPodOf(lock)?.uid ?? null;
+    if (!isRefuted(declaration, { tenancy, version: state.version, behindMs: clockBehindMs(state), podUid }))
+      return;
+    covered.declaration = null;
+    count('wrong');
+    const { namespace } = lock;
+    const holder = shortened(tenancy.holder);
+    logger.error(
+      { lock: key, holder, namespace, configMap: stopNameOf(namespace) },
+      'dead holder writes again: no lock is released early any more',
+    );
+    this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);
+  }
+}

@@ -1,0 +1,118 @@
+/** How often a holder renews its lock, and so when its next renewal is late. Pure. */
+import { promisedAt, recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import { stampResolutionMs } from '../../core/time.ts';
+
+/** One renewal. */
+export interface Renewal {
+  /** When the watch showed it, on the monotonic clock. It was stored no later. */
+  readonly shownAt: number;
+  /** The API server's stamp of it, in whole seconds. */
+  readonly stampedAt: number | null;
+  /** The renew time that the holder wrote. */
+  readonly writtenAt: number | null;
+}
+
+export interface Rhythm {
+  readonly last: Renewal;
+  /** The times between the latest renewals, oldest first. */
+  readonly gapsMs: readonly number[];
+}
+
+/** LIMIT: a minute of client-go's renewals. One slow renewal makes lockwarden more patient for that long. */
+const gapsMax = 32;
+/**
+ * LIMIT: client-go renews every two seconds to within milliseconds, and a busy API server stores a renewal some 100 ms later than the one
+ * before. Of 56 renewals that were late by this threshold, four still arrived.
+ */
+const lateFactor = 1.25;
+const lateMarginMs = 300;
+/** LIMIT: client-go's defaults renew five times in a lease (15 s, 10 s, 2 s: at least every 3 s). */
+const renewalsInLease = 5;
+/** LIMIT: the recorded clients renew within 220 ms of acquiring, or after a good part of their interval. */
+const atOnceMs = 250;
+/** LIMIT: fewer gaps, or gaps that span less time, may be a burst of writes at the start of a term. */
+const gapsMin = 3;
+const spanMinMs = 5_000;
+/** LIMIT: with fewer gaps, a holder's jitter may not have shown yet. */
+const gapsSettled = 8;
+/** The pods of holders that renew less often are always watched. Waiting for a late renewal would waste most of the time to be saved. */
+const rareMs = 10_000;
+
+export function renewalOf({ state, since }: Stored): Renewal {
+  return {
+    shownAt: since.max,
+    stampedAt: promisedAt(state),
+    writtenAt: recordOf(state)?.renewTime?.at ?? null,
+  };
+}
+
+/** Adds a renewal. `before` is null for a new holder. */
+export function afterRenewal(before: Rhythm | null, last: Renewal): Rhythm {
+  if (before === null) return { last, gapsMs: [] };
+  const gapMs = gapBetween(before.last, last);
+  return { last, gapsMs: gapMs === null ? [] : [...before.gapsMs.slice(1 - gapsMax), gapMs] };
+}
+
+/**
+ * The time between two stored renewals. Events arrive in bursts after a pause, so their arrival says nothing. The holder's own times are
+ * exact, whatever its time zone, but count only as far as the stamps confirm them.
+ */
+function gapBetween(first: Renewal, second: Renewal): number | null {
+  const [stampedMs, writtenMs] = (['stampedAt', 'writtenAt'] as const).map((key) =>
+    first[key] === null || second[key] === null ? null : second[key] - first[key],
+  );
+  if (stampedMs == null || stampedMs < 0) return null;
+  const isConfirmed =
+    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= stampResolutionMs;
+  return isConfirmed ? writtenMs : stampedMs + stampResolutionMs;
+}
+
+/** The longest of the last three gaps. Null if the holder has renewed only right after acquiring. */
+function recentMs({ gapsMs }: Rhythm): number | null {
+  const longestMs = Math.max(0, ...gapsMs.slice(-3));
+  return longestMs > atOnceMs ? longestMs : null;
+}
+
+/** Whether the holder renews so rarely that its pod is watched all the time. Until it has renewed, a long lease suggests that. */
+export function isRare(rhythm: Rhythm, leaseMs: number): boolean {
+  return expectedGapMs(rhythm, leaseMs) > rareMs;
+}
+
+function expectedGapMs(rhythm: Rhythm, leaseMs: number): number {
+  return recentMs(rhythm) ?? leaseMs / renewalsInLease;
+}
+
+/** When to start watching the holder's pod. This is a guess, since looking too early does no harm. */
+export function lookAt(rhythm: Rhythm, leaseMs: number): number {
+  const { shownAt } = rhythm.last;
+  return isRare(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
+}
+
+function overdueMs(gapMs: number): number {
+  return gapMs * lateFactor + lateMarginMs;
+}
+
+/** The forecast of the next renewal from a known rhythm. Times are on the monotonic clock. */
+export interface Deadlines {
+  /** A holder that is on time renews at least once in any period of this length. */
+  readonly periodMs: number;
+  /** One renewal is missing. */
+  readonly lateAt: number;
+  /** At least two are missing, even if the holder has more jitter than it has shown. */
+  readonly silentAt: number;
+}
+
+/** Null while the rhythm is unknown. */
+export function deadlinesOf({ last, gapsMs }: Rhythm, leaseMs: number): Deadlines | null {
+  const longestMs = Math.max(0, ...gapsMs);
+  // A much shorter gap is an extra write, such as the renewal right after acquiring.
+  const regular = gapsMs.filter((each) => each >= longestMs / 4);
+  const spanMs = gapsMs.reduce((sum, each) => sum + each, 0);
+  if (regular.length < gapsMin || spanMs < Math.min(spanMinMs, leaseMs / 2)) return null;
+  const periodMs = overdueMs(longestMs);
+  const jitterMs = longestMs - Math.min(...regular);
+  const patienceMs = (regular.length < gapsSettled ? 2 : 1) * longestMs + 3 * jitterMs;
+  const silentMs = Math.max(periodMs + patienceMs, leaseMs / renewalsInLease);
+  return { periodMs, lateAt: last.shownAt + periodMs, silentAt: last.shownAt + silentMs };
+}

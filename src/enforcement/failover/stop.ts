@@ -1,0 +1,52 @@
+/**
+ * Stops early releases in a namespace after a holder that was declared dead wrote again. The stop is a ConfigMap in lockwarden's own
+ * namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early releases again.
+ */
+import { quote } from '../../core/message.ts';
+import type { KubeClient } from '../../api-server/client.ts';
+import { nullIf } from '../../api-server/errors.ts';
+import { textAt } from '../../core/locks/json.ts';
+
+/** The stop for the whole cluster, which earlier releases of lockwarden wrote. */
+const clusterStopName = 'lockwarden-early-release-stopped';
+
+export function stopNameOf(namespace: string): string {
+  return `${clusterStopName}.${namespace}`;
+}
+
+/** Why early releases are stopped in `namespace`, or null if they are not. @throws KubeError */
+export async function readStopReason(
+  client: KubeClient,
+  ownNamespace: string,
+  namespace: string,
+): Promise<string | null> {
+  const read = async (name: string): Promise<string | null> => {
+    const path = `${pathIn(ownNamespace)}/${name}`;
+    const found = await client.request({ method: 'GET', path }).catch(nullIf('not-found'));
+    if (found === null) return null;
+    const reason = textAt(found.body, 'data', 'reason');
+    return `early releases are stopped (${quote(reason)}) until somebody deletes the ConfigMap ${name}`;
+  };
+  const [inCluster, inNamespace] = await Promise.all([read(clusterStopName), read(stopNameOf(namespace))]);
+  return inCluster ?? inNamespace;
+}
+
+/** @throws KubeError */
+export async function stopReleases(
+  client: KubeClient,
+  ownNamespace: string,
+  namespace: string,
+  reason: string,
+): Promise<void> {
+  const body = {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata: { name: stopNameOf(namespace) },
+    data: { reason },
+  };
+  await client.request({ method: 'POST', path: pathIn(ownNamespace), body }).catch(nullIf('already-exists'));
+}
+
+function pathIn(namespace: string): string {
+  return `/api/v1/namespaces/${encodeURIComponent(namespace)}/configmaps`;
+}

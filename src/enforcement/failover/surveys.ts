@@ -1,0 +1,92 @@
+/** Reads the pods and fences of healthy holders, so that a policy's status can say in advance where no release will come. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isKind, KubeError } from '../../api-server/errors.ts';
+import { podReportOf, readPod } from '../../api-server/pod-reports.ts';
+import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import type { PodReport } from '../../core/process.ts';
+import type { DeadHolder } from '../../policy/policy.ts';
+import type { FenceQuestion, Fences } from './fences.ts';
+import type { Fencing } from './plan.ts';
+
+/** Null: not known. */
+export interface Survey {
+  readonly report: PodReport | null;
+  readonly fencing: Fencing | null;
+}
+
+interface CachedSurvey {
+  readonly question: FenceQuestion;
+  survey: Survey;
+  /** When to read again. */
+  dueAt: number;
+}
+
+export interface SurveysOptions {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+  readonly fences: Fences;
+}
+
+/** LIMIT: a changed fence shows in a policy's status within a minute. The containers of a pod do not change, so it is read once. */
+const refreshMs = 60_000;
+/** LIMIT: a fence that was applied together with its policy is in force within ten seconds. */
+const unfencedMs = 10_000;
+
+export class Surveys {
+  readonly #options: SurveysOptions;
+  readonly #entries = new Map<string, CachedSurvey>();
+  /** One survey runs at a time, so that a new leader does not ask for thousands of pods at once. */
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(options: SurveysOptions) {
+    this.#options = options;
+  }
+
+  /** The results so far. Missing or outdated ones are read in the background. */
+  cached(question: FenceQuestion, { action }: DeadHolder): Survey {
+    const key = describeLock(question.lock);
+    const known = this.#entries.get(key);
+    const isSame = known?.question.pod.uid === question.pod.uid && known.question.holder === question.holder;
+    const entry = isSame ? known : { question, survey: { report: null, fencing: null }, dueAt: -Infinity };
+    this.#entries.set(key, entry);
+    const needsFence = action === 'ReleaseSilent';
+    if ((needsFence || !hasContainers(entry.survey)) && entry.dueAt <= this.#options.clock.monotonicMs()) {
+      entry.dueAt = Infinity;
+      this.#queue = this.#queue.then(() => this.#read(entry, needsFence));
+    }
+    return entry.survey;
+  }
+
+  forget(lock: LockRef): void {
+    this.#entries.delete(describeLock(lock));
+  }
+
+  /** Drops the surveys that wait for their turn, too. */
+  clear(): void {
+    this.#entries.clear();
+  }
+
+  /** Never rejects. */
+  async #read(entry: CachedSurvey, needsFence: boolean): Promise<void> {
+    const { client, clock, logger, fences } = this.#options;
+    const { question } = entry;
+    if (this.#entries.get(describeLock(question.lock)) !== entry) return;
+    try {
+      if (!hasContainers(entry.survey))
+        entry.survey = { ...entry.survey, report: podReportOf(await readPod(client, question.pod), false) };
+      if (needsFence)
+        entry.survey = { ...entry.survey, fencing: await fences.of(question, new AbortController().signal) };
+    } catch (error) {
+      if (isKind(error, 'forbidden'))
+        entry.survey = { ...entry.survey, fencing: { refuses: false, why: error.message } };
+      else if (!(error instanceof KubeError)) logger.error({ err: error }, 'search for dead holders failed');
+    }
+    entry.dueAt = clock.monotonicMs() + (entry.survey.fencing?.refuses === false ? unfencedMs : refreshMs);
+  }
+}
+
+function hasContainers({ report }: Survey): boolean {
+  return report !== null && report.containers.length > 0;
+}

@@ -1,0 +1,101 @@
+/**
+ * `LockFence` says which lock protects which resources. This schema is the single source of the TypeScript type, the run-time validation
+ * and the CRD. `kubectl explain` shows its descriptions.
+ */
+import { z } from 'zod';
+import { enforcements } from '../../core/reasons.ts';
+import { lockPolicy, type ApiKind } from '../../policy/api.ts';
+import { column } from '../../policy/crd.ts';
+import { labelKey, labelValue } from '../../policy/selector.ts';
+
+/** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
+const nameMaxLength = 253;
+/** LIMIT: every entry of a fence with selectors is a binding of its own. */
+const listMaxItems = 32;
+
+const name = (description: string): z.ZodString =>
+  z
+    .string()
+    .max(nameMaxLength)
+    .regex(/^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$/)
+    .describe(description);
+
+const listOf = (text: RegExp): z.ZodArray<z.ZodString> =>
+  z.array(z.string().max(nameMaxLength).regex(text)).min(1).max(listMaxItems);
+
+const entry = z.object({
+  apiGroups: listOf(/^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$/)
+    .optional()
+    .describe('API groups, such as `apps`. An empty string is the core group, which is the default.'),
+  resources: listOf(/^(\*|[a-z0-9]([-.a-z0-9]*[a-z0-9])?)$/).describe(
+    'Plural resource names, such as `deployments`, or `*` for all resources of these groups. Subresources are included. Leases and Events are never protected.',
+  ),
+  namespaces: listOf(/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/)
+    .optional()
+    .describe('Protects only objects in these namespaces. Default: no restriction.'),
+  objects: z
+    .record(z.string().regex(labelKey), z.string().regex(labelValue))
+    .optional()
+    .describe('Protects only objects that have all of these labels.'),
+});
+
+const spec = z
+  .object({
+    lock: name('The name of the election’s Lease, in the namespace of the fence.'),
+    candidates: z
+      .object({
+        serviceAccount: name('The ServiceAccount of the candidates, in the namespace of the fence.'),
+        workload: name(
+          'The Deployment, StatefulSet or DaemonSet that runs the candidates. Default: the name of the ServiceAccount.',
+        ).optional(),
+      })
+      .describe('The pods that take part in the election. The fence never refuses other clients.'),
+    writes: z
+      .array(entry)
+      .min(1)
+      .max(listMaxItems)
+      .describe('The resources that a candidate may not write while another one leads.'),
+    enforcement: z
+      .enum(enforcements)
+      .optional()
+      .describe(
+        'How a candidate’s write is handled while another one leads: Deny refuses it, Warn allows it with a warning to the client, and Audit only records it in the audit log. Default: Deny.',
+      ),
+  })
+  .describe('The lock, its candidates, and the protected resources.');
+
+export type FenceEntry = z.infer<typeof entry>;
+
+export const lockFence = {
+  kind: 'LockFence',
+  plural: 'lockfences',
+  shortName: 'fence',
+  scope: 'Namespaced',
+  description:
+    'LockFence lists the resources that only the holder of a lock may write, so that the API server refuses late writes of an old leader.',
+  spec,
+  status: lockPolicy.status.pick({ observedGeneration: true, conditions: true }),
+} as const satisfies ApiKind;
+
+/** What `kubectl get lockfences` prints. */
+export const fenceColumns: readonly object[] = [
+  column('Lock', '.spec.lock', 'The Lease.'),
+  column('Enforcement', '.spec.enforcement', 'How late writes are handled. Empty means Deny.'),
+  column('Ready', '.status.conditions[?(@.type=="Ready")].status', 'Whether the fence is enforced.'),
+];
+
+/** A parsed, valid fence. */
+export interface LockFence extends z.infer<typeof spec> {
+  readonly name: string;
+  readonly namespace: string;
+}
+
+/** The workload that the candidates are pods of. */
+export function workloadOf({ candidates }: LockFence): string {
+  return candidates.workload ?? candidates.serviceAccount;
+}
+
+/** `lockfence/NAMESPACE/NAME`. */
+export function describeFence({ namespace, name: own }: Pick<LockFence, 'namespace' | 'name'>): string {
+  return `lockfence/${namespace}/${own}`;
+}

@@ -1,0 +1,252 @@
+/**
+ * Maintains the admission policies of all LockFences while this replica leads. Policies that users applied themselves (`lockwarden fence`)
+ * are left alone.
+ */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isTransient, isKind, nullIf } from '../../api-server/errors.ts';
+import { KeptObject } from '../../api-server/kept-object.ts';
+import { suspendable } from '../cel/suspension.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { listPages } from '../../api-server/list.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../../api-server/ports.ts';
+import { secondTime } from '../../core/locks/recorded-time.ts';
+import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
+import { specDrift } from '../cel/webhook-drift.ts';
+import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { apiVersion } from '../../policy/api.ts';
+import { lockFence, type LockFence } from './api.ts';
+import type { FenceHolder } from './gaps.ts';
+import { installedFences } from './installed.ts';
+import { FenceAllowance } from './limits.ts';
+import { listFences, type ListedFence } from './listed.ts';
+import { fenceObjects, policyNameOf } from './objects.ts';
+import { readServed, type Served } from './served.ts';
+import { notReady, overLimit, readyOf, unwrittenReasons, type Ready } from './status.ts';
+
+/** The API server notices a suspension by itself. After `TurnedOff`, the keeper makes all fences only audit. */
+export type FenceStop = keyof typeof stopMessages;
+
+const stopMessages = {
+  Suspended: 'lockwarden is suspended, so the fence refuses nothing',
+  TurnedOff: 'lockwarden’s webhook configuration is deleted, so the fence only audits',
+};
+
+export interface FenceKeeperOptions {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  /** The API server's time, in Unix milliseconds; null: not known yet. */
+  readonly nowMs: () => number | null;
+  readonly logger: Logger;
+  readonly sleep: Sleep;
+  /** The holder of a fence's lock; null: nobody. Undefined, also by default: that is not known. */
+  readonly holderOf?: (fence: LockFence) => FenceHolder | null | undefined;
+  /** Whether an administrator has lifted the limits for a namespace. Default: for none. */
+  readonly isUnlimited?: (namespace: string) => boolean;
+  /** lockwarden's namespace, and whether an administrator has stopped lockwarden. Default: it cannot be stopped. */
+  readonly stops?: { readonly namespace: string; readonly current: () => FenceStop | null };
+  /** Resolves once the two functions above have their facts. */
+  readonly synced?: Promise<unknown>;
+}
+
+/** LIMIT: a new fence is in force within ten seconds. Three lists in that time cost an API server next to nothing. */
+const tickMs = 10_000;
+/** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
+const keptBy = 'lockwarden.dev/kept-by';
+const kinds = ['ValidatingAdmissionPolicyBinding', 'ValidatingAdmissionPolicy'];
+/** LIMIT: a tenant can make the list of fences slow. The leader spends at most a fifth of its time on it. */
+const restFactor = 4;
+
+/** The state of one pass over all fences. */
+interface Pass {
+  readonly term: Term;
+  readonly served: Served;
+  /** The managed objects that no fence has claimed so far, by the name of their policy. Bindings come first: none may outlive its policy. */
+  readonly unclaimed: Map<string, readonly JsonObject[]>;
+}
+
+export class FenceKeeper implements LeaderTask {
+  readonly #options: FenceKeeperOptions;
+  #loop: Loop | null = null;
+  /** The stop that the last pass has acted on. */
+  #stop: FenceStop | null = null;
+
+  constructor(options: FenceKeeperOptions) {
+    this.#options = options;
+  }
+
+  wake(): void {
+    // The other changes that wake tasks do not affect fences.
+    if ((this.#options.stops?.current() ?? null) !== this.#stop) this.#loop?.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    const { logger, sleep, synced } = this.#options;
+    await Promise.race([synced, untilAborted(term.signal)]);
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
+      // A pass lists three kinds in the whole cluster, so an API server in trouble gets none sooner than usual.
+      retryAfterMs: (error) => (isTransient(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
+      sleep,
+    });
+    await this.#loop.run(term.signal);
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { client, clock, isUnlimited = () => false } = this.#options;
+    this.#stop = this.#options.stops?.current() ?? null;
+    const startedAt = clock.monotonicMs();
+    const byNamespace = await listFences(client, isUnlimited, term.signal);
+    const listMs = clock.monotonicMs() - startedAt;
+    const unclaimed = await this.#managedObjects(term.signal);
+    const all = [...byNamespace.values()].flat();
+    const versions = all.flatMap((listed) =>
+      'lock' in listed.content ? listed.content : storedVersionsOf(unclaimed.get(policyNameOf(listed))),
+    );
+    const pass = { term, unclaimed, served: await readServed(client, versions, term.signal) };
+    for (const [namespace, fences] of byNamespace) {
+      const allowance = isUnlimited(namespace) ? null : new FenceAllowance(pass.served);
+      for (const listed of fences)
+        await this.#writeStatus(listed, await this.#keep(listed, allowance, pass), term);
+    }
+    for (const object of [...unclaimed.values()].flat()) await this.#remove(object, term);
+    return Math.max(tickMs, restFactor * listMs);
+  }
+
+  async #managedObjects(signal: AbortSignal): Promise<Pass['unclaimed']> {
+    const found: JsonObject[] = [];
+    for (const kind of kinds) {
+      const resource = { path: collectionOf({ kind }), labelSelector: `${keptBy}=lockwarden` };
+      await listPages(
+        this.#options.client,
+        resource,
+        (page) => found.push(...page.map(({ object }) => ({ ...object, kind }))),
+        signal,
+      );
+    }
+    return Map.groupBy(found, (object) =>
+      isPolicy(object) ? nameOf(object) : textAt(object, 'spec', 'policyName'),
+    );
+  }
+
+  /** Writes the objects of one fence, and claims those that are to stay. */
+  async #keep(listed: ListedFence, allowance: FenceAllowance | null, pass: Pass): Promise<Ready> {
+    const { content, namespace } = listed;
+    const policyName = policyNameOf(listed);
+    const stored = pass.unclaimed.get(policyName) ?? [];
+    const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
+    if (limit !== null) return overLimit(namespace, limit);
+    const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
+    // The previous policy stays in force until a mistake is corrected, so it counts against the limits.
+    const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
+    if (isMistake && storedVersionsOf(stored).every((fence) => (allowance?.add(fence) ?? null) === null))
+      pass.unclaimed.delete(policyName);
+    return ready;
+  }
+
+  async #enforce(fence: LockFence, { term, served, unclaimed }: Pass): Promise<Ready> {
+    const stored = new Map(unclaimed.get(policyNameOf(fence))?.map((object) => [pathOf(object), object]));
+    const desired = this.#desired(fence);
+    try {
+      for (const object of desired)
+        if (!stored.has(pathOf(object)) && (await this.#isAppliedByHand(object, term)))
+          return notReady(
+            'AppliedByHand',
+            `${describeObject(object)} was applied by hand, and stays as it is. Delete it, or give this LockFence another name`,
+          );
+      for (const object of desired) {
+        if (specDrift(stored.get(pathOf(object)), object).length > 0) await this.#write(object, term);
+        stored.delete(pathOf(object));
+      }
+      unclaimed.set(policyNameOf(fence), [...stored.values()]);
+      if (this.#stop !== null) return notReady(this.#stop, stopMessages[this.#stop]);
+      const holder = this.#options.holderOf?.(fence);
+      return readyOf(fence, { served, holder: holder ?? null }, holder !== null);
+    } catch (error) {
+      // One refused fence must not block the others.
+      if (!isKind(error, 'invalid') && !isKind(error, 'forbidden')) throw error;
+      return notReady('Refused', error.message);
+    }
+  }
+
+  #desired(fence: LockFence): readonly JsonObject[] {
+    const { stops } = this.#options;
+    const objects = fenceObjects(this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence).map(
+      withLabel,
+    );
+    return stops === undefined ? objects : objects.map((object) => suspendable(object, stops.namespace));
+  }
+
+  async #isAppliedByHand(object: JsonObject, { signal }: Term): Promise<boolean> {
+    const request = this.#options.client.request({ method: 'GET', path: pathOf(object), signal });
+    const found = await request.catch(nullIf('not-found'));
+    return found !== null && !isManaged(found.body);
+  }
+
+  async #write(desired: JsonObject, term: Term): Promise<void> {
+    const result = await this.#objectOf(desired).keep(desired, { ...writeLimitsOf(term), mayCreate: true });
+    if (result.kind === 'missing' && result.refusal !== null) throw result.refusal;
+    this.#options.logger.info({ object: describeObject(desired) }, 'fence written');
+  }
+
+  async #remove(object: JsonObject, term: Term): Promise<void> {
+    term.guard();
+    await this.#objectOf(object).remove(isManaged, term.signal);
+    this.#options.logger.info({ object: describeObject(object) }, 'fence removed');
+  }
+
+  #objectOf(object: JsonObject): KeptObject {
+    const { client, clock } = this.#options;
+    const place = { collection: collectionOf(object), name: nameOf(object) };
+    // Somebody may have applied an object of this name since the last look.
+    const drift = (stored: JsonObject, desired: JsonObject): readonly string[] =>
+      isManaged(stored) ? specDrift(stored, desired) : [];
+    return new KeptObject({ client, clock, ...place, drift });
+  }
+
+  /** Writes the fence's `Ready` condition if it has changed. */
+  async #writeStatus(listed: ListedFence, ready: Ready, term: Term): Promise<void> {
+    const { client, nowMs, logger } = this.#options;
+    const { namespace, name, status, generation: observedGeneration } = listed;
+    const [before] = listAt(status, 'conditions');
+    const isSame = Object.entries(ready).every(([key, value]) => textAt(before, key) === value);
+    const now = nowMs();
+    const isWritten = isSame && at(status, 'observedGeneration') === observedGeneration;
+    if (isWritten || now === null) return;
+    const fields = { fence: `${namespace}/${name}`, reason: ready.message };
+    if (ready.status === 'False' && ready.reason !== this.#stop)
+      logger.warn(fields, unwrittenReasons.includes(ready.reason) ? 'fence not written' : 'fence has a gap');
+    const lastTransitionTime =
+      textAt(before, 'status') === ready.status ? textAt(before, 'lastTransitionTime') : secondTime(now);
+    const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
+    term.guard();
+    const request = client.request({
+      method: 'PATCH',
+      path: `/apis/${apiVersion}/namespaces/${namespace}/${lockFence.plural}/${name}/status`,
+      body: { status: { observedGeneration, conditions } },
+      contentType: 'application/merge-patch+json',
+    });
+    // A fence that was deleted meanwhile must not hold up the others.
+    await request.catch(nullIf('not-found'));
+  }
+}
+
+function withLabel(object: JsonObject): JsonObject {
+  const labels = { ...objectAt(object, 'metadata', 'labels'), [keptBy]: 'lockwarden' };
+  return { ...object, metadata: { ...objectAt(object, 'metadata'), labels } };
+}
+
+function isManaged(object: unknown): boolean {
+  return textAt(object, 'metadata', 'labels', keptBy) === 'lockwarden';
+}
+
+function storedVersionsOf(objects: readonly JsonObject[] = []): readonly LockFence[] {
+  return installedFences(
+    objects.filter(isPolicy),
+    objects.filter((object) => !isPolicy(object)),
+  );
+}

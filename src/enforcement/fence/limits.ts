@@ -1,0 +1,94 @@
+/**
+ * Limits what the LockFences of one namespace cost everybody else. The API server compares each write with every binding, and prepares an
+ * evaluation for each binding that matches, whoever writes. Pure.
+ */
+import { listAt, objectAt } from '../../core/locks/json.ts';
+import type { FenceEntry, LockFence } from './api.ts';
+import { hasSelectors } from './objects.ts';
+import { describeResource, protectedBy } from './resources.ts';
+import type { Served } from './served.ts';
+
+/** LIMIT: two fences with as many entries as the CRD allows. */
+export const bindingsMax = 64;
+/** LIMIT: of API groups, resources, namespaces and labels. The API server parses the selectors again for each write. */
+export const namesMax = 512;
+/** LIMIT: each binding adds about 0.2 ms to a write that it covers (`bench/fences.ts`), so these add a millisecond. */
+export const coveringMax = 5;
+
+/** The label on lockwarden's own namespace by which an administrator lifts the limits for a namespace. Tenants can often label their own. */
+export function unlimitedLabel(namespace: string): string {
+  return `fences.lockwarden.dev/${namespace}`;
+}
+
+/** The number of names in a fence's `spec`, which need not be valid. */
+export function namesIn(spec: unknown): number {
+  const counts = listAt(spec, 'writes').map(
+    (entry) =>
+      ['apiGroups', 'resources', 'namespaces'].reduce((sum, key) => sum + listAt(entry, key).length, 0) +
+      Object.keys(objectAt(entry, 'objects')).length,
+  );
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+export const tooManyBindings = `the fences of a namespace may have ${bindingsMax} bindings together`;
+export const tooManyNames = `the fences of a namespace may name ${namesMax} API groups, resources, namespaces and labels together`;
+
+/** The writes of strangers that one binding covers: by resource, their namespaces. The empty string means all, or none. */
+type Reach = ReadonlyMap<string, ReadonlySet<string>>;
+
+/** The budget that the fences of one namespace have used. Add them from the oldest to the newest, so that a new fence displaces no other. */
+export class FenceAllowance {
+  readonly #served: Served;
+  #reaches: readonly Reach[] = [];
+  #names = 0;
+
+  constructor(served: Served) {
+    this.#served = served;
+  }
+
+  /** Counts the fence and returns null, or returns the limit that it would exceed. */
+  add(fence: LockFence): string | null {
+    const names = this.#names + namesIn(fence);
+    if (names > namesMax) return tooManyNames;
+    const bindings = hasSelectors(fence) ? fence.writes.map((entry) => [entry]) : [fence.writes];
+    if (this.#reaches.length + bindings.length > bindingsMax) return tooManyBindings;
+    const added = bindings.map((entries) => reachOf(entries, fence.namespace, this.#served));
+    const reaches = [...this.#reaches, ...added];
+    const crowded = [...new Set(added.flatMap((reach) => [...reach.keys()]))].find(
+      (resource) => mostCovering(reaches, resource) > coveringMax,
+    );
+    if (crowded !== undefined)
+      return `at most ${coveringMax} fences or entries of a namespace may cover the same \`${crowded}\` outside it, because each slows down every write there`;
+    this.#reaches = reaches;
+    this.#names = names;
+    return null;
+  }
+}
+
+function reachOf(entries: readonly FenceEntry[], own: string, served: Served): Reach {
+  const reach = new Map<string, ReadonlySet<string>>();
+  for (const entry of entries) {
+    const { apiGroups = [''], resources, namespaces = [''] } = entry;
+    const others = new Set(namespaces.filter((name) => name !== own));
+    const unknown = apiGroups
+      .filter((group) => !served.has(group))
+      .flatMap((apiGroup) => resources.map((name) => ({ apiGroup, name, isNamespaced: true })));
+    for (const { apiGroup, name, isNamespaced } of [...protectedBy(entry, served), ...unknown]) {
+      // A selector of namespaces keeps a binding away from no cluster-scoped object, except from other Namespaces.
+      const covered = isNamespaced || (apiGroup === '' && name === 'namespaces') ? others : new Set(['']);
+      if (covered.size > 0) reach.set(describeResource(apiGroup, name), covered);
+    }
+  }
+  return reach;
+}
+
+/** The largest number of bindings that cover one write of a resource. */
+function mostCovering(reaches: readonly Reach[], resource: string): number {
+  const counts = new Map<string, number>();
+  for (const reach of reaches)
+    for (const namespace of reach.get(resource) ?? [])
+      counts.set(namespace, (counts.get(namespace) ?? 0) + 1);
+  const everywhere = counts.get('') ?? 0;
+  counts.delete('');
+  return everywhere + Math.max(0, ...counts.values());
+}

@@ -1,0 +1,130 @@
+/** Finds mistakes in fences, and fences that get in each other's way. Pure: text in, findings out. */
+import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
+import type { PathFault } from '../../text/input/yaml.ts';
+import { findingsOf, type Finding, type Remark } from '../../policy/lint/finding.ts';
+import { at, textAt } from '../../core/locks/json.ts';
+import { selects } from '../../policy/selector.ts';
+import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { gapsOf } from './gaps.ts';
+import { coveringMax, FenceAllowance, unlimitedLabel } from './limits.ts';
+import { readFences } from './parse.ts';
+import { alwaysServed } from './resources.ts';
+
+/** Counts and lints the fences in the files. Files that are not valid YAML are skipped. */
+export function lintFences(files: readonly SourceFile[]): { fences: number; findings: readonly Finding[] } {
+  const read = files.map(readFences).flatMap((file) => ('fences' in file ? file.fences : []));
+  const valid = read.flatMap(({ parsed }) => ('fence' in parsed ? [parsed.fence] : []));
+  const faults: Finding[] = [];
+  const overlaps: Finding[] = [];
+  const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceAllowance(alwaysServed)]));
+  const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
+  for (const { manifest, parsed } of read) {
+    if ('faults' in parsed) faults.push(...findingsOf(manifest, parsed.faults.map(faultRemark)));
+    else {
+      const { fence } = parsed;
+      const overlapping = [...overlapRemarks(fence, valid)];
+      const limit = allowances.get(fence.namespace)?.add(fence) ?? null;
+      // Both have the same cause and the same remedy.
+      const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
+      const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
+      faults.push(...findingsOf(manifest, [...gapRemarks(fence), ...nodeRemarks(fence, onNodes)]));
+      overlaps.push(...findingsOf(manifest, [...overlapping, ...limits]));
+    }
+  }
+  return { fences: read.length, findings: [...faults, ...overlaps] };
+}
+
+/** The gaps that can be seen without a cluster. */
+export function* gapRemarks(fence: LockFence): Generator<Remark> {
+  for (const { kind, path, why, suggestion } of gapsOf(fence, { served: alwaysServed, holder: null }))
+    yield { rule: kind === 'UnknownResource' ? kind : 'FenceGap', path, message: why, suggestion };
+  for (const [index, { apiGroups = [''], resources }] of fence.writes.entries()) {
+    if (apiGroups.every((group) => alwaysServed.has(group))) continue;
+    for (const name of resources.filter((each) => !/[s*]$/.test(each)))
+      yield {
+        rule: 'FenceGap',
+        path: ['spec', 'writes', index, 'resources', resources.indexOf(name)],
+        message: `\`${name}\` does not look like a plural name, and a fence has no effect on a resource that does not exist`,
+        suggestion: 'compare it with `kubectl api-resources`',
+      };
+  }
+}
+
+/** `NAMESPACE/NAME` of the workloads whose pods have their node's host name. The namespace is empty if the file gives none. */
+function hostNetworkWorkloads(file: SourceFile): readonly string[] {
+  const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
+  return ('manifests' in read ? read.manifests : [])
+    .filter(({ value }) => at(value, 'spec', 'template', 'spec', 'hostNetwork') === true)
+    .map(({ value }) => `${textAt(value, 'metadata', 'namespace')}/${textAt(value, 'metadata', 'name')}`);
+}
+
+function* nodeRemarks(fence: LockFence, onNodes: readonly string[]): Generator<Remark> {
+  const workload = workloadOf(fence);
+  if (!onNodes.includes(`${fence.namespace}/${workload}`) && !onNodes.includes(`/${workload}`)) return;
+  yield {
+    rule: 'FenceGap',
+    path: ['spec', 'candidates'],
+    message: `\`${workload}\` has \`hostNetwork\`, so its host name is the node’s: if that is its identity, the fence refuses nobody`,
+    suggestion: 'let the candidates use their pod’s name as their identity',
+  };
+}
+
+function limitRemark({ namespace }: LockFence, limit: string): Remark {
+  return {
+    rule: 'OverLimit',
+    path: ['spec', 'writes'],
+    message: `as a LockFence in a cluster it would have no effect: ${limit}`,
+    suggestion: `narrow or merge them, or put the label \`${unlimitedLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
+  };
+}
+
+export function faultRemark(fault: PathFault): Remark {
+  return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
+}
+
+function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<Remark> {
+  const others = all.filter((other) => other !== fence);
+  const overlapping = (counts: (a: FenceEntry, b: FenceEntry) => boolean): readonly LockFence[] =>
+    others.filter(({ writes }) =>
+      fence.writes.some((a) => writes.some((b) => overlap(a, b) && counts(a, b))),
+    );
+
+  const rival = overlapping((a, b) => selectsAllOf(a, b) || selectsAllOf(b, a)).find(
+    (other) => candidatesOf(other) === candidatesOf(fence) && other.lock !== fence.lock,
+  );
+  if (rival !== undefined)
+    yield {
+      rule: 'RivalFences',
+      path: ['spec', 'lock'],
+      message: `${describeFence(rival)} protects the same resources by the lock \`${rival.lock}\`: if two pods lead, both are refused`,
+      suggestion:
+        'protect each resource by one lock, or do not fence pods that share work under several locks',
+    };
+
+  // An entry with a label selector slows no other writes.
+  const slowing = overlapping((a, b) => (a.objects ?? b.objects) === undefined);
+  if (slowing.length >= coveringMax)
+    yield {
+      rule: 'CostlyFences',
+      path: ['spec', 'writes'],
+      message: `${slowing.length} other fences cover the same resources, and each slows down every write of them`,
+      suggestion: 'narrow them with `namespaces` or `objects`',
+    };
+}
+
+const candidatesOf = (fence: LockFence): string =>
+  `${fence.namespace}/${fence.candidates.serviceAccount}/${workloadOf(fence)}`;
+
+const selectsAllOf = (wide: FenceEntry, narrow: FenceEntry): boolean =>
+  selects({ matchLabels: wide.objects }, narrow.objects ?? {});
+
+/** Whether both entries cover some of the same resources, whatever their labels. */
+function overlap(a: FenceEntry, b: FenceEntry): boolean {
+  const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
+    some === undefined || others === undefined || some.some((each) => others.includes(each));
+  return (
+    intersect(a.apiGroups ?? [''], b.apiGroups ?? ['']) &&
+    ([...a.resources, ...b.resources].includes('*') || intersect(a.resources, b.resources)) &&
+    intersect(a.namespaces, b.namespaces)
+  );
+}

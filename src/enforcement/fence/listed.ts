@@ -1,0 +1,62 @@
+/** Lists the LockFences of a cluster. It keeps little of those that are beyond the limits, however many and large they are. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { listPages } from '../../api-server/list.ts';
+import type { WatchedObject } from '../../api-server/resource.ts';
+import { at, textAt } from '../../core/locks/json.ts';
+import { apiVersion } from '../../policy/api.ts';
+import { lockFence, type LockFence } from './api.ts';
+import { bindingsMax, namesIn, namesMax, tooManyBindings, tooManyNames } from './limits.ts';
+import { parseFence } from './parse.ts';
+import { notReady, overLimit, type Ready } from './status.ts';
+
+export interface ListedFence {
+  readonly namespace: string;
+  readonly name: string;
+  readonly generation: unknown;
+  readonly createdAt: string;
+  readonly status: unknown;
+  /** The fence, or why it cannot be used. */
+  content: LockFence | Ready;
+}
+
+/** The fences by namespace, oldest first. @throws KubeError */
+export async function listFences(
+  client: KubeClient,
+  isUnlimited: (namespace: string) => boolean,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, readonly ListedFence[]>> {
+  const byNamespace = new Map<string, ListedFence[]>();
+  const add = (watched: WatchedObject): void => {
+    const { namespace, name, object } = watched;
+    const fences = byNamespace.get(namespace) ?? [];
+    byNamespace.set(namespace, fences);
+    const createdAt = textAt(object, 'metadata', 'creationTimestamp');
+    const position = fences.findLastIndex((other) => other.createdAt <= createdAt) + 1;
+    const isLimited = !isUnlimited(namespace);
+    const tooMany = overLimit(namespace, tooManyBindings);
+    const content = isLimited && position >= bindingsMax ? tooMany : contentOf(watched, isLimited);
+    const generation = at(object, 'metadata', 'generation');
+    fences.splice(position, 0, { namespace, name, generation, createdAt, status: object['status'], content });
+    // Each fence needs a binding, so this one cannot get any.
+    const displaced = fences[bindingsMax];
+    if (isLimited && displaced !== undefined) displaced.content = tooMany;
+  };
+  const resource = { path: `/apis/${apiVersion}/${lockFence.plural}` };
+  await listPages(client, resource, (page) => page.forEach(add), signal);
+  return byNamespace;
+}
+
+/** LIMIT: far more than a valid fence within the limits has. Beyond it, looking for the mistakes would take too long. */
+const checkedNamesMax = 4 * namesMax;
+
+function contentOf({ namespace, name, object }: WatchedObject, isLimited: boolean): ListedFence['content'] {
+  const { spec } = object;
+  if (isLimited && namesIn(spec) > checkedNamesMax) return overLimit(namespace, tooManyNames);
+  const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata: { namespace, name }, spec });
+  if ('faults' in parsed)
+    return notReady(
+      'Invalid',
+      parsed.faults.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '),
+    );
+  return isLimited && namesIn(spec) > namesMax ? overLimit(namespace, tooManyNames) : parsed.fence;
+}

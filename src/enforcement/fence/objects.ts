@@ -1,0 +1,107 @@
+/** Builds the objects that enforce a fence: a ValidatingAdmissionPolicy whose parameter is the lock, and its bindings. */
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import {
+  admissionBinding,
+  admissionPolicy,
+  leaseKind,
+  leaseRef,
+  metadataOf,
+  selectNamespaces,
+} from '../cel/admission-objects.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { isByAnotherPod, variables } from './expressions.ts';
+
+const actions: Readonly<Record<Enforcement, readonly string[]>> = {
+  Deny: ['Deny', 'Audit'],
+  Warn: ['Warn', 'Audit'],
+  Audit: ['Audit'],
+};
+
+export const policyPrefix = 'lockwarden-fence-';
+
+/** The name of a fence's policy. Fence names have no dots, so binding names with a `.N` suffix cannot collide with it. */
+export function policyNameOf({ namespace, name }: Pick<LockFence, 'namespace' | 'name'>): string {
+  return `${policyPrefix}${namespace}.${name}`;
+}
+
+const conditionName = 'another-pod-holds-the-lock';
+
+/** Recognises the admission policy of a fence by its name or its content, because labels may have been replaced on the way into the cluster. */
+export function isFencePolicy(policy: unknown): boolean {
+  if (textAt(policy, 'metadata', 'name').includes(policyPrefix)) return true;
+  return listAt(policy, 'spec', 'matchConditions').some((each) => textAt(each, 'name') === conditionName);
+}
+
+/** The policy and its bindings, the policy first. Equal fences give equal objects. */
+export function fenceObjects(fence: LockFence): readonly JsonObject[] {
+  return [policyOf(fence), ...bindingsOf(fence)];
+}
+
+const validation = {
+  expression: 'variables.mayPass',
+  reason: 'Forbidden',
+  message: 'another pod holds the lock',
+  messageExpression: 'variables.refusal',
+};
+
+function policyOf(fence: LockFence): JsonObject {
+  const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
+  const metadata = { ...metadataOf('fence', policyNameOf(fence)), annotations };
+  const resourceRules = fence.writes.map(ruleOf);
+  const expression = isByAnotherPod(fence.namespace, fence.candidates.serviceAccount, workloadOf(fence));
+  return admissionPolicy(metadata, {
+    paramKind: leaseKind,
+    matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
+    matchConditions: [{ name: conditionName, expression }],
+    variables,
+    validations: [validation],
+  });
+}
+
+/** Whether each entry needs a binding of its own. */
+export function hasSelectors({ writes }: LockFence): boolean {
+  return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
+}
+
+/** One binding, or one per entry if any has selectors. The API server applies those before it evaluates any expression. */
+function bindingsOf(fence: LockFence): readonly JsonObject[] {
+  const { namespace, lock, writes, enforcement = 'Deny' } = fence;
+  const policyName = policyNameOf(fence);
+  const spec = { policyName, validationActions: actions[enforcement], paramRef: leaseRef(namespace, lock) };
+  if (!hasSelectors(fence)) return [admissionBinding(metadataOf('fence', policyName), spec)];
+  return writes.map((entry, index) => {
+    const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
+    return admissionBinding(metadataOf('fence', name), { ...spec, matchResources: selectionOf(entry) });
+  });
+}
+
+function ruleOf({ apiGroups = [''], resources }: FenceEntry): JsonObject {
+  return {
+    apiGroups,
+    apiVersions: ['*'],
+    // The API server refuses a rule in which one name covers another.
+    resources: resources.includes('*')
+      ? ['*/*']
+      : [...new Set(resources)].flatMap((each) => [each, `${each}/*`]),
+    operations: ['CREATE', 'UPDATE', 'DELETE'],
+    scope: '*',
+  };
+}
+
+/** Every candidate must be able to take the lock, record Events and get a token. */
+const neverProtected = [
+  { apiGroups: ['coordination.k8s.io'], resources: ['leases', 'leasecandidates'] },
+  { apiGroups: ['', 'events.k8s.io'], resources: ['events'] },
+  { apiGroups: [''], resources: ['serviceaccounts/token'] },
+].map((rule) => ({ ...rule, apiVersions: ['*'], operations: ['*'], scope: '*' }));
+
+function selectionOf(entry: FenceEntry): JsonObject {
+  const { namespaces, objects } = entry;
+  return {
+    matchPolicy: 'Equivalent',
+    resourceRules: [ruleOf(entry)],
+    ...(namespaces !== undefined && { namespaceSelector: selectNamespaces('In', namespaces) }),
+    ...(objects !== undefined && { objectSelector: { matchLabels: objects } }),
+  };
+}

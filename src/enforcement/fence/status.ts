@@ -1,0 +1,46 @@
+/** The `Ready` condition of a LockFence. Pure. */
+import type { Enforcement } from '../../core/reasons.ts';
+import type { LockFence } from './api.ts';
+import { gapsOf, type FenceFacts } from './gaps.ts';
+import { unlimitedLabel } from './limits.ts';
+
+export interface Ready {
+  readonly status: 'True' | 'False';
+  readonly reason: string;
+  readonly message: string;
+}
+
+/** The reasons for which a fence gets no admission policy of its own. */
+export const unwrittenReasons: readonly string[] = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
+
+/** LIMIT: the first errors are enough. The API server rejects a message over 32 KiB, which would block the other fences. */
+const messageMax = 1_024;
+
+export function notReady(reason: string, message: string): Ready {
+  return { status: 'False', reason, message: message.slice(0, messageMax) };
+}
+
+export function overLimit(namespace: string, limit: string): Ready {
+  const remedy = `Narrow or merge them, or ask an administrator to put the label \`${unlimitedLabel(namespace)}=unlimited\` on lockwarden’s namespace`;
+  return notReady('OverLimit', `it refuses nobody: ${limit}. ${remedy}`);
+}
+
+const effects: Readonly<Record<Enforcement, string>> = {
+  Deny: 'the API server enforces the fence',
+  Warn: 'the API server warns of late writes, and refuses none',
+  Audit: 'the API server records late writes in its audit log, and refuses none',
+};
+
+/** The condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
+export function readyOf(fence: LockFence, facts: FenceFacts, isHeld: boolean): Ready {
+  const gaps = gapsOf(fence, facts);
+  const sentences = gaps.map(({ why, suggestion }) => `${why} (${suggestion})`);
+  const [widest] = gaps;
+  if (widest !== undefined && widest.extent !== 'subresource')
+    return notReady(widest.kind, sentences.join('; '));
+  // A fence is often applied before its workload, and scripts wait for it. So a free lock is no fault.
+  const idle = isHeld ? [] : [`it refuses nobody until somebody holds lease/${fence.lock}`];
+  const message = [effects[fence.enforcement ?? 'Deny'], ...idle, ...sentences].join('; ');
+  const reason = isHeld ? (widest?.kind ?? 'InForce') : 'NoHolder';
+  return { status: 'True', reason, message: message.slice(0, messageMax) };
+}

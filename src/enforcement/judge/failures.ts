@@ -1,0 +1,77 @@
+/** The tasks of a replica that can fail, and what each failure means for a claim of protection. Pure. */
+import { lockKinds, type LockKind } from '../../core/lock.ts';
+import { printable } from '../../text/print/text.ts';
+
+interface TaskTraits {
+  /** Follows "cannot". */
+  readonly words: string;
+  /** The kinds of lock that may be stolen in two steps while the task fails. */
+  readonly opens?: readonly LockKind[];
+  /** Whether the replica may then judge by other settings than the stored ones. */
+  readonly outdatesSettings?: true;
+  /** Without the task, API servers may be unable to make `calls`, or there is no `proof` of them. */
+  readonly blocks?: 'calls' | 'proof';
+}
+
+/** The keys are public: JSON, metric labels and stored reports have them. */
+const tasks = {
+  PodLookups: { words: 'look up pods', opens: lockKinds },
+  FactWrites: { words: 'write shared facts', opens: lockKinds },
+  FactWatch: { words: 'watch shared facts', opens: lockKinds },
+  LeaseWatch: { words: 'watch Leases', opens: ['Lease'] },
+  ConfigMapWatch: { words: 'watch ConfigMaps', opens: ['ConfigMap'] },
+  EndpointsWatch: { words: 'watch Endpoints', opens: ['Endpoints'] },
+  PolicyWatch: { words: 'watch policies or namespaces', outdatesSettings: true },
+  Heartbeat: { words: 'renew the heartbeat', blocks: 'proof' },
+  Canary: { words: 'use the canary', blocks: 'proof' },
+  Certificates: { words: 'keep the Secret with the certificates', blocks: 'calls' },
+  WebhookConfiguration: { words: 'keep the webhook configuration', blocks: 'calls' },
+  Election: { words: 'take part in lockwarden’s own election', blocks: 'calls' },
+  StandIn: { words: 'keep the stand-in' },
+  ReplicaReports: { words: 'write the list of replicas' },
+  BypassReports: { words: 'report bypasses' },
+  LockoutReports: { words: 'report locks without a leader' },
+  Summary: { words: 'save the summary' },
+  PolicyStatus: { words: 'update the conditions of policies' },
+} as const satisfies Record<string, TaskTraits>;
+
+export type Task = keyof typeof tasks;
+
+export const taskNames = Object.keys(tasks) as readonly Task[];
+
+export interface Failure {
+  readonly replica: string;
+  /** A `Task`, or one of a later release. */
+  readonly task: string;
+  /** The error, with the API server's own words. */
+  readonly reason: string;
+}
+
+/** LIMIT: a refusal by a quota or an admission policy has about 250 characters. */
+export const reasonMax = 400;
+
+export function traitsOf({ task }: Failure): TaskTraits {
+  return Object.hasOwn(tasks, task) ? tasks[task as Task] : { words: `do its task ${printable(task, 64)}` };
+}
+
+export function limitsProtection(failure: Failure): boolean {
+  const { opens, outdatesSettings = false } = traitsOf(failure);
+  return opens !== undefined || outdatesSettings;
+}
+
+/** `cannot look up pods: …`. It is printable. */
+export function describeFailure(failure: Failure): string {
+  return `cannot ${traitsOf(failure).words}: ${printable(failure.reason, reasonMax)}`;
+}
+
+/** Takes the place of a replica's name if a command has tried the replica's write itself. */
+export const ownDryRun = 'a dry run by this command';
+
+/** `a replica cannot look up pods`, without the reason. */
+export function headlineOf(failure: Failure): string {
+  return `${failure.replica === ownDryRun ? ownDryRun : 'a replica'} cannot ${traitsOf(failure).words}`;
+}
+
+export function blockerOf(failures: readonly Failure[], what: 'calls' | 'proof'): Failure | undefined {
+  return failures.find((each) => traitsOf(each).blocks === what);
+}

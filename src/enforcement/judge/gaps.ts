@@ -1,0 +1,165 @@
+/** Why a theft passes, and what would stop it. The cause is read from the decisions on that theft, and put into words last. Pure. */
+import { isExempt, isShared } from '../../core/identity.ts';
+import type { Requester } from '../../core/lock.ts';
+import type { Reason } from '../../core/reasons.ts';
+import { builtInDefaults, type Settings } from '../../core/settings.ts';
+import { printable } from '../../text/print/text.ts';
+import { isUntracked, type Attempt, type Target, type Way } from './thefts.ts';
+
+/** Each cause, with the reason and the remedy for people. The keys are public: JSON has them. */
+const causes = {
+  // Of the installation.
+  NotGuarded: ['no policy covers the lock, and the built-in defaults leave it out', 'name it in a policy'],
+  Suspended: ['lockwarden is suspended', 'run `lockwarden resume`'],
+  NotCalled: ['the API server does not call lockwarden', 'find out why with `lockwarden status`'],
+  NotSent: [
+    'the webhook configuration does not select the lock',
+    'check the namespace selectors in `kubectl get validatingwebhookconfiguration lockwarden -o yaml`',
+  ],
+  ClocksDiffer: [
+    'the clocks of the API servers differ by more than the tolerance, so the age of a lease is in doubt',
+    'synchronise the clocks of the control plane',
+  ],
+  ReplicaFails: ['a replica', 'remove that cause, and lockwarden recovers by itself'],
+  // Of the settings.
+  MildRule: ['the enforcement is not `Deny` for', 'set the enforcement to `Deny`'],
+  Exempt: ['a candidate is exempt:', 'exempt only people'],
+  Tolerance: ['the tolerance covers nearly all of the lease', 'set a shorter `tolerance`'],
+  // Of the lock or its holder.
+  Untimed: [
+    'the record has no duration or no renew time',
+    'no setting helps: only its program can write them',
+  ],
+  NoRecord: ['it has no election record that can be read', 'delete it, so that its program creates it again'],
+  ShortLease: ['the lease is too short to prove that a takeover is early', 'use a lease of 3 s or more'],
+  NoStamps: [
+    'the lock has no stamps (managedFields), so its age cannot be proven',
+    'delete the lock while nobody leads, and let its program create it with a holder',
+  ],
+  HolderUnknown: [
+    'the holder’s pod is not known, so its own writes cannot be told from a thief’s',
+    'run the holder in a pod, with the pod’s name in its identity',
+  ],
+  SharedIdentity: [
+    'the holder’s identity does not belong to one pod, so any pod may be the holder',
+    'put the pod’s name or a UUID into the identity, unless the program finds its leader’s node or address by it',
+  ],
+  HolderPodGone: [
+    'the pod that took the lock is gone, and the pod that renews it is not known',
+    'put the pod’s name into the identity',
+  ],
+  // Of the stand-in.
+  NoStandIn: [
+    'the installed stand-in does not cover the lock',
+    'set `failurePolicy: Fail` if two leaders are worse than none',
+  ],
+  SlowClock: [
+    'the holder’s clock is behind, and the stand-in must trust it because the holder also writes the Lease’s metadata',
+    'correct the holder’s clock',
+  ],
+  MilderStandIn: [
+    'the installed stand-in is milder than the lock’s policies:',
+    'run `lockwarden status`; if the stand-in is up to date, use fewer policies with name patterns that overlap',
+  ],
+} as const satisfies Record<string, readonly [why: string, remedy: string]>;
+
+export type Cause = keyof typeof causes;
+
+/** A reason for which thefts pass. */
+export interface ProtectionGap {
+  readonly cause: Cause;
+  readonly ways: readonly Way[];
+  /** The rules, users or settings that the cause refers to. */
+  readonly subjects: readonly string[];
+}
+
+/** Locks whose gaps have the same key can be reported in one sentence. */
+export function keyOfGap({ cause, subjects }: ProtectionGap): string {
+  return JSON.stringify([cause, subjects]);
+}
+
+/** The causes that no setting has brought about. */
+export const causesInLock: readonly Cause[] = [
+  'NoRecord',
+  'ShortLease',
+  'NoStamps',
+  'HolderUnknown',
+  'SharedIdentity',
+  'HolderPodGone',
+];
+
+/** The rules that stop thefts. Others may warn of the same write, and are not meant to refuse it. */
+const againstTheft: readonly Reason[] = [
+  'PrematureTakeover',
+  'PrematureRecreation',
+  'ForeignRelease',
+  'StrippedTiming',
+  'StrippedRecord',
+  'EvidenceTampered',
+  'HandedOn',
+];
+
+/** The cause for which an attempt has passed. */
+export function causeOf(
+  { decisions, bindings }: Omit<Attempt, 'isRefused'>,
+  target: Target,
+  settings: Settings,
+  thief: Requester,
+): Omit<ProtectionGap, 'ways'> {
+  const expiry = decisions[0]?.expiry ?? { verdict: 'free' };
+  if (!('holder' in expiry)) return { cause: 'Untimed', subjects: [] };
+  const mildRules = decisions
+    .flatMap(({ violations }) => violations.map(({ reason }) => reason))
+    .filter((reason) => againstTheft.includes(reason) && settings.enforcement[reason] !== 'Deny');
+  if (mildRules.length > 0) return { cause: 'MildRule', subjects: mildRules };
+  if (isExempt(thief, settings.exempt)) {
+    const groups = thief.groups.filter((group) => settings.exempt.groups.includes(group));
+    return { cause: 'Exempt', subjects: groups.length > 0 ? groups : [thief.username] };
+  }
+  const inLock = (cause: Cause): Omit<ProtectionGap, 'ways'> => ({ cause, subjects: [] });
+  if (expiry.verdict !== 'live') {
+    if (isUntracked(target)) return inLock('NoStamps');
+    return inLock(settings.toleranceMs > builtInDefaults.toleranceMs ? 'Tolerance' : 'ShortLease');
+  }
+  if (bindings.holderPod === null) return inLock('HolderUnknown');
+  return inLock(isShared(expiry.holder, bindings) ? 'SharedIdentity' : 'HolderPodGone');
+}
+
+const firstSteps: Readonly<Record<Way, string>> = {
+  Take: '',
+  EmptyAndTake: 'empty its holder',
+  ShortenAndTake: 'shorten its lease',
+  DeleteAndCreate: 'delete it',
+  StripTimesAndTake: 'remove its times',
+  StripRecordAndTake: 'remove its record',
+  StripStampsAndTake: 'remove its stamps',
+};
+
+/** LIMIT: a policy may name 128 users and groups, and the first few show where to look. */
+const subjectsMax = 6;
+
+/** Three clauses in lower case. They are printable. */
+export interface GapText {
+  readonly thief: string;
+  readonly why: string;
+  readonly remedy: string;
+}
+
+export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
+  const [why, remedy] = causes[cause];
+  const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
+  const lengthMax = cause === 'ReplicaFails' ? Infinity : 256;
+  const named = [...subjects.slice(0, subjectsMax).map((each) => printable(each, lengthMax)), ...more].join(
+    ', ',
+  );
+  // A thief that can simply take the lock needs no other way.
+  const shown = ways.includes('Take') ? [] : ways;
+  const steps = shown.map((way) => firstSteps[way]);
+  const last = steps.pop();
+  const first = steps.length === 0 ? last : `${steps.join(', ')} or ${last ?? ''}`;
+  return {
+    thief: first === undefined ? 'a thief can take it' : `a thief can ${first}, and then take it`,
+    why: `${why} ${named}`.trimEnd(),
+    remedy,
+  };
+}

@@ -1,0 +1,74 @@
+/** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
+import { isRoutineProbe, probeWarning } from '../../core/canary.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { LockWrite } from '../../core/lock.ts';
+import { toLockWrite } from '../../core/locks/write.ts';
+import { apiGroup } from '../../policy/api.ts';
+import type { Judge } from './judge.ts';
+import { reviewObject, type PolicyReviewer } from './policy-review.ts';
+import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from './response.ts';
+import type { AdmissionRequest } from './review.ts';
+
+/** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
+export type ReviewHandler = (
+  request: AdmissionRequest,
+  bytes?: number,
+) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
+
+/** Called with each decision, except for the canary. Must not throw or block. */
+export type Report = (write: LockWrite, decision: Decision, reviewUid: string) => void;
+
+/** The handler is synchronous unless it must look up a pod, or wait for a fact. It throws or rejects only on a bug, and `app.ts` then answers. */
+export function createHandler(
+  judge: Judge,
+  report?: Report,
+  reviewer?: PolicyReviewer,
+  canaryWarnings: () => readonly string[] = () => [],
+): ReviewHandler {
+  function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
+    if (decision === null) return allowed(uid);
+    if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
+    report?.(write, decision, uid);
+    return answer(uid, decision);
+  }
+
+  return (request, bytes) => {
+    if (request.kind.group === apiGroup)
+      return allowed(request.uid, { warnings: reviewer?.warningsFor(request) ?? reviewObject(request) });
+    const write = toLockWrite(request);
+    if ('notALock' in write) return couldNotJudge(request.uid, write.notALock);
+    const judged = judge.judge(write, bytes);
+    if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
+    return judged.then((decision) => conclude(request.uid, write, decision));
+  };
+}
+
+/** An allowed attempt gets a warning, so that the canary can distinguish it from one that never reached lockwarden. */
+function answerCanary(
+  uid: string,
+  write: LockWrite,
+  decision: Decision,
+  warnings: readonly string[],
+): AdmissionReviewResponse {
+  const isExpected = decision.outcome === 'Deny' && decision.violations[0]?.reason === 'PrematureTakeover';
+  if (isExpected && isRoutineProbe(write)) return allowed(uid, { warnings: [probeWarning, ...warnings] });
+  if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
+  const why = decision.violations[0]?.message ?? 'it found nothing wrong';
+  return allowed(uid, { warnings: [`lockwarden did not refuse an attempt on its canary: ${why}`] });
+}
+
+function answer(
+  uid: string,
+  { outcome, violations }: Decision,
+  moreWarnings: readonly string[] = [],
+): AdmissionReviewResponse {
+  const [first] = violations;
+  if (first === undefined) return allowed(uid);
+  const warnings = violations
+    .filter((each) => each.enforcement === 'Warn')
+    .map((each) => each.message)
+    .concat(moreWarnings);
+  const auditAnnotations = { reason: first.reason, clause: first.clause, detail: first.message };
+  if (outcome === 'Deny') return denied(uid, { message: first.message, warnings, auditAnnotations });
+  return allowed(uid, { warnings, auditAnnotations });
+}

@@ -1,0 +1,140 @@
+/**
+ * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
+ * allowed write. That check and `fact-waits.ts` are the only waits on the admission path.
+ */
+import type { ProcessAnswer } from '../../api-server/holder-processes.ts';
+import { canarySettings, isCanaryAttempt } from '../../core/canary.ts';
+import { belatedAttribution, decide, questionAfterTakeover } from '../../core/decide.ts';
+import type { Decision } from '../../core/decision.ts';
+import type { Facts, ProcessQuestion } from '../../core/facts.ts';
+import { releasersGroup } from '../../core/identity.ts';
+import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
+import type { ProcessState } from '../../core/process.ts';
+import type { Settings } from '../../core/settings.ts';
+import type { MonotonicMs } from '../../core/time.ts';
+import type { FactWaits, Review } from './fact-waits.ts';
+import type { LockMemories } from './lock-memories.ts';
+import { LookupBudget } from './lookup-budget.ts';
+
+export function answered(state: ProcessState): ProcessAnswer {
+  const given = Promise.resolve(state);
+  return { soon: given, late: given };
+}
+
+export interface JudgePorts {
+  readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
+  readonly monotonicNow: () => MonotonicMs;
+  /** The settings in force for a lock; null: not judged at all. Synchronous: policies are cached. */
+  readonly settingsFor: (lock: LockRef) => Settings | null;
+  /** The namespace of the canary, which is judged regardless of `settingsFor`. Default: there is no canary. */
+  readonly ownNamespace?: string;
+  /** Whether lockwarden itself writes a lock that it may release early. It then counts as in `releasersGroup`. Default: false. */
+  readonly isReleaser?: (write: LockWrite) => boolean;
+  /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
+  readonly processOf: (question: ProcessQuestion) => ProcessAnswer;
+  /** Default: no review waits for the watch or for other replicas. */
+  readonly waits?: FactWaits;
+  readonly metrics?: JudgeMetrics;
+}
+
+interface JudgeMetrics {
+  readonly canary: { readonly reviews: { inc(labels: Pick<Decision, 'outcome'>): void } };
+  readonly decisions: { record(write: LockWrite, decision: Decision, tookMs: number): void };
+}
+
+type LookUp = JudgePorts['processOf'];
+
+export class Judge {
+  readonly #ports: JudgePorts;
+  readonly #lookups = new LookupBudget();
+
+  constructor(ports: JudgePorts) {
+    this.#ports = ports;
+  }
+
+  isCanary(write: LockWrite): boolean {
+    const { ownNamespace } = this.#ports;
+    return ownNamespace !== undefined && isCanaryAttempt(write, ownNamespace);
+  }
+
+  /**
+   * The decision about a write, or null if no settings cover its lock. Synchronous unless a fact is on its way, or the holder's process must
+   * be checked. `bytes` is the size of the review.
+   */
+  judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
+    const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
+    const write = isReleaser?.(given) === true ? asReleaser(given) : given;
+    const isCanary = this.isCanary(write);
+    const settings = isCanary ? canarySettings : settingsFor(write.lock);
+    if (settings === null) return null;
+    const at = monotonicNow();
+    const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
+    if (isCanary || waits === undefined) return this.#decide(review, processOf);
+    const hurried: LookUp = (question) => {
+      const { soon, late } = processOf(question);
+      return { soon: waits.inTime(review, soon), late };
+    };
+    const decideAgain = () => this.#decide({ ...review, facts: memories.factsFor(write, at) }, hurried);
+    return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
+  }
+
+  #decide(review: Review, lookUp: LookUp): Decision | Promise<Decision> {
+    const { memories, monotonicNow, metrics, waits } = this.#ports;
+    const { write, facts, settings, at } = review;
+    const conclude = (decision: Decision): Decision => {
+      if (decision.effect !== null) memories.admitted(write.lock, decision.effect, at);
+      if (this.isCanary(write)) metrics?.canary.reviews.inc({ outcome: decision.outcome });
+      else metrics?.decisions.record(write, decision, monotonicNow() - at);
+      return decision;
+    };
+    const decision = decide(write, facts, settings);
+    if (decision.question === null)
+      return this.#forDeadHolder(decision, review, lookUp)?.then(conclude) ?? conclude(decision);
+    const { soon, late } = lookUp(decision.question);
+    return soon.then((state) => {
+      // The watch has had the time of the lookup to catch up.
+      const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
+      const final = conclude(decide(write, withProcess({ ...facts, tombstone }, state), settings));
+      if (state === 'unknown' && final.outcome === 'Allow')
+        void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
+      return waits?.untilSpread(review, final)?.then(() => final) ?? final;
+    });
+  }
+
+  /** Decides again on an early takeover if the pod that stored its holder has ended. Null if there is no lookup. Without a proof the decision stands. */
+  #forDeadHolder(
+    decision: Decision,
+    { write, facts, settings, at }: Review,
+    lookUp: LookUp,
+  ): Promise<Decision> | null {
+    if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
+    const question = questionAfterTakeover(write, facts, settings);
+    if (question === null) return null;
+    const key = `${describeLock(write.lock)} ${question.pod.uid}`;
+    if (!this.#lookups.spend(key, at)) return null;
+    return lookUp(question).soon.then((state) => {
+      if (state !== 'ended' && state !== 'outlived') return decision;
+      // The API server asks again after a conflict, and must get the same answer.
+      const final = decide(write, withProcess(facts, state), settings);
+      if (final.outcome === 'Allow' && !write.dryRun) this.#lookups.refill(key);
+      return final;
+    });
+  }
+
+  /** Records a process state that came too late for this write, so that the next step of a theft can still be refused. */
+  #attribute(write: LockWrite, facts: Facts, settings: Settings): void {
+    const { memories, monotonicNow } = this.#ports;
+    const attribution = belatedAttribution(write, facts, settings);
+    if (attribution !== null && write.before !== null)
+      memories.attributed(write.lock, write.before, attribution, monotonicNow());
+  }
+}
+
+function asReleaser(write: LockWrite): LockWrite {
+  const { requester } = write;
+  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
+}
+
+function withProcess(facts: Facts, holderProcess: ProcessState): Facts {
+  return { ...facts, bindings: { ...facts.bindings, holderProcess } };
+}

@@ -1,0 +1,90 @@
+/** Summarizes the observed state of a lock: its holder, whether its lease has run out, and its policies. Pure. */
+import { expiryOf, isTimed, type Expiry } from '../../core/expiry.ts';
+import type { Observation } from '../../core/facts.ts';
+import type { LockRef, LockState } from '../../core/lock.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import { builtInDefaults } from '../../core/settings.ts';
+import { recordOf, renewStamp } from '../../core/stamps.ts';
+import type { Interval } from '../../core/time.ts';
+import type { Effective } from '../../policy/effective.ts';
+import { describePolicy } from '../../policy/policy-ref.ts';
+import { printable } from '../../text/print/text.ts';
+
+/** Whether the lease has run out. `doubt`: the evidence does not say. */
+type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
+
+/** Durations are in milliseconds. Unknown or absent values are null. */
+export interface LockView extends LockRef {
+  readonly holder: string | null;
+  readonly lease: LeaseState;
+  /** Bounds on the time since the last renewal, by the API server's clock; `max` is null if there is no upper bound. */
+  readonly renewedAgoMs: { readonly min: number; readonly max: number | null } | null;
+  /** The source of `renewedAgoMs`: the observed write, the API server's stamp, or none. */
+  readonly evidence: 'watched' | 'stamp' | null;
+  readonly leaseDurationMs: number | null;
+  /** The transition count that the clients wrote. */
+  readonly transitions: number | null;
+  readonly guarded: boolean;
+  /** The covering policies, most specific last. If empty, the built-in defaults apply, unless `enforcement` is null. */
+  readonly policies: readonly string[];
+  /** The enforcement for a premature takeover. `lockwarden explain` shows the other rules. */
+  readonly enforcement: Enforcement | null;
+}
+
+interface ViewedLock {
+  readonly lock: LockRef;
+  readonly state: LockState;
+  readonly observation: Observation | null;
+  /** Null if the lock is not judged. */
+  readonly effective: Effective | null;
+}
+
+/** LIMIT: identities are host names with a suffix. Longer ones are not meant to be read. */
+const nameMax = 300;
+
+export function printableName(name: string): string {
+  return printable(name, nameMax);
+}
+
+/** `now` bounds the API server's time. */
+export function lockViewOf(
+  { lock, state, observation, effective }: ViewedLock,
+  now: Interval | null,
+): LockView {
+  const record = recordOf(state);
+  const settings = effective?.settings ?? null;
+  const expiry = expiryOf(state, observation, now, (settings ?? builtInDefaults).toleranceMs);
+  const holder = record?.holder ?? null;
+  return {
+    kind: lock.kind,
+    namespace: lock.namespace,
+    name: lock.name,
+    holder: holder === null ? null : printableName(holder),
+    ...leaseOf(expiry),
+    evidence: evidenceOf(state, observation),
+    leaseDurationMs: record?.leaseDurationMs ?? null,
+    transitions: record?.transitions ?? null,
+    guarded: effective !== null,
+    policies: effective?.policies.map(describePolicy) ?? [],
+    enforcement: settings?.enforcement.PrematureTakeover ?? null,
+  };
+}
+
+/** The state of a lease. Ignores the tolerance, which only decides whether the lock may be taken. */
+export function leaseOf(expiry: Expiry): Pick<LockView, 'lease' | 'renewedAgoMs'> {
+  if (!isTimed(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
+  const { ageMs, leaseDurationMs } = expiry;
+  const [min, max] = [Math.round(ageMs.min), ageMs.max === Infinity ? null : Math.round(ageMs.max)];
+  const isExpired = ageMs.min >= leaseDurationMs;
+  return {
+    lease: ageMs.max < leaseDurationMs ? 'live' : isExpired ? 'expired' : 'doubt',
+    renewedAgoMs: { min, max },
+  };
+}
+
+function evidenceOf(state: LockState, observation: Observation | null): LockView['evidence'] {
+  if (recordOf(state)?.renewTime == null) return null;
+  if (observation !== null && (observation.ageMs.max !== Infinity || observation.stampedAt !== null))
+    return 'watched';
+  return renewStamp(state.stamps) === null ? null : 'stamp';
+}

@@ -1,0 +1,112 @@
+/**
+ * The memory of a held lock as one flat record. Nearly all locks are in that state nearly always. As a `LockMemory` it is twenty objects,
+ * and each renewal replaces most of them, so the garbage collector would copy them and sweep them up again. Here a renewal changes numbers.
+ *
+ * INVARIANT: `unpacked(packed(memory))` equals `memory`. This is only a form of storage, and no decision knows of it.
+ */
+import { none } from '../../core/admitted.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import type { LockRecord, LockState, StampEntry } from '../../core/lock.ts';
+import type { RenewTimes } from '../../core/renew-times.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import type { ServerMs } from '../../core/time.ts';
+
+export interface PackedMemory
+  extends
+    Pick<LockMemory, 'heldAt' | 'unseenUntil' | 'own' | 'known' | 'learntAt'>,
+    Pick<Stored, 'version' | 'stampedAt' | 'tenure'>,
+    Pick<LockState, 'uid' | 'createdAt'>,
+    Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
+    Pick<StampEntry, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
+  readonly holder: string;
+  readonly renewTime: string;
+  readonly renewedAt: ServerMs | null;
+  readonly renewTimes: RenewTimes[number]['times'];
+  readonly earlierHolders: RenewTimes;
+  readonly earlierStamps: readonly StampEntry[];
+  readonly stampCount: number;
+  readonly stampKey: string;
+  readonly ownsMetadata: StampEntry['ownsMetadata'];
+  readonly lastStampAt: ServerMs | null;
+  readonly sinceMin: number;
+  readonly sinceMax: number;
+}
+
+/** Null unless a holder simply holds the lock. The result is meant to be assigned to the record that exists already. */
+export function packed(memory: LockMemory): PackedMemory | null {
+  const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
+  if (stored === null || ending !== null || deleter !== null || admitted.length > 0) return null;
+  const { state, version, since, stampedAt, tenure } = stored;
+  const record = recordOf(state);
+  const [stamp, latest] = [state.stamps.entries.at(-1), renewTimes.at(-1)];
+  if (record?.renewTime == null || stamp === undefined || latest?.holder !== record.holder) return null;
+  if (state.terminating || state.version !== version) return null;
+  return {
+    // These stay the same while the holder renews.
+    uid: state.uid,
+    createdAt: state.createdAt,
+    holder: latest.holder,
+    leaseDurationMs: record.leaseDurationMs,
+    acquireTime: record.acquireTime,
+    transitions: record.transitions,
+    tenure,
+    unseenUntil,
+    own,
+    known,
+    learntAt,
+    earlierHolders: allButLast(renewTimes),
+    earlierStamps: allButLast(state.stamps.entries),
+    stampCount: state.stamps.count,
+    stampKey: stamp.key,
+    manager: stamp.manager,
+    ownsRenewTime: stamp.ownsRenewTime,
+    ownsHolder: stamp.ownsHolder,
+    ownsMetadata: stamp.ownsMetadata,
+    // These change with each renewal.
+    version,
+    heldAt,
+    renewTime: record.renewTime.raw,
+    renewedAt: record.renewTime.at,
+    renewTimes: latest.times,
+    lastStampAt: stamp.at,
+    stampedAt,
+    sinceMin: since.min,
+    sinceMax: since.max,
+  };
+}
+
+export function unpacked(kept: PackedMemory): LockMemory {
+  const { uid, createdAt, holder, leaseDurationMs, acquireTime, transitions, tenure, version } = kept;
+  const { heldAt, unseenUntil, own, known, learntAt, renewTime, stampedAt } = kept;
+  const renewed = { raw: renewTime, at: kept.renewedAt };
+  const record = { holder, leaseDurationMs, renewTime: renewed, acquireTime, transitions };
+  const stamps = { entries: [...kept.earlierStamps, lastStampOf(kept)], count: kept.stampCount };
+  const reading = { kind: 'record', record } as const;
+  const state = { uid, version, reading, stamps, createdAt, terminating: false };
+  const since = { min: kept.sinceMin, max: kept.sinceMax };
+  return {
+    stored: { state, holder, renewTime, version, since, stampedAt, tenure },
+    ending: null,
+    deleter: null,
+    heldAt,
+    unseenUntil,
+    admitted: none,
+    own,
+    known,
+    renewTimes: [...kept.earlierHolders, { holder, times: kept.renewTimes }],
+    learntAt,
+  };
+}
+
+function lastStampOf(kept: PackedMemory): StampEntry {
+  const { stampKey: key, manager, lastStampAt: at, ownsRenewTime, ownsHolder, ownsMetadata } = kept;
+  const stamp = { key, manager, at, ownsRenewTime, ownsHolder };
+  return ownsMetadata ? { ...stamp, ownsMetadata } : stamp;
+}
+
+const nothing: readonly never[] = [];
+
+function allButLast<Item>(items: readonly Item[]): readonly Item[] {
+  return items.length === 1 ? nothing : items.slice(0, -1);
+}

@@ -1,0 +1,192 @@
+/**
+ * Warns the writer of a policy or a fence of its mistakes. It uses only what the replica has in memory. The write is never refused, because
+ * the correction of a policy must not depend on lockwarden's opinion.
+ */
+import type { LockRef } from '../../core/lock.ts';
+import { lockFence } from '../fence/api.ts';
+import { faultRemark, gapRemarks } from '../fence/lint.ts';
+import { namesIn, namesMax, tooManyNames } from '../fence/limits.ts';
+import { parseFence } from '../fence/parse.ts';
+import { combinationsInStore } from '../../policy/lint/combinations.ts';
+import { conflictsBetween } from '../../policy/lint/conflicts.ts';
+import { reelectionOf, mayLockOut, missingAccounts, type Holding } from '../../policy/lint/lock-out.ts';
+import { needRemarks } from '../../policy/lint/needs.ts';
+import { describeRemark, isError, isSurprising, policyRemarks } from '../../policy/lint/policy-remarks.ts';
+import { at } from '../../core/locks/json.ts';
+import { apiVersion } from '../../policy/api.ts';
+import { parsePolicy, type Policy } from '../../policy/policy.ts';
+import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { AdmissionRequest } from './review.ts';
+
+/** A replica's facts about the cluster. */
+export interface ReviewFacts {
+  readonly store: PolicyStore;
+  readonly ownNamespace: string;
+  readonly monotonicMs: () => number;
+  /** The locks of a namespace; of all for the empty string. */
+  readonly locksIn: (namespace: string) => Iterable<LockRef>;
+  /** Null if nobody holds the lock. */
+  readonly holdingOf: (lock: LockRef) => Holding | null;
+  /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
+  readonly hasAccount: (account: string) => boolean | null;
+}
+
+/** LIMIT: the reviews of locks wait meanwhile. Findings that take longer appear later, in the policy's status. */
+const reviewMsMax = 50;
+/** LIMIT: the writers of one namespace get a twentieth of the replica's time, and one second in advance. */
+const restFactor = 20;
+const debtMsMax = 1_000 * restFactor;
+/** LIMIT: the first few locks show the mistake. */
+const locksShownMax = 3;
+
+const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
+
+export class PolicyReviewer {
+  readonly #facts: ReviewFacts;
+  /** For each namespace, the time at which it has its whole budget again. The namespace that was reviewed longest ago comes first. */
+  readonly #paidAt = new Map<string, number>();
+
+  constructor(facts: ReviewFacts) {
+    this.#facts = facts;
+  }
+
+  warningsFor(request: AdmissionRequest): readonly string[] {
+    const { monotonicMs } = this.#facts;
+    const startedAt = monotonicMs();
+    const paidAt = Math.max(startedAt, this.#paidAt.get(request.namespace) ?? 0);
+    if (paidAt - startedAt > debtMsMax) return [unfinished];
+    const warnings = reviewObject(request, (policy) => this.#inCluster(policy));
+    for (const [namespace, time] of this.#paidAt) {
+      if (time > startedAt) break;
+      this.#paidAt.delete(namespace);
+    }
+    this.#paidAt.delete(request.namespace);
+    this.#paidAt.set(request.namespace, paidAt + restFactor * (monotonicMs() - startedAt));
+    return warnings;
+  }
+
+  #inCluster(policy: Policy): readonly string[] {
+    const { store, ownNamespace, hasAccount, monotonicMs } = this.#facts;
+    const remarks = policyRemarks(policy, ownNamespace).flat();
+    const limit = store.exceededWith(policy);
+    const warnings = [
+      ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
+      ...missingAccounts(policy, hasAccount).slice(0, locksShownMax),
+      ...remarks.filter((remark) => isError(remark) || isSurprising(remark)).map(describeRemark),
+    ];
+    // Only so many warnings reach the writer, so the worst come first.
+    const lockOuts: string[] = [];
+    const deadline = monotonicMs() + reviewMsMax;
+    const isFinished =
+      collect(this.#lockOuts(policy), lockOuts, () => monotonicMs() > deadline) &&
+      collect(this.#idleValues(policy), warnings, () => monotonicMs() > deadline) &&
+      collect(this.#conflicts(policy), warnings, () => monotonicMs() > deadline) &&
+      collect(this.#affected(policy), warnings, () => monotonicMs() > deadline);
+    return [...lockOuts, ...warnings, ...(isFinished ? [] : [unfinished])];
+  }
+
+  /** Yields after each lock, so that the caller can stop. */
+  *#lockOuts(policy: Policy): Generator<readonly string[]> {
+    const { store, locksIn, holdingOf } = this.#facts;
+    const effectiveFor = store.resolverWith(policy);
+    let shown = 0;
+    let unknown = 0;
+    for (const lock of locksIn(policy.ref.namespace)) {
+      const effective = effectiveFor(lock);
+      const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
+      const reelection = effective && holding && reelectionOf(lock, holding, effective);
+      if (reelection?.kind === 'unknown') unknown += 1;
+      yield reelection?.kind === 'refused' ? [reelection.why] : [];
+      if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
+    }
+    if (unknown > 0 && shown === 0)
+      yield [
+        `lockwarden does not know yet who holds ${unknown} of these locks; the condition LocksOut will say whether they could take them again`,
+      ];
+  }
+
+  /** The values that need a setting that no policy supplies, that a floor overrules, or that drop inherited ones. */
+  *#idleValues(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace } = policy.ref;
+    const others = (namespace === '' ? store.inForceIn('') : store.policiesFor(namespace)).filter(
+      ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
+    );
+    yield [...needRemarks(policy, others)].map(describeRemark);
+    for (const remarks of combinationsInStore(policy, store, ownNamespace)) yield remarks.map(describeRemark);
+  }
+
+  /** The first LockPolicies that a ClusterLockPolicy would overrule, or that would drop its values. */
+  *#affected(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    if (policy.ref.kind === 'LockPolicy') return;
+    let shown = 0;
+    for (const { ref, inForce } of store.policies) {
+      if (inForce === null || ref.kind !== 'LockPolicy') continue;
+      if (policy.scope.namespaceRank(ref.namespace, store.labelsOf(ref.namespace)) === null) continue;
+      const known = new Set<string>();
+      for (const remarks of combinationsInStore(inForce, store, ownNamespace)) {
+        for (const { message } of remarks) known.add(message);
+        yield [];
+      }
+      for (const remarks of combinationsInStore(inForce, store, ownNamespace, policy)) {
+        const added = remarks.filter(({ message }) => !known.has(message));
+        yield added.map((remark) => `${describePolicy(ref)}: ${describeRemark(remark)}`);
+        shown += added.length;
+      }
+      if (shown >= locksShownMax) {
+        yield ['more LockPolicies may be affected; their condition HasWarnings will say so'];
+        return;
+      }
+      yield [];
+    }
+  }
+
+  *#conflicts(policy: Policy): Generator<readonly string[]> {
+    const { store, ownNamespace } = this.#facts;
+    const { namespace, name } = policy.ref;
+    const namespaces = new Map(namespace === '' ? [] : [[namespace, store.labelsOf(namespace)]]);
+    for (const other of store.inForceIn(namespace).filter(({ ref }) => ref.name !== name))
+      yield [...conflictsBetween(policy, other, { ownNamespace, namespaces })].map(
+        ({ field, winner }) =>
+          `${field}: ${describePolicy(other.ref)} is as specific and disagrees; what ${describePolicy(winner)} says holds [ConflictingPolicies]`,
+      );
+  }
+}
+
+/** Adds the steps to `found`. Returns false if time ran out before the last one. */
+function collect(steps: Iterable<readonly string[]>, found: string[], isLate: () => boolean): boolean {
+  let hasOverrun = false;
+  for (const step of steps) {
+    found.push(...step);
+    if (hasOverrun) return false;
+    hasOverrun = isLate();
+  }
+  return true;
+}
+
+/** The warnings about a policy or a fence. `inCluster` adds those about a valid policy. */
+export function reviewObject(
+  { kind, namespace, name, object }: AdmissionRequest,
+  inCluster: (policy: Policy) => readonly string[] = () => [],
+): readonly string[] {
+  const spec = at(object, 'spec');
+  if (kind.kind === lockFence.kind) return reviewFence({ namespace, name: name || 'generated' }, spec);
+  const ref: PolicyRef =
+    kind.kind === 'LockPolicy'
+      ? { kind: 'LockPolicy', namespace, name }
+      : { kind: 'ClusterLockPolicy', namespace: '', name };
+  const parsed = parsePolicy({ ref, generation: 1, spec });
+  if (parsed.ok) return inCluster(parsed.policy);
+  return parsed.faults.map(({ field, why }) => `lockwarden cannot use this policy: ${field}: ${why}`);
+}
+
+function reviewFence(metadata: object, spec: unknown): readonly string[] {
+  if (namesIn(spec) > namesMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyNames}`];
+  const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata, spec });
+  return ('faults' in parsed ? parsed.faults.map(faultRemark) : [...gapRemarks(parsed.fence)]).map(
+    describeRemark,
+  );
+}

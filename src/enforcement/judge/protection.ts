@@ -1,0 +1,308 @@
+/**
+ * Answers what happens to a theft of a lock now, by trying each known way to steal it (`thefts.ts`). Pure.
+ *
+ * INVARIANT: every report of protection comes from here: `status`, `explain`, `locks`, the page, the metrics and the conditions of policies.
+ */
+import { nothingKnown } from '../../core/facts.ts';
+import { accountOf, isExempt } from '../../core/identity.ts';
+import type { LockRef, Requester } from '../../core/lock.ts';
+import { builtInDefaults, type Settings } from '../../core/settings.ts';
+import type { LockFacts } from '../../core/shared-facts.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { holderPodOf, type Tenure } from '../../core/stored.ts';
+import type { Effective } from '../../policy/effective.ts';
+import { readsRequester } from '../../policy/policy.ts';
+import { describeFailure, traitsOf, type Failure } from './failures.ts';
+import { causeOf, type Cause, type ProtectionGap } from './gaps.ts';
+import {
+  attempt,
+  clockLagMs,
+  isHeld,
+  isUntracked,
+  lastResort,
+  mayTakeOverInTime,
+  requesterNamed,
+  takeoverByStamps,
+  victimOf,
+  waysFor,
+  type Attempt,
+  type Target,
+  type Way,
+} from './thefts.ts';
+
+/** Each state with its name and meaning for people. The keys are public: JSON, metric labels and reasons of conditions have them. */
+export const protectionStates = {
+  Enforcing: ['protected', 'every theft is refused'],
+  Partial: ['partly protected', 'an early takeover is refused, but a theft in two steps passes'],
+  WarningOnly: ['warning only', 'a theft passes with a warning'],
+  AuditOnly: ['audit only', 'a theft passes, and is recorded'],
+  Suspended: ['suspended', 'a theft passes until lockwarden is resumed'],
+  StandInOnly: [
+    'stand-in only',
+    'the API server refuses an early takeover by itself, but not a release or a deletion',
+  ],
+  FailingClosed: [
+    'failing closed',
+    'every takeover is refused, also an honest one, until lockwarden answers',
+  ],
+  Nothing: ['not protected', 'a theft passes'],
+} as const;
+
+export type ProtectionState = keyof typeof protectionStates;
+
+/** The number of locks in each state. */
+export type ProtectionCounts = Record<ProtectionState, number>;
+
+export const protectionOrder = Object.keys(protectionStates) as readonly ProtectionState[];
+
+/** The state of an installation, as far as it decides about protection. It comes from the objects that are installed. */
+export interface Guard {
+  /** `called`: a canary has just proven it. `silent`: it is registered, but there is no such proof. `absent`: it is not registered. */
+  readonly webhook: 'called' | 'silent' | 'absent';
+  /** Whether some calls may reach a replica although the webhook is `silent`, as through another API server. */
+  readonly isPartlyCalled?: boolean;
+  readonly isSuspended: boolean;
+  /** The failure policy of the webhook entries that select a lock; null: none does. */
+  readonly failurePolicyFor: (lock: LockRef) => Effective['failurePolicy'] | null;
+  /** The stand-in's settings for a lock; null: it does not cover the lock. */
+  readonly standInFor: (lock: LockRef) => Pick<Settings, 'toleranceMs' | 'exempt'> | null;
+  readonly isStandInAwake: boolean;
+  /** The clocks of API servers differ by at least this much. Absent if they agree. */
+  readonly clockSkewMs?: number;
+  /** The tasks that fail at any replica. */
+  readonly failures?: readonly Failure[];
+}
+
+export interface Protection {
+  readonly state: ProtectionState;
+  /** The ways to steal that pass, by their cause. Every other way is refused. */
+  readonly gaps: readonly ProtectionGap[];
+}
+
+/** @param settings null if the lock is not judged */
+export function protectionOf(guard: Guard, target: Target, settings: Settings | null): Protection {
+  const open = (state: ProtectionState, cause: Cause): Protection => ({
+    state,
+    gaps: [{ cause, ways: waysFor(target.lock), subjects: [] }],
+  });
+  if (guard.isSuspended) return settings ? open('Suspended', 'Suspended') : open('Nothing', 'NotGuarded');
+  if (guard.webhook === 'called') {
+    if (settings === null) return open('Nothing', 'NotGuarded');
+    if (guard.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    if ((target.memory.stored?.state.reading.kind ?? 'record') !== 'record')
+      return open('Nothing', 'NoRecord');
+    const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
+    if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
+      return open('WarningOnly', 'ClocksDiffer');
+    return withFailures(protectionWhileCalled(target, settings), target.lock, guard.failures ?? []);
+  }
+  const { by } = protectionWhileDown(guard, target, settings);
+  if (by === 'Closed') {
+    // A failure policy refuses only the calls that fail. A thief can try again until a replica judges its write.
+    const judged = guard.isPartlyCalled && protectionOf({ ...guard, webhook: 'called' }, target, settings);
+    return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
+  }
+  if (by === 'Nothing' || !guard.isStandInAwake)
+    return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
+  const ways = waysFor(target.lock).filter((way) => way !== 'Take');
+  return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
+}
+
+/** A replica refuses these only if it knows which pod holds the lock, that this pod runs, and who made the first step. */
+const waysThatNeedFacts: readonly Way[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
+
+/** Nobody can tell which facts a failing replica lacks, so every way that needs one counts as open. */
+function withFailures(protection: Protection, { kind }: LockRef, failures: readonly Failure[]): Protection {
+  const failure = failures.find((each) => traitsOf(each).opens?.includes(kind));
+  if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
+    return protection;
+  // The failure may be why the holder's pod is not known, and the advice to change its identity would then be wrong.
+  const others = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
+  const unknown = protection.gaps.find(({ cause }) => cause === 'HolderUnknown')?.ways ?? [];
+  const ways = [...new Set([...waysThatNeedFacts, ...unknown])];
+  return {
+    state: 'Partial',
+    gaps: [...others, { cause: 'ReplicaFails', ways, subjects: [describeFailure(failure)] }],
+  };
+}
+
+/** `protectionOf` takes the next holder of a free lock to promise a time. A Lease that fails closed is frozen whatever it promises. */
+export function withoutLease(lock: LockRef, protection: Protection): Protection {
+  if (lock.kind === 'Lease' && protection.state === 'FailingClosed') return protection;
+  return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: waysFor(lock), subjects: [] }] };
+}
+
+/** A result, with its inputs. `rest` is a short text of the small ones, because every lock has a trial. */
+interface Trial {
+  readonly settings: Settings;
+  readonly known: LockFacts;
+  readonly rest: string;
+  readonly result: Protection;
+}
+
+/** A lock's tenure stays the same object while its holder renews, so each holder is tried once. */
+const tried = new WeakMap<Tenure, Trial>();
+const enforcing: Protection = { state: 'Enforcing', gaps: [] };
+
+/** The protection of a lock whose writes reach a replica. */
+export function protectionWhileCalled(target: Target, settings: Settings): Protection {
+  const { stored, known } = target.memory;
+  // The result for a record without a renew time may change with time.
+  if (
+    stored === null ||
+    (stored.holder !== null && stored.renewTime === null && recordOf(stored.state)?.leaseDurationMs != null)
+  )
+    return tryAll(target, settings);
+  const { holder, leaseDurationMs, renewTime } = victimOf(target);
+  const flags = [holder === stored.holder, renewTime === null, isUntracked(target), stored.state.terminating];
+  const rest = [target.holder?.username, target.holderProcess, leaseDurationMs, ...flags.map(Number)].join();
+  const earlier = tried.get(stored.tenure);
+  if (earlier?.settings === settings && earlier.known === known && earlier.rest === rest)
+    return earlier.result;
+  const result = tryAll(target, settings);
+  tried.set(stored.tenure, { settings, known, rest, result });
+  return result;
+}
+
+function tryAll(target: Target, settings: Settings): Protection {
+  const thief = thiefOf(target, settings);
+  const passing = (ways: readonly Way[]) =>
+    ways
+      .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
+      .filter(({ isRefused }) => !isRefused);
+  const usual = passing(waysFor(target.lock));
+  const passed = (usual.length > 0 ? usual : passing([lastResort])).map((each) => ({
+    ...each,
+    ...causeOf(each, target, settings, thief),
+  }));
+  const [first] = passed;
+  if (first === undefined) return enforcing;
+  const gaps = [...Map.groupBy(passed, ({ cause }) => cause)].map(([cause, all]) => ({
+    cause,
+    ways: all.map(({ way }) => way),
+    subjects: [...new Set(all.flatMap(({ subjects }) => subjects))],
+  }));
+  if (first.way !== 'Take') return { state: 'Partial', gaps };
+  const strictest = first.decisions[0]?.violations[0]?.enforcement;
+  return {
+    state: strictest === undefined ? 'Nothing' : strictest === 'Warn' ? 'WarningOnly' : 'AuditOnly',
+    gaps,
+  };
+}
+
+/**
+ * A thief is a candidate like any other, so it meets the policy's requirements for candidates, whatever its made-up name is. A condition
+ * counts only if it does not ask who writes, and lets the same thief take the lock after the lease has run out.
+ */
+function attemptAsCandidate(way: Way, target: Target, settings: Settings, thief: Requester): Attempt {
+  const { candidates, leaseDurationMs } = builtInDefaults;
+  const plain = { ...settings, candidates, leaseDurationMs, conditions: [], floors: [] };
+  const result = attempt(way, target, plain, thief);
+  if (result.isRefused || settings.conditions.length === 0) return result;
+  const conditions = settings.conditions.filter(
+    (condition) =>
+      !readsRequester(condition) && mayTakeOverInTime(target, { ...plain, conditions: [condition] }, thief),
+  );
+  return attempt(way, target, { ...plain, conditions }, thief);
+}
+
+/** Whether the answer depends on `Target.holder`, which takes a request to find out. */
+export function dependsOnHolder({ exempt }: Pick<Settings, 'exempt'>): boolean {
+  return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
+}
+
+/**
+ * The candidate with the best chances. Candidates are the other pods of the holder's ServiceAccount, and those that a policy names. If the
+ * holder's is not known, any ServiceAccount of its namespace may be it.
+ */
+export function thiefOf(
+  target: Target,
+  { exempt, candidates }: Pick<Settings, 'exempt' | 'candidates'>,
+): Requester {
+  const { stored, known } = target.memory;
+  const holder = isHeld(target) ? (target.holder ?? null) : null;
+  const pod = stored && holderPodOf(stored, known.asserted);
+  const { namespace } = pod ?? target.lock;
+  // Pods of one workload differ in the end of their names.
+  const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
+  const asThief = (username: string): Requester => requesterNamed(username, sibling);
+  const peers =
+    holder === null
+      ? exempt.usernames.map(asThief).filter((each) => accountOf(each)?.namespace === namespace)
+      : [{ ...asThief(holder.username), groups: holder.groups }];
+  const ordinary = asThief(`system:serviceaccount:${namespace}:-`);
+  const all = [...(candidates.usernames?.map(asThief) ?? peers), ordinary];
+  return all.find((each) => isExempt(each, exempt)) ?? all[0] ?? ordinary;
+}
+
+/** A description of each kind of protection while lockwarden is down. The keys are public. */
+export const protectionsWhileDown = {
+  Switch: 'the stand-in refuses early takeovers, and an expired lock can be taken',
+  Closed: 'a policy fails closed, so the lock does not change hands at all',
+  Nothing: 'whoever may write the lock may take it',
+} as const;
+
+export interface ProtectionWhileDown {
+  readonly by: keyof typeof protectionsWhileDown;
+  /** Why an early takeover passes. With `Switch`, it passes only for some users or near the end of the lease. */
+  readonly gap: ProtectionGap | null;
+}
+
+/** The protection that is left if no replica answers. */
+export function protectionWhileDown(
+  guard: Guard,
+  target: Target,
+  settings: Settings | null,
+): ProtectionWhileDown {
+  const gap = (cause: Cause, subjects: readonly string[] = []): ProtectionGap => ({
+    cause,
+    ways: ['Take'],
+    subjects,
+  });
+  if (guard.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
+  // The updates of a lock without stamps always fail open, because its renewals cannot be recognised.
+  const failsClosed = guard.failurePolicyFor(target.lock) === 'Fail';
+  if (failsClosed)
+    return isUntracked(target) ? { by: 'Nothing', gap: gap('NoStamps') } : { by: 'Closed', gap: null };
+  const installed = guard.standInFor(target.lock);
+  if (installed === null) return { by: 'Nothing', gap: gap('NoStandIn') };
+  const asInstalled = { ...builtInDefaults, ...installed };
+  const thief = thiefOf(target, { ...asInstalled, candidates: (settings ?? builtInDefaults).candidates });
+  const decision = takeoverByStamps(target, asInstalled, thief);
+  if (decision.outcome === 'Allow') {
+    const { cause, subjects } = causeOf(
+      { decisions: [decision], bindings: nothingKnown.bindings },
+      target,
+      asInstalled,
+      thief,
+    );
+    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && clockLagMs(target) > 0;
+    return { by: 'Nothing', gap: isByClock ? gap('SlowClock') : gap(cause, subjects) };
+  }
+  const milder = settings === null ? [] : milderThan(settings, installed);
+  return { by: 'Switch', gap: milder.length === 0 ? null : gap('MilderStandIn', milder) };
+}
+
+function milderThan(
+  wanted: Settings,
+  { toleranceMs, exempt }: Pick<Settings, 'toleranceMs' | 'exempt'>,
+): readonly string[] {
+  const exempted = [
+    ...exempt.usernames.filter((each) => !wanted.exempt.usernames.includes(each)),
+    ...exempt.groups.filter((each) => !wanted.exempt.groups.includes(each)),
+  ];
+  const tolerance = toleranceMs > wanted.toleranceMs ? [`a tolerance of ${toleranceMs / 1_000}s`] : [];
+  return [...tolerance, ...exempted.map((each) => `${each} is exempt`)];
+}
+
+export function noLocks(): ProtectionCounts {
+  return Object.fromEntries(protectionOrder.map((state) => [state, 0])) as ProtectionCounts;
+}
+
+/** `12 protected, 1 audit only`. Empty if there are no locks. */
+export function describeCounts(counts: ProtectionCounts): string {
+  return protectionOrder
+    .filter((state) => counts[state] > 0)
+    .map((state) => `${counts[state]} ${protectionStates[state][0]}`)
+    .join(', ');
+}

@@ -1,0 +1,116 @@
+/**
+ * Builds all AdmissionReview responses. Validating only: there is never a patch.
+ * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/admission/v1/types.go (AdmissionResponse)
+ */
+import { printable } from '../../text/print/text.ts';
+
+/** An `admission.k8s.io/v1` AdmissionReview with its response half. `uid` is empty only when the request's is unknown. */
+export interface AdmissionReviewResponse {
+  readonly apiVersion: 'admission.k8s.io/v1';
+  readonly kind: 'AdmissionReview';
+  readonly response: Notes & {
+    readonly uid: string;
+    readonly allowed: boolean;
+    readonly status?: ResponseStatus;
+  };
+}
+
+/** The metav1.Status that the writer sees in place of the API server's own. */
+export interface ResponseStatus {
+  readonly status: 'Failure';
+  readonly message: string;
+  readonly reason: string;
+  readonly code: number;
+}
+
+/**
+ * Warnings reach the writer (kubectl prints them), annotations the audit log, under `<webhook name>/<key>`; keys must be qualified names
+ * without a slash.
+ */
+export interface Notes {
+  readonly warnings?: readonly string[];
+  readonly auditAnnotations?: Readonly<Record<string, string>>;
+}
+
+/** LIMIT: an Event's note holds 1,024 characters, and a denial is repeated there. */
+const messageMaxLength = 1024;
+/**
+ * LIMIT: the API server passes warnings on whole as long as those of all webhooks together stay within 4,096 characters, and beyond that
+ * cuts each to 256. Half of it leaves room for the others. A warning with control characters is silently dropped.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/filters/warning.go (AddWarning)
+ */
+const warningsMaxLength = 2048;
+
+export function allowed(uid: string, notes?: Notes): AdmissionReviewResponse {
+  return review({ uid, allowed: true, ...(notes && notesOf(notes)) });
+}
+
+/**
+ * Refuses the write: 403, reason Forbidden, with one sentence for a person.
+ * Never 409. kubert and client-go take a conflict for a lost race and try again at once, for ever.
+ */
+export function denied(uid: string, refusal: Notes & { readonly message: string }): AdmissionReviewResponse {
+  return review({ uid, allowed: false, status: failure(403, refusal.message), ...notesOf(refusal) });
+}
+
+/** Refuses a malformed request. The API server never sends one, so no write is lost. `code` is an HTTP status of 400 or above. */
+export function errored(uid: string, code: number, message: string): AdmissionReviewResponse {
+  return review({ uid, allowed: false, status: failure(code, message) });
+}
+
+/**
+ * Allows a write that lockwarden failed to judge, with a warning and an audit annotation. A broken webhook must not block the cluster. If a
+ * policy asks to deny instead, `unjudged.ts` does so.
+ */
+export function couldNotJudge(uid: string, why: string): AdmissionReviewResponse {
+  return allowed(uid, {
+    warnings: [`lockwarden could not judge this write, and let it pass: ${why} [CouldNotJudge]`],
+    auditAnnotations: { reason: 'CouldNotJudge' },
+  });
+}
+
+function review(response: AdmissionReviewResponse['response']): AdmissionReviewResponse {
+  return { apiVersion: 'admission.k8s.io/v1', kind: 'AdmissionReview', response };
+}
+
+/** SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/types.go (StatusReason) */
+const statusReasons: Readonly<Record<number, string>> = {
+  400: 'BadRequest',
+  403: 'Forbidden',
+  404: 'NotFound',
+  405: 'MethodNotAllowed',
+  408: 'Timeout',
+  413: 'RequestEntityTooLarge',
+  415: 'UnsupportedMediaType',
+  429: 'TooManyRequests',
+  503: 'ServiceUnavailable',
+};
+
+function failure(code: number, message: string): ResponseStatus {
+  const reason = statusReasons[code] ?? (code < 500 ? 'BadRequest' : 'InternalError');
+  return { status: 'Failure', message: printable(message, messageMaxLength), reason, code };
+}
+
+function notesOf({ warnings = [], auditAnnotations = {} }: Notes): Notes {
+  const kept = boundWarnings(warnings);
+  const annotations = Object.fromEntries(
+    Object.entries(auditAnnotations).map(([key, value]) => [key, printable(value, messageMaxLength)]),
+  );
+  return {
+    ...(kept.length > 0 && { warnings: kept }),
+    ...(Object.keys(annotations).length > 0 && { auditAnnotations: annotations }),
+  };
+}
+
+function boundWarnings(warnings: readonly string[]): readonly string[] {
+  const kept: string[] = [];
+  let room = warningsMaxLength;
+  for (const warning of warnings) {
+    const shown = printable(warning, messageMaxLength);
+    if (shown === '' || kept.includes(shown)) continue;
+    if (shown.length > room) break;
+    kept.push(shown);
+    room -= shown.length;
+  }
+  return kept;
+}

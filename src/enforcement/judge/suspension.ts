@@ -1,0 +1,105 @@
+/** A suspension of lockwarden: the object that stores it, and its effect on decisions. Pure. */
+import type { EventContent } from '../../api-server/event.ts';
+import type { ObjectPlace } from '../../api-server/observed-object.ts';
+import { suspensionName, suspensionRule } from '../cel/suspension.ts';
+import { quote } from '../../core/message.ts';
+import type { Settings } from '../../core/settings.ts';
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { instantOf, secondTime } from '../../core/locks/recorded-time.ts';
+import { printable } from '../../text/print/text.ts';
+
+/** Texts are printable. Times are the API server's, as `2026-01-02T03:04:05Z`. */
+export interface Suspension {
+  /** The user, as far as the object says. */
+  readonly by: string;
+  readonly reason: string;
+  readonly since: string;
+  /** Null: until somebody resumes. */
+  readonly until: string | null;
+}
+
+const rbac = 'rbac.authorization.k8s.io';
+const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 'lockwarden.dev/until' };
+
+/** LIMIT: a user name and a reason fit into the note of an Event together. */
+export const suspensionTextMax = 256;
+
+export const suspensionKind = { apiVersion: `${rbac}/v1`, kind: 'RoleBinding' };
+
+export function suspensionPlace(
+  ownNamespace: string,
+  resource: 'roles' | 'rolebindings' = 'rolebindings',
+): ObjectPlace & { readonly path: string } {
+  const collection = `/apis/${rbac}/v1/namespaces/${ownNamespace}/${resource}`;
+  return { collection, name: suspensionName, path: `${collection}/${suspensionName}` };
+}
+
+/** The Role of the manifests. It suspends nothing until it is bound. */
+export const suspensionRole = { metadata: { name: suspensionName }, rules: [suspensionRule] };
+
+/** The RoleBinding. It has none of the labels by which Helm, Argo CD and Flux recognise their objects, so they leave it alone. */
+export function suspensionObject(
+  ownNamespace: string,
+  { by, reason, until }: Omit<Suspension, 'since'>,
+): JsonObject {
+  const annotations = {
+    [keys.by]: by,
+    [keys.reason]: reason,
+    ...(until !== null && { [keys.until]: until }),
+  };
+  return {
+    ...suspensionKind,
+    metadata: { name: suspensionName, namespace: ownNamespace, annotations },
+    roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionName },
+    subjects: [{ kind: 'ServiceAccount', name: suspensionName, namespace: ownNamespace }],
+  };
+}
+
+/** Any RoleBinding of that name suspends, whatever its annotations are: it may have been typed in a hurry. */
+export function readSuspension(object: JsonObject): Suspension {
+  const annotation = (key: string): string => textAt(object, 'metadata', 'annotations', key);
+  const manager = textAt(listAt(object, 'metadata', 'managedFields')[0], 'manager');
+  const untilMs = instantOf(annotation(keys.until));
+  return {
+    by: printable(annotation(keys.by) || `a user of ${manager || 'the cluster'}`, suspensionTextMax),
+    reason: printable(annotation(keys.reason) || 'no reason given', suspensionTextMax),
+    since: textAt(object, 'metadata', 'creationTimestamp'),
+    until: untilMs === null ? null : secondTime(untilMs),
+  };
+}
+
+export function describeSuspension({ by, reason, since, until }: Suspension): string {
+  return `suspended by ${by} since ${since}, until ${until ?? 'somebody resumes'}: ${quote(reason)}`;
+}
+
+const suspended = new WeakMap<Settings, Settings>();
+
+/** The settings during a suspension: every violation is only recorded, and its record says why. */
+export function suspendedSettings(settings: Settings): Settings {
+  const known = suspended.get(settings);
+  if (known !== undefined) return known;
+  // A record is named after its strictest violation. If warnings stayed, one of them would replace the rule that would have refused.
+  const rules = Object.keys(settings.enforcement).map((reason) => [reason, 'Audit']);
+  const result = {
+    ...settings,
+    enforcement: Object.fromEntries(rules) as Settings['enforcement'],
+    note: [settings.note, 'lockwarden is suspended'].filter((each) => each !== '').join('; '),
+  };
+  suspended.set(settings, result);
+  return result;
+}
+
+/** The Event about the start of a suspension, or about its end (null). */
+export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
+  const regarding = { ...suspensionKind, namespace: ownNamespace, name: suspensionName };
+  if (suspension === null)
+    return {
+      regarding,
+      type: 'Normal',
+      reason: 'Resumed',
+      action: 'Resume',
+      note: 'the suspension has ended',
+    };
+  const note = `lockwarden is ${describeSuspension(suspension)}`;
+  return { regarding, type: 'Warning', reason: 'Suspended', action: 'Suspend', note };
+}

@@ -1,0 +1,280 @@
+/**
+ * Tries the known ways to steal a lock. Each write goes through the real `decide`, and changes a copy of the lock's real memory, as in a
+ * replica. So this file only describes the writes of a thief, and the rules decide which are refused. Pure.
+ * test/search looks for thefts that this list misses.
+ *
+ * A theft needs a live holder, so it follows the holder's next renewal. If the lock is free or has run out, an ordinary pod takes it first.
+ */
+import { decide } from '../../core/decide.ts';
+import type { Decision } from '../../core/decision.ts';
+import { expiryOf } from '../../core/expiry.ts';
+import { nothingKnown, type Bindings } from '../../core/facts.ts';
+import { holderLengthMax } from '../../core/holder-pod.ts';
+import { garbageCollector, podOf } from '../../core/identity.ts';
+import { emptyMemory, next, type LockMemory } from '../../core/lock-memory.ts';
+import {
+  emptyRecord,
+  guardedMsMax,
+  stampsAt,
+  type LockRecord,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+  type RecordedTime,
+  type Requester,
+} from '../../core/lock.ts';
+import type { ProcessState } from '../../core/process.ts';
+import { factsFor } from '../../core/recall.ts';
+import { laterVersion, versionPlus } from '../../core/resource-version.ts';
+import type { Settings } from '../../core/settings.ts';
+import { noFacts } from '../../core/shared-facts.ts';
+import { promisedAt, recordOf } from '../../core/stamps.ts';
+import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time.ts';
+
+/** The lock, and the facts about it. */
+export interface Target {
+  readonly lock: LockRef;
+  readonly memory: LockMemory;
+  /** Bounds on the API server's time; null: not known. */
+  readonly now: Interval | null;
+  /** The user that the holder writes as, if it is known. The other replicas of its program are the likeliest thieves. */
+  readonly holder?: Requester | null;
+  /** The result of a lookup of the holder's process. Default: it runs. */
+  readonly holderProcess?: ProcessState;
+}
+
+/** One write of a thief. It returns the new record; `gone` deletes the object, `stripped` removes the annotation, and `unstamped` the stamps. */
+type TheftStep = (record: LockRecord, claim: LockRecord) => LockRecord | 'gone' | 'stripped' | 'unstamped';
+
+const take: TheftStep = (_, claim) => claim;
+
+/** The keys are public: JSON has them. */
+const steps = {
+  Take: [take],
+  EmptyAndTake: [(record) => ({ ...record, holder: null }), take],
+  ShortenAndTake: [(record) => ({ ...record, leaseDurationMs: record.leaseDurationMs && 1_000 }), take],
+  DeleteAndCreate: [() => 'gone', take],
+  StripTimesAndTake: [(record) => ({ ...record, leaseDurationMs: null, renewTime: null }), take],
+  StripRecordAndTake: [() => 'stripped', take],
+  StripStampsAndTake: [() => 'unstamped', take],
+} as const satisfies Record<string, readonly TheftStep[]>;
+
+export type Way = keyof typeof steps;
+
+/** This way needs several replicas and some luck, so it is worth naming only if no other one passes. */
+export const lastResort: Way = 'StripStampsAndTake';
+
+/** The other ways. A Lease has no annotation to remove. */
+export function waysFor({ kind }: LockRef): readonly Way[] {
+  const ways = (Object.keys(steps) as Way[]).filter((way) => way !== lastResort);
+  return ways.filter((way) => way !== 'StripRecordAndTake' || kind !== 'Lease');
+}
+
+export interface Attempt {
+  readonly isRefused: boolean;
+  /** One for each write, up to the one that was refused. */
+  readonly decisions: readonly Decision[];
+  /** The facts about the holder that the first write was judged with. */
+  readonly bindings: Bindings;
+}
+
+/** The lock between two writes. */
+interface LockMoment {
+  readonly memory: LockMemory;
+  /** The API server's time, in whole seconds. It also serves as the monotonic time, because only differences count. */
+  readonly atMs: number;
+}
+
+/** LIMIT: client-go's default. It stands for the lease of a holder that is not known yet. */
+const usualLeaseMs = 15_000;
+/** LIMIT: a lease of one second has certainly run out after that, whatever the tolerance is. */
+const shortenedLeaseWaitMs = 2_000;
+const uuid = '00000000-0000-4000-8000-000000000000';
+
+/** A pod of the ServiceAccount `username`. Anybody else gets no pod. */
+export function requesterNamed(username: string, name: string): Requester {
+  const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
+  if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
+  const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
+  return { username, groups, pod: { name, uid: `uid of ${name}`, node: 'another-node' } };
+}
+
+/** Whether the lock has a holder who may still lead. */
+export function isHeld({ memory, now, holderProcess }: Target): boolean {
+  const { verdict } = expiryOf(memory.stored?.state ?? null, null, now, 0);
+  return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
+}
+
+/** An object without stamps never gets any. */
+export function isUntracked({ memory }: Pick<Target, 'memory'>): boolean {
+  return memory.stored?.state.stamps.count === 0;
+}
+
+/** The record of the holder whom a thief would rob: the present one, or else the next. */
+export function victimOf(target: Target): LockRecord {
+  const record = recordOf(target.memory.stored?.state ?? null) ?? emptyRecord;
+  if (isHeld(target)) return record;
+  const untimed = { ...emptyRecord, holder: `next_${uuid}` };
+  // A program that leaves an acquire time without a duration, as Pekko does, promises no time with its next holder either.
+  if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
+    return untimed;
+  return { ...untimed, leaseDurationMs: usualLeaseMs, renewTime: timeAt(0) };
+}
+
+/** The thief writes right after the renewal, but in the next second. That is the worst case, because stamps have whole seconds. */
+export function attempt(way: Way, target: Target, settings: Settings, thief: Requester): Attempt {
+  const holderProcess = isHeld(target) ? (target.holderProcess ?? 'running') : 'running';
+  const renewed = afterRenewal(target);
+  const claimed = victimOf(target);
+  let moment = { ...renewed, atMs: renewed.atMs + stampResolutionMs };
+  const decisions: Decision[] = [];
+  let bindings: Bindings | undefined;
+  for (const step of steps[way]) {
+    let write = writeOf(target, moment, step, claimed, thief);
+    const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
+    const known = factsFor(moment.memory, write, monotonicMs(moment.atMs), now, null);
+    const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
+    let decision = decide(write, facts, settings);
+    if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
+      // The thief adds an owner that does not exist, and the garbage collector deletes the lock for it.
+      write = { ...write, requester: { username: garbageCollector, groups: [], pod: null } };
+      decision = decide(write, facts, settings);
+    }
+    decisions.push(decision);
+    bindings ??= facts.bindings;
+    if (decision.outcome === 'Deny') return { isRefused: true, decisions, bindings };
+    const waits = way === 'ShortenAndTake' && settings.toleranceMs < 1_000;
+    const memory = afterWrite(moment, write, decision.effect);
+    moment = { memory, atMs: moment.atMs + (waits ? shortenedLeaseWaitMs : 0) };
+    // The holder's next renewal leaves no stamp, and another replica may judge it.
+    if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
+  }
+  return { isRefused: false, decisions, bindings: bindings ?? nothingKnown.bindings };
+}
+
+/** Whether the thief could take the lock honestly, long after its lease has run out. */
+export function mayTakeOverInTime(target: Target, settings: Settings, thief: Requester): boolean {
+  const { memory, atMs } = afterRenewal(target);
+  const write = writeOf(target, { memory, atMs: atMs + 2 * guardedMsMax }, take, victimOf(target), thief);
+  return decide(write, nothingKnown, settings).outcome === 'Allow';
+}
+
+/**
+ * A takeover as the stand-in judges it: without a memory, by the stamp of the last renewal. That stamp counts as early as the holder's own
+ * renew time if its field manager also writes metadata (`mayBeRestamped` in src/enforcement/stand-in/expressions.ts).
+ */
+export function takeoverByStamps(target: Target, settings: Settings, thief: Requester): Decision {
+  const renewedAtMs = nextSecond(target);
+  const stampedAtMs = renewedAtMs - clockLagMs(target);
+  const victim = victimOf(target);
+  const renew: TheftStep = () => ({
+    ...victim,
+    acquireTime: null,
+    renewTime: victim.renewTime && timeAt(stampedAtMs),
+  });
+  const first = { memory: target.memory, atMs: stampedAtMs };
+  const { after } = writeOf(target, first, renew, victim, thief);
+  const state = after && { ...after, createdAt: null };
+  const memory =
+    state === null
+      ? emptyMemory
+      : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null });
+  const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
+  return decide(write, nothingKnown, settings);
+}
+
+/** How much older than it is the stand-in takes the last renewal to be, in whole seconds. */
+export function clockLagMs(target: Target): number {
+  const state = isHeld(target) ? (target.memory.stored?.state ?? null) : null;
+  if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
+  const lagMs = (promisedAt(state) ?? -Infinity) - (recordOf(state)?.renewTime?.at ?? Infinity);
+  return Math.max(0, Math.round(lagMs / stampResolutionMs)) * stampResolutionMs;
+}
+
+/** The write by which the thief would take the lock now, whether it is held, free or missing. */
+export function takeoverNow(target: Target, thief: Requester): LockWrite {
+  const atMs = nextSecond(target) - stampResolutionMs;
+  return writeOf(target, { memory: target.memory, atMs }, take, victimOf(target), thief);
+}
+
+function nextSecond({ now }: Target): number {
+  return (Math.floor((now?.max ?? 0) / stampResolutionMs) + 1) * stampResolutionMs;
+}
+
+/** Plain renewals do not reach the webhook, so a replica sees this one only through its watch. */
+function afterRenewal(target: Target): LockMoment {
+  const { lock } = target;
+  // Replicas share no facts about an identity that is too long, and the thief may reach one that does not know the holder's pod.
+  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderLengthMax;
+  const memory = isShared ? target.memory : { ...target.memory, known: noFacts };
+  const atMs = nextSecond(target);
+  const moment = { memory, atMs };
+  const victim = victimOf(target);
+  const renewTime = victim.renewTime && timeAt(atMs);
+  const successor = requesterNamed(`system:serviceaccount:${lock.namespace}:next`, 'next');
+  // A lease without a renew time may count from its acquire time.
+  const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
+  const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
+  const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
+  const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
+  if (isHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
+  const { holder } = victim;
+  const taken = {
+    kind: 'asserted',
+    uid: '',
+    replaces: null,
+    holder: holder ?? '',
+    renewTime: renewTime?.raw ?? null,
+  } as const;
+  const seen = afterWrite(moment, write, { ...taken, pod: podOf(successor) });
+  // The next holder must also be protected after a plain renewal, which no replica judges.
+  return afterRenewal({ lock, memory: seen, now: { min: atMs, max: atMs } });
+}
+
+function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
+  const at = monotonicMs(atMs);
+  const admitted = effect === null ? memory : next(memory, { kind: 'admitted', effect, at });
+  const serverNow = { min: atMs, max: atMs };
+  if (write.after !== null)
+    return next(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
+  const version = versionPlus(memory.stored?.version ?? 0, 1);
+  return next(admitted, { kind: 'gone', state: write.before && { ...write.before, version }, at, serverNow });
+}
+
+/** The thief runs the holder's program, so its claim has the same form, and is as well-formed as client-go's. */
+function writeOf(
+  target: Target,
+  { memory, atMs }: LockMoment,
+  step: TheftStep,
+  { leaseDurationMs }: LockRecord,
+  requester: Requester,
+): LockWrite {
+  const before = memory.stored?.state ?? null;
+  const record = recordOf(before) ?? emptyRecord;
+  const changed = step(record, {
+    holder: `${requester.pod?.name ?? 'thief'}_${uuid}`,
+    leaseDurationMs,
+    acquireTime: timeAt(atMs),
+    renewTime: timeAt(atMs),
+    transitions: record.transitions === null ? null : record.transitions + 1,
+  });
+  const write = { lock: target.lock, before, requester, dryRun: false };
+  if (changed === 'gone') return { ...write, operation: 'DELETE', after: null };
+  const latest = [memory.stored?.version ?? 0, memory.heldAt, memory.known.deleted?.version ?? 0];
+  const after: LockState = {
+    uid: before?.uid ?? `created at ${atMs}`,
+    version: versionPlus(latest.reduce(laterVersion), 2),
+    reading:
+      changed === 'stripped'
+        ? { kind: 'none' }
+        : { kind: 'record', record: changed === 'unstamped' ? record : changed },
+    stamps: stampsAt(changed === 'unstamped' || isUntracked({ memory }) ? null : serverMs(atMs)),
+    createdAt: before?.createdAt ?? null,
+    terminating: before?.terminating ?? false,
+  };
+  return { ...write, operation: before === null ? 'CREATE' : 'UPDATE', after };
+}
+
+function timeAt(ms: number): RecordedTime {
+  return { raw: String(ms), at: serverMs(ms) };
+}

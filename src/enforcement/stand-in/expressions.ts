@@ -1,0 +1,251 @@
+/**
+ * The core's decision in CEL, for the API server to make alone, without observations or memory. It uses only stamps. "Now" is the API
+ * server's stamp on this write. A promise's age is the time since the stamp of its renew time; a recorded time never reduces it.
+ *
+ * INVARIANT: an expression never fails, and refuses a write only if the webhook would refuse it too. So a write that leaves no time to judge
+ * by passes: the lease may have run out long ago, and the webhook may be there to decide.
+ * SOURCE: a list of timestamps has `min`: https://kubernetes.io/docs/reference/using-api/cel/ (Kubernetes list library)
+ */
+import { guardedMsMax } from '../../core/lock.ts';
+import { all, any, isUpdate, not } from '../cel/cel.ts';
+import {
+  after,
+  before,
+  isMicroTime,
+  isStamp,
+  isStamped,
+  keeps,
+  owns,
+  params,
+  sameManager,
+  type Owns,
+} from '../cel/lease-cel.ts';
+import { clockSkewKey, clockSkewPattern } from './server-report.ts';
+import { enforces, isCovered, toleranceMs } from './tables.ts';
+
+/** A promise that can be judged: held, timed and stamped, before the write. */
+const isPromise = all(before.isHeld, before.hasDuration, before.hasRenewTime, `size(${before.entries}) > 0`);
+
+const keepsHolder = all(after.isHeld, `${after.holder} == ${before.holder}`);
+
+const isTakeover = all(after.isHeld, `${after.holder} != ${before.holder}`);
+
+/** The holder stays and its lease is cut short. */
+const isShortening = all(
+  keepsHolder,
+  after.hasDuration,
+  before.hasDuration,
+  `${after.duration} < ${before.duration}`,
+);
+
+/** managedFields is too long, and grows by more than the requester's own entry. The webhook refuses that at any time. */
+const floods = all(not(after.hasFewEntries), `size(${after.entries}) > size(${before.entries}) + 1`);
+
+/** Nearly all writes are plain renewals. They are never refused, and get the API server's stamp whatever entries they submit. */
+const isPlainRenewal = all(
+  keeps('holderIdentity'),
+  keeps('leaseDurationSeconds'),
+  not(keeps('renewTime')),
+  after.hasRenewTime,
+  not(floods),
+);
+
+const renewTimeStays = keeps('renewTime');
+
+/**
+ * Whether a write may tamper with the evidence. If the renew time changes, the API server stamps its only owner, whatever entries the write
+ * submits. Then only the number of entries and missing timing fields need checking.
+ */
+const mayFalsify = any(renewTimeStays, floods, not(after.hasDuration), not(after.hasRenewTime));
+
+/** Times of the entries that own a field. */
+function stampsOf(entries: string, ownsField: Owns): string {
+  return `${entries}.filter(m, ${all(ownsField('m'), isStamped('m'))}).map(m, timestamp(m.time))`;
+}
+
+/** LIMIT: a cluster whose API servers have more clock skew than this has bigger problems. */
+const aheadMax = "duration('10s')";
+/** Stamps are cut to whole seconds, so a write may have happened up to a second after its stamp. */
+const stampResolution = "duration('1s')";
+const tolerance = "(duration(string(variables.toleranceMs) + 'ms') + variables.clockSkew)";
+
+/** Replicas note in the heartbeat how far the clocks of API servers differ. Stamps are uncertain by that much. */
+const notedSkew = `params.?metadata.?annotations[?'${clockSkewKey}'].orValue('')`;
+const clockSkew = `duration(${notedSkew}.matches('${clockSkewPattern}') ? ${notedSkew} : '0s')`;
+
+/** Whether the write gives a label or an annotation a new value. */
+function setsKeyIn(map: 'labels' | 'annotations'): string {
+  const valueIn = (variable: string): string => `${variable}.?metadata.?${map}[?k]`;
+  return `object.?metadata.?${map}.orValue({}).exists(k, ${valueIn('object')} != ${valueIn('oldObject')})`;
+}
+
+/** The API server stamps a write that gives a field a new value. It does not stamp one that only removes fields or changes the entries. */
+const setsValue = any(
+  all(after.hasRenewTime, not(renewTimeStays)),
+  all(after.hasDuration, not(keeps('leaseDurationSeconds'))),
+  all(isMicroTime("object.?spec.?acquireTime.orValue('')"), not(keeps('acquireTime'))),
+  setsKeyIn('labels'),
+  setsKeyIn('annotations'),
+);
+
+/** The stamp of the only owner of a changed field. Only the API server can have written it. */
+function soleStampOf(ownsField: Owns): string {
+  return `${after.entries}.exists_one(m, ${ownsField('m')}) ? ${stampsOf(after.entries, ownsField)} : []`;
+}
+
+/** One of the touched entries has the API server's stamp. If others are forged, the latest is still no earlier than the write. */
+const latestStamp = `${all('size(variables.touchedAt) > 0', setsValue)} ? [variables.touchedAt.max()] : []`;
+
+/**
+ * A write that is no renewal moves the stamp too, if it comes from the holder's field manager. Such writes are mostly labels, annotations and
+ * references. So if that manager owns any, the recorded renew time counts when it is earlier.
+ */
+const mayBeRestamped = `${before.entries}.exists(m, ${all(owns.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
+
+/** The times of this write and of the last renewal. Each is a list of one time, or empty if it is unknown. */
+const timeVariables = {
+  takes: isTakeover,
+  shortens: isShortening,
+  touchedAt: `variables.touched.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`,
+  now: `variables.takes ? (${soleStampOf(owns.holder)}) : variables.shortens ? (${soleStampOf(owns.duration)}) : (${latestStamp})`,
+  isJudged: 'size(variables.now) == 1',
+  // The stamps of the old renew time. A stamp in the future was forged, and is ignored.
+  stamps: `variables.isJudged ? variables.before.filter(t, t <= variables.now[0] + ${aheadMax}) : []`,
+  stamped: `size(variables.stamps) > 0 ? [${notBeforeCreation('variables.stamps.min()')}] : []`,
+  renewed: `variables.stamped.map(t, ${mayBeRestamped} ? [t, timestamp(${before.renewTime})].min() : t)`,
+};
+
+/** A stamp older than its object comes from a backup, so the creation time is used. A normal create may stamp a second early. */
+function notBeforeCreation(stamp: string): string {
+  const isOlder = `variables.created.exists(c, ${stamp} < c - ${stampResolution})`;
+  return `${isOlder} ? variables.created[0] : ${stamp}`;
+}
+
+/** For how long the promise is guarded. */
+const guarded = `duration(string([int(${before.duration}), ${guardedMsMax / 1000}].min()) + 's')`;
+
+/** Whether the write is certainly early. As in the core, the promise's maximum age must not exceed its duration minus the tolerance. */
+const isEarly = all(
+  'variables.isJudged',
+  'size(variables.renewed) == 1',
+  `variables.now[0] - variables.renewed[0] + ${stampResolution} <= ${guarded} - ${tolerance}`,
+);
+
+/** An upper bound on the whole seconds left. Valid only if `isEarly`. */
+export const secondsLeft = `string((${guarded} - (variables.now[0] - variables.renewed[0])).getSeconds())`;
+
+/**
+ * Whether the lease is shortened by a client other than the one that renews it. The evidence is the name of the requester's pod, and that of its field manager. A holder
+ * uses one manager, and some holders release by shortening their lease. Bonny creates under one name and applies under another, but it applies
+ * the whole record, so it owns the renew time as well.
+ * SOURCE: https://github.com/coryodaniel/bonny/blob/master/lib/bonny/operator/leader_elector.ex
+ */
+const isByAnother = not(
+  any(
+    not('variables.isSmall'),
+    `request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([]).exists(pod, ${before.holder}.contains(pod))`,
+    `${before.entries}.exists(o, ${all(
+      owns.renewTime('o'),
+      `${after.entries}.exists(m, ${all(owns.duration('m'), 'm.?manager == o.?manager')})`,
+    )})`,
+    `${after.entries}.exists(m, ${all(owns.duration('m'), owns.renewTime('m'), "m.?operation.orValue('') == 'Apply'")})`,
+  ),
+);
+
+/**
+ * Whether the stand-in is inactive: the heartbeat Lease (the parameter) is live at `now`, a CEL timestamp, so the webhook is being called. A
+ * renew time in the future dates from before a clock was set back, and does not count.
+ */
+function isInactiveAt(now: string): string {
+  return all(
+    params.isHeld,
+    params.hasRenewTime,
+    params.hasDuration,
+    `timestamp(${params.renewTime}) <= ${now} + ${aheadMax}`,
+    `${now} <= timestamp(${params.renewTime}) + duration(string(${params.duration}) + 's')`,
+  );
+}
+
+/**
+ * Whether the write takes over or shortens a lease while lockwarden may be down. As a match condition, it skips the rest of the policy
+ * while the stand-in is inactive. The API server would convert both objects again for validations, messages and annotations.
+ */
+const mayBeEarly = any(
+  all(isTakeover, not(isInactiveAtStampOf(owns.holder))),
+  all(isShortening, not(isInactiveAtStampOf(owns.duration))),
+);
+
+/** `isInactiveAt` for the stamp of any owner of a field, in one pass over the entries. */
+function isInactiveAtStampOf(ownsField: Owns): string {
+  return `${after.entries}.exists(m, ${all(ownsField('m'), isStamped('m'), isInactiveAt('timestamp(m.time)'))})`;
+}
+
+/** The write removes the renew time or duration. */
+const stripsTiming = all(keepsHolder, not(all(after.hasRenewTime, after.hasDuration)));
+
+/**
+ * Whether the API server itself has added the entry `m`.
+ * SOURCE: https://github.com/kubernetes/apimachinery/tree/master/pkg/util/managedfields/internal (capmanagers.go, skipnonapplied.go)
+ */
+const isByApiServer = "m.?manager.orValue('') in ['ancient-changes', 'before-first-apply']";
+
+/** The entries that this write added or restamped. The API server does so for only one, the requester's. */
+const touched = `${after.entries}.filter(m, ${all(
+  not(isByApiServer),
+  not(`${before.entries}.exists(o, ${all(sameManager, 'o.?time == m.?time')})`),
+)})`;
+
+/** The renew time stays, and entries are planted or forged beside the one that the API server wrote. */
+const plants = all(renewTimeStays, not('variables.takes'), 'size(variables.touched) > 1');
+
+/** The stamp of this write is never back-dated. It is earlier than the old one if it comes from an API server whose clock is behind. */
+const backdates = `variables.after.min() < (variables.before + variables.now).min() - (${tolerance} + ${stampResolution})`;
+
+const wasOwner = `${before.entries}.exists(o, ${all(sameManager, owns.renewTime('o'))})`;
+const keepsOwner = `${after.entries}.exists(m, ${all(owns.renewTime('m'), any(isByApiServer, wasOwner))})`;
+
+/** The renew time is unchanged, but its stamp is removed, back-dated or moved to an entry that did not own it. */
+const falsifies = all(
+  'variables.isSmall',
+  'size(variables.before) > 0',
+  renewTimeStays,
+  any('size(variables.after) == 0', backdates, not(keepsOwner)),
+);
+
+/** The API server writes it, and it is immutable. */
+const creationTime = "oldObject.?metadata.?creationTimestamp.orValue('')";
+
+/**
+ * The only match condition, because the API server evaluates all of them before it uses any result. For a renewal it short-circuits after
+ * the first terms. Coverage is not checked here: a match condition cannot use variables, and most writes stop here anyway.
+ */
+export const mayBeRefused = all(all(isUpdate, not(isPlainRenewal), isPromise), any(mayFalsify, mayBeEarly));
+
+/**
+ * The stand-in's variables, in dependency order.
+ *
+ * Validations use only variables, because Kubernetes type-checks validations against the schema. There, a MicroTime is a timestamp and
+ * `fieldsV1` is an object without fields. At run time they are a string and a map.
+ */
+export const standInVariables = {
+  isCovered,
+  toleranceMs,
+  clockSkew,
+  isSmall: all(before.hasFewEntries, after.hasFewEntries),
+  touched: `variables.isSmall ? ${touched} : []`,
+  before: stampsOf(before.entries, owns.renewTime),
+  after: `variables.isSmall ? ${stampsOf(after.entries, owns.renewTime)} : []`,
+  created: `(${isStamp(creationTime)}) ? [timestamp(${creationTime})] : []`,
+  ...timeVariables,
+  isGuarded: all(isEarly, not(isInactiveAt('variables.now[0]'))),
+  guardsEvidence: all(mayFalsify, enforces('stamps')),
+  strips: all(stripsTiming, 'variables.isGuarded'),
+  floods,
+  plants: all(plants, 'variables.isGuarded'),
+  falsifies: all(falsifies, 'variables.isGuarded'),
+  jumpsAhead: any(
+    all('variables.takes', 'variables.isCovered'),
+    all('variables.shortens', isByAnother, enforces('shortening')),
+  ),
+  isRefused: all('variables.jumpsAhead', 'variables.isGuarded'),
+};

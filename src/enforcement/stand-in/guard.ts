@@ -1,0 +1,95 @@
+/** Derives the state of an installation from its objects, in the same way for replicas and commands. Pure. */
+import { canaryEntryName } from '../cel/webhook-configuration.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { LeaseRecord } from '../../election/record.ts';
+import type { Guard } from '../judge/protection.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { instantOf } from '../../core/locks/recorded-time.ts';
+import { notLocks } from '../../policy/built-in.ts';
+import { selects } from '../../policy/selector.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { ServerReport } from './server-report.ts';
+import { heartbeatSeconds } from './heartbeat-record.ts';
+import { standInSettingsFor, type StandInScope } from './scope.ts';
+
+export interface GuardFacts {
+  /** The webhook configuration; null if it does not exist. If it may not be read, it is taken to follow the policies. */
+  readonly configuration: JsonObject | 'unread' | null;
+  readonly heartbeat: LeaseRecord | null;
+  /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat must tell. */
+  readonly isProven: boolean | null;
+  /** Whether attempts on many new connections have all failed just now. That outweighs the heartbeat, which is older. */
+  readonly isUncalledEverywhere?: boolean;
+  /** Whether a replica has noted in the heartbeat that calls fail on and off. One proof means nothing then. */
+  readonly isIntermittent?: boolean;
+  /** The findings about single API servers. The worst of them decides, because a thief can choose. */
+  readonly servers?: ServerReport | null;
+  /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
+  readonly notedSkewMs?: number;
+  readonly isSuspended: boolean;
+  /** The scope of the installed objects. Null if the stand-in is off or missing. */
+  readonly standIn: StandInScope | null;
+  /** For the labels of namespaces. */
+  readonly store: Pick<PolicyStore, 'labelsOf' | 'effectiveFor'>;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: number;
+}
+
+export function guardOf(facts: GuardFacts): Guard {
+  const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
+  const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
+  const isProven = hasUncalled ? false : facts.isProven;
+  const skew = servers?.clockSkewMs ?? { min: 0, max: 0 };
+  const isAsleep = isBeating(heartbeat, nowMs);
+  // Replicas also renew the heartbeat while there is no configuration. Such a renewal proves nothing about a new one.
+  const createdMs = instantOf(textAt(configuration, 'metadata', 'creationTimestamp')) ?? 0;
+  const isCalled = isProven ?? (isAsleep && (instantOf(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
+  const isRegistered = configuration === 'unread' || listAt(configuration, 'webhooks').length > 0;
+  return {
+    webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
+    isPartlyCalled: !isCalled && (hasUncalled || (isAsleep && facts.isUncalledEverywhere !== true)),
+    isSuspended,
+    failurePolicyFor:
+      configuration === 'unread'
+        ? (lock) => store.effectiveFor(lock)?.failurePolicy ?? null
+        : failurePolicies(listAt(configuration, 'webhooks'), store),
+    standInFor: (lock) => {
+      const isSelected = standIn !== null && selects(standIn.selector ?? {}, store.labelsOf(lock.namespace));
+      const settings = isSelected ? standInSettingsFor(standIn, lock) : null;
+      return settings && { ...settings, toleranceMs: settings.toleranceMs + (facts.notedSkewMs ?? skew.max) };
+    },
+    isStandInAwake: !isAsleep,
+    ...(skew.min > 0 && { clockSkewMs: skew.min }),
+  };
+}
+
+/** Entries select namespaces, so a policy that fails closed for one lock does so for its neighbours too. */
+function failurePolicies(entries: readonly unknown[], store: GuardFacts['store']): Guard['failurePolicyFor'] {
+  const known = new Map<string, ReturnType<Guard['failurePolicyFor']>>();
+  return (lock) => {
+    if (notLocks.some(({ name }) => name === lock.name) && store.effectiveFor(lock) === null) return null;
+    const key = `${lock.kind} ${lock.namespace}`;
+    if (!known.has(key)) {
+      const selecting = entries.filter((entry) => isFor(entry, lock, store));
+      const fails = selecting.some((entry) => textAt(entry, 'failurePolicy') === 'Fail');
+      known.set(key, selecting.length === 0 ? null : fails ? 'Fail' : 'Ignore');
+    }
+    return known.get(key) ?? null;
+  };
+}
+
+const resources = { Lease: 'leases', ConfigMap: 'configmaps', Endpoints: 'endpoints' };
+
+function isFor(entry: unknown, { kind, namespace }: LockRef, store: GuardFacts['store']): boolean {
+  return (
+    textAt(entry, 'name') !== canaryEntryName &&
+    listAt(entry, 'rules').some((rule) => listAt(rule, 'resources').includes(resources[kind])) &&
+    selects(objectAt(entry, 'namespaceSelector'), store.labelsOf(namespace))
+  );
+}
+
+/** Whether the heartbeat is recent enough to keep the stand-in asleep. */
+export function isBeating(heartbeat: LeaseRecord | null, nowMs: number): boolean {
+  const renewedMs = heartbeat === null || heartbeat.holder === '' ? null : instantOf(heartbeat.renewTime);
+  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatSeconds * 1_000;
+}

@@ -1,0 +1,308 @@
+/**
+ * Renews the heartbeat Lease, which keeps the stand-in asleep. A replica renews it only after its own canary proofs, so any fault
+ * between the API server and lockwarden makes it expire. The exception is an administrator who has turned lockwarden off.
+ *
+ * While one API server does not call lockwarden and another does, the Lease is released. It carries that finding, so that a replica that
+ * has not met the faulty server does not renew it. The same holds while calls fail on and off (failed-calls.ts).
+ *
+ * Several replicas write the Lease, so each write is a compare-and-swap on the resource version. A patch would save a request, but
+ * concurrent patches could move the renew time back, and a paused replica could write long after the last one released the Lease. The Lease
+ * is read only if a write is due, and the last one was not this replica's own.
+ */
+import type { KubeClient } from '../../api-server/client.ts';
+import type { Sleep } from '../../api-server/ports.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import { isOlder } from '../../api-server/resource.ts';
+import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
+import { heartbeatLeaseName } from './policies.ts';
+import type { ServerNow } from '../../core/server-clock.ts';
+import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import { LeaseConflict, leaseLock, type ElectionLock } from '../../election/lease-lock.ts';
+import { recordOf, type LeaseRecord, type StoredLease } from '../../election/record.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { LockMemories } from '../judge/lock-memories.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import {
+  afterFailure,
+  afterProof,
+  awakeUntilIn,
+  doubtEndsAt,
+  isIntermittent,
+  nextAwakeUntil,
+  proofsCountFrom,
+  withAwakeUntil,
+  type FailedCalls,
+} from './failed-calls.ts';
+import { outageBefore, recreatedRecord, released, renewed, type Renewal } from './heartbeat-record.ts';
+import { nextReport, reportIn, withReport, type NotedReport, type ServerReport } from './server-report.ts';
+import { textAt, type JsonObject } from '../../core/locks/json.ts';
+import { outageFields } from './outage-report.ts';
+
+/**
+ * Proof that the API server called lockwarden. Both times are lower bounds on that moment. `serverAt` is the API server's time, and may
+ * be a second too early.
+ */
+export interface CanaryProof {
+  readonly serverAt: number;
+  readonly sentAt: MonotonicMs;
+}
+
+export interface HeartbeatOptions {
+  readonly config: { readonly namespace: string; readonly replicaName: string };
+  readonly controls?: { readonly isTurnedOff: boolean };
+  readonly memories: LockMemories;
+  readonly serverTime: { readonly bounds: ServerNow | null };
+  readonly metrics: { readonly heartbeat: Readonly<Record<'renewals' | 'failures', { inc(): void }>> };
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly sleep: Sleep;
+  readonly logger: Log;
+}
+
+/** LIMIT: even if one request hangs, the Lease is renewed well before the stand-in wakes. */
+const timeoutMs = 2_000;
+/** LIMIT: the interval between proofs, so a failed write is retried just as soon when no proof follows. */
+const retryMs = 3_000;
+/** LIMIT: a conflict means that another replica has renewed, or that somebody edits labels; the next proof is seconds away. */
+const conflictsMax = 2;
+/** LIMIT: calls fail at each installation, until a readiness probe has passed and the Service has an endpoint. */
+const startsMs = 20_000;
+/** LIMIT: less than the pause between two rounds of attempts. */
+const overlapMs = 500;
+
+/** A record to write, and the report that goes with it; null: the stored one stays. */
+interface Change {
+  readonly record: LeaseRecord;
+  readonly report: NotedReport | null;
+  /** Default: the stored time stays. */
+  readonly awakeUntilMs?: number;
+}
+
+const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
+
+/** Call `proven` or `failed` for each canary attempt between `start` and `stop`. The last replica then calls `release`. */
+export class Heartbeat {
+  readonly #options: HeartbeatOptions;
+  readonly #lock: ElectionLock;
+  readonly #observed: ObservedObject;
+  readonly #loop: Loop;
+  #proof: Renewal | null = null;
+  /** The last known record. It is kept after a deletion, so that the Lease can be recreated from it. */
+  #last: LeaseRecord | null = null;
+  /** The last known object, for its report. */
+  #lastObject: JsonObject | null = null;
+  /** The result of this replica's last write, until it is used for the next. */
+  #written: StoredLease | null = null;
+  #surveyed: ServerReport | null = null;
+  #failedCalls: FailedCalls | null = null;
+  /** Failed calls are expected until then, or until the first proof. */
+  #startsUntil = Infinity;
+  /** Whether the current failure was already logged. */
+  #isFailing = false;
+
+  constructor(options: HeartbeatOptions) {
+    const { config, client, metrics, logger, sleep } = options;
+    const { namespace, replicaName: identity } = config;
+    const labels = { 'app.kubernetes.io/managed-by': 'lockwarden' };
+    this.#options = options;
+    this.#lock = leaseLock({ api: client, namespace, name: heartbeatLeaseName, identity, labels });
+    this.#observed = new ObservedObject(
+      { collection: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, name: heartbeatLeaseName },
+      { ...options, what: `lease/${heartbeatLeaseName}`, onChange: () => this.#changed() },
+    );
+    this.#loop = new Loop({
+      check: async (signal) => {
+        await retryOnConflict(() => this.#renew(signal), isConflict, conflictsMax);
+        this.#isFailing = false;
+        return retryMs;
+      },
+      onError: (error) => {
+        metrics.heartbeat.failures.inc();
+        if (!this.#isFailing)
+          logger.warn({ lease: heartbeatLeaseName, reason: messageOf(error) }, 'guard lease not kept');
+        this.#isFailing = true;
+      },
+      retryMs,
+      sleep,
+    });
+  }
+
+  /** The last known record of the Lease. */
+  get record(): LeaseRecord | null {
+    return this.#last;
+  }
+
+  /** The recent report in the Lease, by any replica. */
+  get report(): NotedReport | null {
+    const { bounds } = this.#options.serverTime;
+    return bounds && reportIn(this.#lastObject, bounds.min);
+  }
+
+  /** Whether any replica has found that calls fail on and off. */
+  get isIntermittent(): boolean {
+    return isIntermittent(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
+  }
+
+  /** Whether calls have failed so recently that the canary should be tried more often. */
+  get isInDoubt(): boolean {
+    return this.#options.clock.monotonicMs() < doubtEndsAt(this.#failedCalls);
+  }
+
+  start(): void {
+    this.#startsUntil = this.#options.clock.monotonicMs() + startsMs;
+    this.#observed.start();
+    this.#loop.start();
+  }
+
+  /** Records a canary proof, and renews the Lease if that is due. */
+  proven({ serverAt, sentAt }: CanaryProof): void {
+    const { config, controls, memories } = this.#options;
+    this.#startsUntil = -Infinity;
+    this.#failedCalls = controls?.isTurnedOff === true ? null : afterProof(this.#failedCalls);
+    if (sentAt < proofsCountFrom(this.#failedCalls)) return;
+    // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.
+    const estimate = memories.serverTimeAt(sentAt);
+    const finer = estimate?.min ?? serverAt;
+    // If clocks differ, all replicas write the slowest, so that the renew time does not jump.
+    const isTrusted = estimate?.isSpread === true || (finer > serverAt && finer < serverAt + 1_000);
+    const atMs = isTrusted ? finer : serverAt;
+    this.#proof = { by: config.replicaName, atMs };
+    this.#loop.wake();
+  }
+
+  /** Records a canary attempt whose call of the webhook has failed. Attempts that overlap count as one. */
+  failed(sentAt: MonotonicMs): void {
+    const { clock, controls } = this.#options;
+    const at = clock.monotonicMs();
+    if (at < this.#startsUntil || controls?.isTurnedOff === true) return;
+    if (sentAt < (this.#failedCalls?.lastAt ?? -Infinity) + overlapMs) return;
+    this.#failedCalls = afterFailure(this.#failedCalls, at);
+    this.#loop.wake();
+  }
+
+  /** Records this replica's findings about the API servers; null: it has none. */
+  surveyed(report: ServerReport | null): void {
+    this.#surveyed = report;
+    this.#loop.wake();
+  }
+
+  /** Stops writing. The Lease expires unless another replica renews it. */
+  async stop(): Promise<void> {
+    await Promise.all([this.#loop.stop(), this.#observed.stop()]);
+  }
+
+  /** Releases the Lease, which wakes the stand-in. Never rejects. */
+  async release(signal: AbortSignal): Promise<void> {
+    const { serverTime, logger } = this.#options;
+    const neverExisted = this.#last === null && this.#observed.known;
+    if (neverExisted || this.#last?.holder === '') return;
+    const atMs = serverTime.bounds?.min ?? 0;
+    const change = (stored: LeaseRecord | null): Change | null => {
+      const record = released(stored ?? this.#last, atMs);
+      return record && { record, report: null };
+    };
+    const attempt = () => this.#update(change, signal);
+    try {
+      const { written } = await retryOnConflict(attempt, isConflict, conflictsMax);
+      if (written !== null) logger.info({}, 'switch awake');
+    } catch (error) {
+      logger.warn({ lease: heartbeatLeaseName, reason: messageOf(error) }, 'guard lease not emptied');
+    }
+  }
+
+  #changed(): void {
+    const { known, object } = this.#observed;
+    if (object !== null) this.#know(object);
+    else if (known) this.#loop.wake();
+  }
+
+  #know(object: JsonObject): void {
+    this.#lastObject = object;
+    this.#last = recordOf(object['spec']);
+  }
+
+  /** The write that the latest proof and the findings about the API servers call for, if any. */
+  #changeOf(stored: LeaseRecord | null, proof: Renewal | null): Change | null {
+    const { config, controls, serverTime } = this.#options;
+    const { bounds } = serverTime;
+    const own = bounds &&
+      this.#surveyed && { ...this.#surveyed, by: config.replicaName, atMs: Math.floor(bounds.min) };
+    const { report, isDue } = nextReport(this.report, own);
+    const nowMs = bounds?.isSpread === true ? bounds.min + stampResolutionMs : (bounds?.max ?? Infinity);
+    const { awakeUntilMs, isLater } = this.#awakeUntil();
+    const isTooEarly = awakeUntilMs > (proof?.atMs ?? bounds?.min ?? 0);
+    const mustWake = ((report?.uncalled.length ?? 0) > 0 || isTooEarly) && controls?.isTurnedOff !== true;
+    const renewal = () =>
+      stored === null ? recreatedRecord(this.#last, proof) : proof && renewed(stored, proof, nowMs);
+    const record =
+      (mustWake ? released(stored, bounds?.min ?? 0) : renewal()) ?? (isDue || isLater ? stored : null);
+    return (
+      record && {
+        record,
+        report: report === own ? own : null,
+        awakeUntilMs: record.holder === '' ? awakeUntilMs : 0,
+      }
+    );
+  }
+
+  #awakeUntil(): { readonly awakeUntilMs: number; readonly isLater: boolean } {
+    const { serverTime, clock, controls } = this.#options;
+    const serverMs = serverTime.bounds?.min;
+    if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
+    // An earlier release may renew the Lease and leave an old note in it.
+    const isReleased = recordOf(this.#lastObject?.['spec']).holder === '';
+    const notedMs = awakeUntilIn(this.#lastObject, serverMs);
+    const untilMs = nextAwakeUntil(notedMs, this.#failedCalls, { at: clock.monotonicMs(), serverMs });
+    const isLater = untilMs > notedMs;
+    return { awakeUntilMs: isReleased || isLater ? untilMs : 0, isLater };
+  }
+
+  /** Creates the Lease if it is missing, and writes it if that is due. */
+  async #renew(signal: AbortSignal): Promise<void> {
+    const proof = this.#proof;
+    const isMissing = this.#observed.known && this.#observed.object === null;
+    const isDue = this.#last === null ? proof !== null : this.#changeOf(this.#last, proof) !== null;
+    if (!isMissing && !isDue) return;
+    const { before, written } = await this.#update((stored) => this.#changeOf(stored, proof), signal);
+    if (proof !== null && written?.holder === proof.by && written.renewTime !== before?.renewTime)
+      this.#reportRenewal(before, proof);
+  }
+
+  /** Reads the Lease, and writes the result of `change` unless it is null. */
+  async #update(change: (stored: LeaseRecord | null) => Change | null, signal: AbortSignal) {
+    const limits = { timeoutMs, signal };
+    const own = this.#written;
+    this.#written = null;
+    const isOutdated =
+      this.#observed.object === null ||
+      isOlder(textAt(own?.object, 'metadata', 'resourceVersion'), this.#observed.resourceVersion);
+    const stored = own === null || isOutdated ? await this.#lock.read(limits) : own;
+    const before = stored?.record ?? this.#last;
+    this.#lastObject = stored?.object ?? this.#lastObject;
+    const { record: written = null, report = null, awakeUntilMs } = change(stored?.record ?? null) ?? {};
+    if (written === null) this.#last = before;
+    else if (stored !== null) {
+      const reported = report === null ? stored.object : withReport(stored.object, report);
+      const object = awakeUntilMs === undefined ? reported : withAwakeUntil(reported, awakeUntilMs);
+      this.#written = await this.#lock.replace({ ...stored, object }, written, limits);
+      this.#know(this.#written.object);
+    } else {
+      this.#know((await this.#lock.create(written, limits)).object);
+      if (before !== null) this.#options.logger.info({ lease: heartbeatLeaseName }, 'guard lease made anew');
+    }
+    return { before, written };
+  }
+
+  #reportRenewal(before: LeaseRecord | null, proof: Renewal): void {
+    const { config, metrics, logger, memories } = this.#options;
+    metrics.heartbeat.renewals.inc();
+    if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
+    const outage = outageBefore(before, proof);
+    if (outage === null) return;
+    // An operator who stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
+    const level = outage.wasGraceful ? 'info' : 'warn';
+    logger[level](outageFields(outage, memories, config.namespace), 'switch stood watch');
+  }
+}

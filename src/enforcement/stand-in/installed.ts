@@ -1,0 +1,105 @@
+/**
+ * Reads the stand-in's scope back from its installed objects: the inverse of `tables.ts`. Policies may have changed since a leader wrote
+ * them, and an earlier release or `lockwarden render` may have written them. Pure.
+ */
+import { z } from 'zod';
+import { isPolicy } from '../cel/admission-paths.ts';
+import { listAt, objectAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { inertObjects, standInNames } from './policies.ts';
+import type { NamespaceSettings, StandInScope, StandInSettings } from './scope.ts';
+
+/** The policy and the binding that refuse thefts, as they are in the manifests. */
+export const refusingObjects = inertObjects.filter(
+  (object) => textAt(object, 'metadata', 'name') === standInNames.locks,
+);
+
+const texts = z.array(z.string());
+
+/** Null if the objects refuse nothing, or are not understood. @param objects the stored `refusingObjects`; null: it does not exist */
+export function installedScope(objects: readonly (JsonObject | null)[]): StandInScope | null {
+  const [policy, binding] = [true, false].map((kind) =>
+    objects.find((each) => each && isPolicy(each) === kind),
+  );
+  const refuses =
+    listAt(policy, 'spec', 'validations').length > 0 &&
+    listAt(binding, 'spec', 'validationActions').includes('Deny') &&
+    textAt(binding, 'spec', 'policyName') === standInNames.locks &&
+    textAt(binding, 'spec', 'paramRef', 'name') !== '';
+  if (!refuses) return null;
+  const variables = listAt(policy, 'spec', 'variables');
+  const numbers = tableOf(variables, 'number', z.number());
+  const names = tableOf(variables, 'names', texts);
+  const overrides = tableOf(variables, 'overrides', z.array(texts));
+  const settings = tableOf(variables, 'settings', z.array(texts));
+
+  const coverageOf = (number: number): NamespaceSettings | null => {
+    const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
+    if (!settings.has(index)) return null;
+    return {
+      ...settingsOf(settings.get(index)),
+      names: included === '.*' ? null : patternsOf(included),
+      excludeNames: patternsOf(excluded),
+      overrides: (overrides.get(String(number)) ?? []).map(([other = '', pattern = '']) => ({
+        names: patternsOf(pattern),
+        settings: settingsOf(settings.get(other)),
+      })),
+    };
+  };
+  const groups = [...Map.groupBy(numbers.keys(), (namespace) => numbers.get(namespace) ?? -1)].map(
+    ([number, namespaces]) => ({ coverage: coverageOf(number), namespaces }),
+  );
+  return {
+    unguarded: groups.flatMap(({ coverage, namespaces }) => (coverage === null ? namespaces : [])),
+    others: coverageOf(0),
+    classes: groups.flatMap(({ coverage, namespaces }) =>
+      coverage === null ? [] : { coverage, namespaces },
+    ),
+    leftOut: [],
+    selector: objectAt(binding, 'spec', 'matchResources', 'namespaceSelector'),
+  };
+}
+
+/** Joins the parts of a map. */
+function tableOf<Value>(
+  variables: readonly unknown[],
+  name: string,
+  value: z.ZodType<Value>,
+): ReadonlyMap<string, Value> {
+  const schema = z.record(z.string(), value);
+  const parts = variables.filter((each) => textAt(each, 'name').startsWith(`${name}In`));
+  return new Map(
+    parts.flatMap((each) =>
+      Object.entries(schema.safeParse(parseJson(asJson(textAt(each, 'expression')))).data ?? {}),
+    ),
+  );
+}
+
+/** A CEL map differs from JSON in its quotes, and in numbers as keys. */
+function asJson(map: string): string {
+  const parts: string[] = [];
+  for (let at = 0; at < map.length;) {
+    const start = map.includes("'", at) ? map.indexOf("'", at) : map.length;
+    let end = start + 1;
+    while (end < map.length && map[end] !== "'") end += map[end] === '\\' ? 2 : 1;
+    parts.push(map.slice(at, start).replaceAll(/\b(\d{1,9}):/g, '"$1":'));
+    if (start < map.length) parts.push(`"${map.slice(start + 1, end).replaceAll("\\'", "'")}"`);
+    at = end + 1;
+  }
+  return parts.join('');
+}
+
+function settingsOf(lists: readonly (readonly string[])[] = []): StandInSettings {
+  const [first = [], usernames = [], groups = []] = lists;
+  const [tolerance, ...rules] = first;
+  return {
+    toleranceMs: Number(tolerance ?? Infinity),
+    exempt: { usernames, groups },
+    shortening: rules.includes('shortening'),
+    stamps: rules.includes('stamps'),
+  };
+}
+
+function patternsOf(expression: string): readonly string[] {
+  if (expression === '') return [];
+  return expression.split('|').map((each) => each.replaceAll('.*', '*').replaceAll(/[[\]]/g, ''));
+}

@@ -1,0 +1,276 @@
+/**
+ * Keeps the admission policies of the stand-in, and their bindings, in the desired state while this replica leads.
+ *
+ * The manifests install inert objects and do not allow lockwarden to create them, so a deleted object stays deleted. A standalone process
+ * creates them, and deletes those it created at shutdown.
+ */
+import type { Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import { timeoutMsDefault, type KubeClient } from '../../api-server/client.ts';
+import { isKind, isUnserved, KubeError } from '../../api-server/errors.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { KeptObject } from '../../api-server/kept-object.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { untilAborted, type Sleep } from '../../api-server/ports.ts';
+import { ownName } from '../../api-server/own-user.ts';
+import { changeSink, Watch } from '../../api-server/watch.ts';
+import { specDrift } from '../cel/webhook-drift.ts';
+import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
+import { anchorObjects } from '../cel/anchors.ts';
+import { collectionOf, describeObject, isPolicy, nameOf, pathOf } from '../cel/admission-paths.ts';
+import { installedScope, refusingObjects } from './installed.ts';
+import { inertObjects, isInert, standInObjects } from './policies.ts';
+import type { StandInScope } from './scope.ts';
+import { standInScope } from './scope-of-policies.ts';
+import { Derived } from '../../policy/derived.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+
+export interface StandInKeeperOptions {
+  readonly config: { readonly namespace: string; readonly standIn: boolean; readonly generatePolicies: boolean };
+  readonly isStandalone: boolean;
+  /** While lockwarden is turned off, the stand-in is made inert. So it stays off when the replicas stop. */
+  readonly controls: { readonly isTurnedOff: boolean };
+  /** The keeper fills in the user name if it is not known yet. */
+  readonly identity: { username: string | null };
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly sleep: Sleep;
+  readonly logger: Log;
+}
+
+/** LIMIT: what the watches have missed is found within this time. */
+const resyncMs = 300_000;
+/** LIMIT: permissions and API server versions change about once a month, so a minute's delay is acceptable. */
+const slowRetryMs = 60_000;
+
+export class StandInKeeper implements LeaderTask {
+  readonly #options: StandInKeeperOptions;
+  readonly #scope: Derived<StandInScope>;
+  readonly #kept = new Map<string, KeptObject>();
+  #built: { readonly scope: StandInScope; readonly objects: readonly JsonObject[] } | null = null;
+  #loop: Loop | null = null;
+  /** Chains the terms, so that they never overlap. */
+  #running = Promise.resolve();
+  #isEnabled = false;
+  /** The last warning that was logged, so that it is not repeated. */
+  #lastWarning: string | null = null;
+  #watches: readonly Watch[] = [];
+  #resyncedAt = -Infinity;
+  /** Whether the last check found all objects in place and not inert. */
+  #standsIn = false;
+  #installed: StandInScope | null = null;
+  /** Whether `#installed` must be read again, if it does not come from this keeper's own writes. */
+  #mayHaveChanged = true;
+
+  constructor(options: StandInKeeperOptions, store: PolicyStore) {
+    this.#options = options;
+    this.#scope = new Derived(store, options.clock, () => standInScope(store, options.config.namespace));
+  }
+
+  /** The scope of the installed objects, as far as this replica has seen them as leader; null if the stand-in is off or missing. */
+  get activeScope(): StandInScope | null {
+    return this.#options.config.standIn ? this.#installed : null;
+  }
+
+  /** Call this once the webhook is registered and all policies are known. Until then, no active stand-in is written. */
+  enable(): void {
+    this.#isEnabled = true;
+    this.wake();
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  run(term: Term): Promise<void> {
+    this.#running = this.#running.then(() => this.#runTerm(term));
+    return this.#running;
+  }
+
+  /** After the term: deletes what this process has created, bindings first, and leaves the rest inert. @throws KubeError */
+  async remove(signal: AbortSignal): Promise<void> {
+    // A write that is under way may still be stored.
+    await Promise.race([this.#running, untilAborted(signal)]);
+    // A process that was not allowed to read the objects has created none.
+    const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
+    if (!hasKept) return;
+    const conditions = { signal, writeTimeoutMs: () => timeoutMsDefault, mayCreate: false };
+    for (const object of inertObjects.toReversed()) {
+      const kept = this.#keptFor(object);
+      const isRemoved = await kept.remove((stored) => kept.isCreator(stored), signal);
+      if (!isRemoved && isPolicy(object)) await kept.keep(object, conditions);
+    }
+  }
+
+  async #runTerm(term: Term): Promise<void> {
+    this.#resyncedAt = -Infinity;
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) => this.#failed(error, retryInMs),
+      retryAfterMs: (error) => {
+        // A policy change cannot fix a missing permission or API, so these errors are retried rarely.
+        if (isUnserved(error) || isKind(error, 'forbidden')) return slowRetryMs;
+        return error instanceof KubeError ? error.retryAfterMs : 0;
+      },
+      sleep: this.#options.sleep,
+    });
+    await this.#loop.run(term.signal);
+    this.#loop = null;
+    const watches = this.#watches;
+    this.#watches = [];
+    await Promise.all(watches.map((watch) => watch.stop()));
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { config, controls, client, identity } = this.#options;
+    const isWanted = config.standIn && !controls.isTurnedOff;
+    if (config.generatePolicies ? isWanted && !this.#isEnabled : !isWanted) return resyncMs;
+    this.#resyncIfDue();
+    if (!config.generatePolicies) return this.#follow(term);
+    try {
+      identity.username ??= await ownName(client, term.signal);
+      const scope = isWanted ? this.#scope.read() : null;
+      const desired = scope ? this.#objectsFor(scope.value, identity.username) : inertObjects;
+      const waitMs = await this.#keepAll(desired, term);
+      if (this.#standsIn && waitMs === Infinity) this.#installed = scope?.value ?? null;
+      else this.#installed = isInert(desired) ? null : await this.#readInstalled(term);
+      if (this.#options.isStandalone && this.#standsIn) await this.#createAnchors(term);
+      this.#watch(desired);
+      return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
+    } catch (error) {
+      this.#installed = null;
+      // An object that the API server rejects as invalid may become valid after a policy change.
+      if (!isKind(error, 'invalid')) throw error;
+      this.#warn('switch not written', { reason: messageOf(error) });
+      return slowRetryMs;
+    }
+  }
+
+  /** Somebody else manages the objects, so they are only read. */
+  async #follow(term: Term): Promise<number> {
+    if (!this.#mayHaveChanged) return resyncMs;
+    this.#mayHaveChanged = false;
+    try {
+      this.#installed = await this.#readInstalled(term);
+      this.#watch(refusingObjects);
+      return resyncMs;
+    } catch (error) {
+      this.#installed = null;
+      this.#mayHaveChanged = true;
+      throw error;
+    }
+  }
+
+  async #readInstalled({ signal }: Term): Promise<StandInScope | null> {
+    return installedScope(
+      await Promise.all(refusingObjects.map((object) => this.#keptFor(object).read(signal))),
+    );
+  }
+
+  /** The keeper is woken far more often than its scope changes. */
+  #objectsFor(scope: StandInScope, username: string): readonly JsonObject[] {
+    const ownNamespace = this.#options.config.namespace;
+    if (this.#built?.scope !== scope)
+      this.#built = { scope, objects: standInObjects({ scope, ownNamespace, username }) };
+    return this.#built.objects;
+  }
+
+  #resyncIfDue(): void {
+    const now = this.#options.clock.monotonicMs();
+    if (now - this.#resyncedAt < resyncMs) return;
+    this.#resyncedAt = now;
+    this.#mayHaveChanged = true;
+    for (const kept of this.#kept.values()) kept.invalidate();
+  }
+
+  /** Resolves to the delay before an object that somebody else keeps changing is restored again. */
+  async #keepAll(desired: readonly JsonObject[], term: Term): Promise<number> {
+    const { isStandalone, logger } = this.#options;
+    const inert = isInert(desired);
+    // Inert objects need not exist.
+    const conditions = { ...writeLimitsOf(term), mayCreate: isStandalone && !inert };
+    const written: string[] = [];
+    const missing: string[] = [];
+    let waitMs = Infinity;
+    for (const object of desired) {
+      const name = describeObject(object);
+      const result = await this.#keptFor(object).keep(object, conditions);
+      if (result.kind === 'missing') {
+        if (!inert) missing.push(name);
+      } else if (result.kind === 'contested') waitMs = Math.min(waitMs, result.waitMs);
+      else if (result.wasEdited) logger.warn({ object: name, changed: result.changed }, 'switch put back');
+      else if (result.changed.length > 0) written.push(name);
+    }
+    if (written.length > 0) logger.info({ written }, 'switch written');
+    this.#standsIn = missing.length === 0 && !inert;
+    if (missing.length === 0) this.#lastWarning = null;
+    else this.#warn('switch missing', { missing, reason: missingReason });
+    return waitMs;
+  }
+
+  /** Creates the anchors. They stay when this process deletes its own policies, so that API servers keep watching Leases. */
+  async #createAnchors(term: Term): Promise<void> {
+    const conditions = { ...writeLimitsOf(term), mayCreate: true };
+    for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) {
+      try {
+        await this.#keptFor(object).keep(object, conditions);
+      } catch (error) {
+        // Before Kubernetes 1.36 there are no mutating policies.
+        if (!isUnserved(error)) throw error;
+      }
+    }
+  }
+
+  #keptFor(object: JsonObject): KeptObject {
+    const path = pathOf(object);
+    const { client, clock } = this.#options;
+    const known = this.#kept.get(path);
+    if (known !== undefined) return known;
+    const place = { collection: collectionOf(object), name: nameOf(object) };
+    const kept = new KeptObject({ client, clock, ...place, drift: specDrift });
+    this.#kept.set(path, kept);
+    return kept;
+  }
+
+  #watch(objects: readonly JsonObject[]): void {
+    if (this.#watches.length > 0) return;
+    const { client, logger } = this.#options;
+    // One watch per object, because RBAC with `resourceNames` allows a list or watch only for a single name.
+    this.#watches = objects.map((object) => {
+      const resource = { path: collectionOf(object), fieldSelector: `metadata.name=${nameOf(object)}` };
+      const sink = changeSink(
+        () => {
+          this.#keptFor(object).invalidate();
+          this.#mayHaveChanged = true;
+          this.wake();
+        },
+        ({ message: reason }, retryInMs) =>
+          logger.warn({ object: describeObject(object), reason, retryInMs }, 'watch of the switch lost'),
+      );
+      return new Watch(client, resource, sink, this.#options);
+    });
+    for (const watch of this.#watches) watch.start();
+  }
+
+  #failed(error: unknown, retryInMs: number): void {
+    const reason = messageOf(error);
+    if (isUnserved(error)) this.#warn('switch not available', { reason: unservedReason });
+    else if (isKind(error, 'forbidden')) this.#warn('switch not written', { reason });
+    else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
+  }
+
+  /** Logs a warning, unless it is the same as the last one. */
+  #warn(message: string, fields: JsonObject): void {
+    const warning = JSON.stringify({ message, fields });
+    if (this.#lastWarning === warning) return;
+    this.#lastWarning = warning;
+    this.#options.logger.warn(fields, message);
+  }
+}
+
+const missingReason =
+  'they have been deleted, or are yet to be applied: repeat the command that installed lockwarden to have the API server stand in while lockwarden is down, or serve with --stand-in=false';
+const unservedReason =
+  'the API server has no ValidatingAdmissionPolicies (Kubernetes 1.30 has): while lockwarden is down, nothing stands in for it';

@@ -1,0 +1,34 @@
+/** The log's report after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
+import { describeLock, type LockState } from '../../core/lock.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { stampResolutionMs } from '../../core/time.ts';
+import type { LockMemories } from '../judge/lock-memories.ts';
+import type { Outage } from './heartbeat-record.ts';
+
+/** LIMIT: keeps the log line readable. Further locks are only counted. */
+const namedMax = 20;
+
+/** Covers only Leases, as the stand-in does. Leaves out lockwarden's own, which change holders whenever it is down. */
+export function outageFields(outage: Outage, memories: LockMemories, ownNamespace: string): object {
+  const since = new Date(outage.sinceMs).toISOString();
+  const seconds = Math.round((outage.untilMs - outage.sinceMs) / 1000);
+  const leases = memories.states('Lease');
+  // The Leases are not listed yet, so the fields about them are left out.
+  if (leases === null) return { since, seconds };
+  const acquired = leases
+    .filter(([{ namespace }, state]) => namespace !== ownNamespace && wasAcquiredDuring(state, outage))
+    .map(([lock]) => describeLock(lock));
+  return { since, seconds, acquired: acquired.length, locks: acquired.sort().slice(0, namedMax) };
+}
+
+/**
+ * The holder writes the acquire time, so it is only a claim, but good enough for a log line. It is ignored if the API server's stamps
+ * contradict it: the owner of the holder field must have written since the outage began.
+ */
+function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: Outage): boolean {
+  const record = recordOf(state);
+  const at = record?.acquireTime?.at ?? null;
+  if (record?.holder == null || at === null || at < sinceMs || at > untilMs) return false;
+  const stamps = state.stamps.entries.flatMap((each) => (each.ownsHolder ? (each.at ?? []) : []));
+  return stamps.length === 0 || Math.max(...stamps) + stampResolutionMs > sinceMs;
+}

@@ -1,0 +1,191 @@
+/**
+ * Builds the ValidatingAdmissionPolicies of the stand-in, and their bindings. There are always two:
+ *
+ * - lockwarden-switch refuses certainly early writes while the heartbeat Lease is expired.
+ * - lockwarden-guard lets only lockwarden write the heartbeat Lease. Others may label and annotate it.
+ *
+ * One policy covers all locks, because each matching policy costs a renewal a tenth of a millisecond (bench/switch.ts), mostly for
+ * converting both objects for CEL.
+ */
+import { suspendable } from '../cel/suspension.ts';
+import { objectAt, type JsonObject } from '../../core/locks/json.ts';
+import type { Clause } from '../../core/decision.ts';
+import { systemDeleters } from '../../core/identity.ts';
+import { reasons, type Reason } from '../../core/reasons.ts';
+import {
+  admissionBinding,
+  admissionPolicy,
+  leaseKind,
+  leaseRef,
+  metadataOf,
+  selectNamespaces,
+} from '../cel/admission-objects.ts';
+import { all, any, isNamed, isUpdate, listOf, literal, not, variablesOf } from '../cel/cel.ts';
+import { printableName } from '../cel/lease-cel.ts';
+import { mayBeRefused, secondsLeft, standInVariables } from './expressions.ts';
+import { tableVariables } from './tables.ts';
+import type { StandInScope } from './scope.ts';
+
+/** The heartbeat Lease. Its renewals show that the API server is calling the webhook. */
+export const heartbeatLeaseName = 'lockwarden-guard';
+
+export interface StandInOptions {
+  readonly scope: StandInScope;
+  readonly ownNamespace: string;
+  /** lockwarden's user name, the only one that may write the heartbeat Lease. */
+  readonly username: string;
+}
+
+/** Names of the policies, and of their bindings. */
+export const standInNames = { locks: 'lockwarden-switch', guard: 'lockwarden-guard' } as const;
+
+/**
+ * LIMIT: the API server rereads a binding's namespaces on each write, so only this many are excluded there. That only saves evaluating the
+ * policy, which ignores all unguarded namespaces anyway.
+ */
+const bindingExclusionsMax = 50;
+
+/** The parts of the specs that depend on lock policies and on lockwarden's identity. */
+type Contents = Partial<Record<'locks' | 'guard' | 'locksBinding' | 'guardBinding', JsonObject>>;
+
+/** Policies and bindings, policies first. Equal options give equal objects. */
+export function standInObjects({ scope, ownNamespace, username }: StandInOptions): readonly JsonObject[] {
+  if (scope.others === null && scope.classes.length === 0) return inertObjects;
+  const excluded = [...new Set([ownNamespace, ...scope.unguarded.slice(0, bindingExclusionsMax)])].sort();
+  const objects = objectsWith({
+    locks: lockPolicy(scope),
+    guard: guardPolicy(username),
+    locksBinding: {
+      paramRef: leaseRef(ownNamespace, heartbeatLeaseName),
+      ...inNamespaces('NotIn', excluded),
+    },
+    guardBinding: inNamespaces('In', [ownNamespace]),
+  });
+  return objects.map((object) => suspendable(object, ownNamespace));
+}
+
+/**
+ * The same objects as they are in manifests, and whenever there is nothing to stand in for: policies that validate nothing.
+ *
+ * INVARIANT: each equals its counterpart in `standInObjects`, minus some `spec` fields. So reapplying the manifests removes nothing that the
+ * leader has filled in. A server-side apply replaces `matchConstraints` as a whole, so the bindings select the namespaces.
+ * The binding has no parameter: if the heartbeat Lease is missing, Kubernetes 1.37 fetches it again on every matching write.
+ */
+export const inertObjects = objectsWith({});
+
+/** Whether the objects validate nothing. Then they need not exist. */
+export function isInert(objects: readonly JsonObject[]): boolean {
+  return objects.every((object) => !('validations' in objectAt(object, 'spec')));
+}
+
+function objectsWith(contents: Contents): readonly JsonObject[] {
+  const locks = metadataOf('switch', standInNames.locks);
+  const guard = metadataOf('switch', standInNames.guard);
+  // A deletecollection is admitted once per object, without a request name, so DELETE cannot use `resourceNames`.
+  const guardRules = [
+    { ...leases('CREATE', 'UPDATE'), resourceNames: [heartbeatLeaseName] },
+    leases('DELETE'),
+  ];
+  const validationActions = ['Deny'];
+  return [
+    admissionPolicy(locks, { paramKind: leaseKind, ...inertSpec([leases('UPDATE')]), ...contents.locks }),
+    admissionPolicy(guard, { ...inertSpec(guardRules), ...contents.guard }),
+    admissionBinding(locks, { policyName: standInNames.locks, validationActions, ...contents.locksBinding }),
+    admissionBinding(guard, { policyName: standInNames.guard, validationActions, ...contents.guardBinding }),
+  ];
+}
+
+function inertSpec(resourceRules: readonly JsonObject[]): JsonObject {
+  return {
+    matchConstraints: { matchPolicy: 'Equivalent', resourceRules },
+    // A no-op annotation, because the API server rejects a policy that does nothing.
+    auditAnnotations: [{ key: 'nothing', valueExpression: 'null' }],
+  };
+}
+
+function lockPolicy(scope: StandInScope): JsonObject {
+  return {
+    matchConditions: [{ name: 'may-be-refused', expression: mayBeRefused }],
+    variables: [...tableVariables(scope), ...variablesOf(standInVariables)],
+    validations: [
+      keepsEvidence('strips', 'U7', 'StrippedTiming'),
+      keepsEvidence('floods', 'U19', 'EvidenceTampered'),
+      keepsEvidence('plants', 'U19', 'EvidenceTampered'),
+      keepsEvidence('falsifies', 'U18', 'EvidenceTampered'),
+      {
+        expression: not('variables.isRefused'),
+        reason: 'Forbidden',
+        message: "lockwarden is down, and the holder's lease has not run out",
+        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${literal(reasons.PrematureTakeover)} : ${literal(reasons.ForeignRelease)}) + '; held by ' + ${printableName('oldObject.spec.holderIdentity')} + '; free in at most ' + ${secondsLeft} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
+      },
+    ],
+  };
+}
+
+/** A validation that refuses the tampering that `variable` detects. */
+function keepsEvidence(variable: string, clause: Clause, reason: Reason): JsonObject {
+  return {
+    expression: not(all('variables.guardsEvidence', `variables.${variable}`)),
+    reason: 'Forbidden',
+    message: reasons[reason],
+    messageExpression: `${messageStart} + ${literal(`${reasons[reason]}; `)} + ${messageEnd(`${clause} ${reason}`)}`,
+  };
+}
+
+/** Whether `to` has each of lockwarden's annotations that `from` has. The stand-in and the replicas act on them. */
+function keepsNotes(from: string, to: string): string {
+  const [ours, theirs] = [from, to].map((each) => `${each}.metadata.?annotations.orValue({})`) as [
+    string,
+    string,
+  ];
+  return `${ours}.all(k, !k.startsWith('lockwarden.dev/') || (k in ${theirs} && ${theirs}[k] == ${ours}[k]))`;
+}
+
+/** An owner would let the garbage collector delete the Lease, and a finalizer would block the removal of lockwarden. */
+const onlyLabels = all(
+  isUpdate,
+  'object.spec == oldObject.spec',
+  ...['ownerReferences', 'finalizers'].map(
+    (field) => `object.metadata.?${field}.orValue([]) == oldObject.metadata.?${field}.orValue([])`,
+  ),
+  keepsNotes('object', 'oldObject'),
+  keepsNotes('oldObject', 'object'),
+);
+
+function guardPolicy(username: string): JsonObject {
+  const isOwn = `request.userInfo.username == ${literal(username)}`;
+  const isSystem = `request.userInfo.username in ${listOf(systemDeleters)}`;
+  return {
+    matchConditions: [{ name: 'the-guard-lease', expression: isNamed(heartbeatLeaseName) }],
+    validations: [
+      {
+        expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
+        reason: 'Forbidden',
+        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInNames.guard} first`,
+      },
+    ],
+  };
+}
+
+function leases(...operations: readonly string[]): JsonObject {
+  return {
+    apiGroups: ['coordination.k8s.io'],
+    apiVersions: ['v1'],
+    operations,
+    resources: ['leases'],
+    scope: 'Namespaced',
+  };
+}
+
+function inNamespaces(operator: 'In' | 'NotIn', names: readonly string[]): JsonObject {
+  const namespaceSelector = selectNamespaces(operator, names);
+  return { matchResources: { matchPolicy: 'Equivalent', namespaceSelector } };
+}
+
+const messageStart = "'lease/' + request.namespace + '/' + request.name + ': '";
+
+const howToStop = `to stop such refusals: lockwarden suspend, or kubectl delete validatingadmissionpolicybinding ${standInNames.locks}`;
+
+function messageEnd(rule: string): string {
+  return literal(`${howToStop}; [lockwarden ${rule}, switch]`);
+}

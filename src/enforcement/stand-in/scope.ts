@@ -1,0 +1,109 @@
+/** The locks that the stand-in covers, and its settings for them. */
+import type { LockRef } from '../../core/lock.ts';
+import type { Settings } from '../../core/settings.ts';
+import { knownLockNames, openShiftPrefix } from '../../policy/built-in.ts';
+import { matchesPattern } from '../../policy/pattern.ts';
+import type { LabelSelector } from '../../policy/selector.ts';
+
+/** How the stand-in judges a lock. */
+export interface StandInSettings {
+  /** How early a takeover may be, in milliseconds. */
+  readonly toleranceMs: number;
+  /** Requesters whom it never refuses. */
+  readonly exempt: Settings['exempt'];
+  /** Whether it also stops other clients from shortening a lease (`ForeignRelease`). */
+  readonly shortening: boolean;
+  /** Whether it protects the evidence (`StrippedTiming`, `EvidenceTampered`). */
+  readonly stamps: boolean;
+}
+
+/** Other settings for the locks whose names match one of the patterns. */
+export interface Override {
+  readonly names: readonly string[];
+  readonly settings: StandInSettings;
+}
+
+/** The locks of a namespace that the stand-in covers, and its usual settings for them. */
+export interface NamespaceSettings extends StandInSettings {
+  /** Patterns of the lock names that it covers (`*` is any run of characters); null: all. */
+  readonly names: readonly string[] | null;
+  /** Patterns of the lock names that it excludes. */
+  readonly excludeNames: readonly string[];
+  /** The first one that matches a lock applies. */
+  readonly overrides?: readonly Override[];
+}
+
+/** Namespaces with equal coverage. */
+export interface CoverageClass {
+  readonly coverage: NamespaceSettings;
+  readonly namespaces: readonly string[];
+}
+
+/** The locks that the stand-in covers. Lists are sorted, so equal policies give equal scopes. */
+export interface StandInScope {
+  /** Namespaces that it never covers. */
+  readonly unguarded: readonly string[];
+  /** The coverage of all namespaces that are not listed, except those of OpenShift. Null if those are not covered. */
+  readonly others: NamespaceSettings | null;
+  readonly classes: readonly CoverageClass[];
+  /**
+   * Namespaces that are not covered because their policies are too large. The empty string stands for `others`. It is also the namespace of
+   * cluster-wide policies.
+   */
+  readonly leftOut: readonly string[];
+  /** The namespace selector of the binding, if the scope was read from installed objects. */
+  readonly selector?: LabelSelector;
+}
+
+/** Caches each scope's coverage by namespace, because thousands of locks are looked up among thousands of namespaces. */
+const cache = new WeakMap<StandInScope, ReadonlyMap<string, NamespaceSettings | null>>();
+
+/** The stand-in's settings for a lock; null: it does not cover the lock. */
+export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
+  if (lock.kind !== 'Lease') return null;
+  const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
+  cache.set(scope, byNamespace);
+  const own = byNamespace.get(lock.namespace);
+  const unlisted = lock.namespace.startsWith(openShiftPrefix) ? null : scope.others;
+  const coverage = own === undefined ? unlisted : own;
+  return coverage && settingsForName(coverage, lock.name);
+}
+
+export function settingsForName(coverage: NamespaceSettings, name: string): StandInSettings | null {
+  const matches = (pattern: string): boolean => matchesPattern(pattern, name);
+  if (knownLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;
+  if (coverage.names?.some(matches) === false) return null;
+  const { toleranceMs, exempt, shortening, stamps } =
+    coverage.overrides?.find(({ names }) => names.some(matches))?.settings ?? coverage;
+  return { toleranceMs, exempt, shortening, stamps };
+}
+
+/** The strictest settings that refuse nothing that one of `all` allows. */
+export function mildestOf(all: readonly StandInSettings[]): StandInSettings {
+  return {
+    toleranceMs: Math.max(...all.map(({ toleranceMs }) => toleranceMs)),
+    exempt: {
+      usernames: union(all.map(({ exempt }) => exempt.usernames)),
+      groups: union(all.map(({ exempt }) => exempt.groups)),
+    },
+    shortening: all.every(({ shortening }) => shortening),
+    stamps: all.every(({ stamps }) => stamps),
+  };
+}
+
+export function union(lists: readonly (readonly string[])[]): readonly string[] {
+  return [...new Set(lists.flat())].sort();
+}
+
+function coverageByNamespace({
+  unguarded,
+  classes,
+}: StandInScope): ReadonlyMap<string, NamespaceSettings | null> {
+  const own = classes.flatMap(({ coverage, namespaces }) =>
+    namespaces.map((name) => [name, coverage] as const),
+  );
+  return new Map<string, NamespaceSettings | null>([
+    ...own,
+    ...unguarded.map((name) => [name, null] as const),
+  ]);
+}

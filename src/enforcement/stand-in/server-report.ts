@@ -1,0 +1,88 @@
+/**
+ * A replica's findings about the API servers, in annotations of the heartbeat Lease. Pure.
+ *
+ * Replicas may reach different API servers, and the Lease holds one report. A recent report therefore gives way only to its author, or to
+ * one that is at least as bad. Earlier releases keep the annotations and ignore them.
+ */
+import { z } from 'zod';
+import { objectAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
+
+const reportKey = 'lockwarden.dev/api-servers';
+/** An upper bound on the difference between the clocks, such as `21s`, for the stand-in. It stays while lockwarden is down. */
+export const clockSkewKey = 'lockwarden.dev/clock-skew';
+export const clockSkewPattern = '^[0-9]{1,9}s$';
+
+/** The keys are stored, so they must keep their names. */
+const reportSchema = z.object({
+  /** The API servers that were met or are listed, and those of them that have just called the webhook. */
+  count: z.number(),
+  proven: z.number(),
+  /** Those that do not call the webhook, while another does. `cause` is that of the canary's failure. */
+  uncalled: z.array(z.object({ name: z.string(), cause: z.string() })),
+  /** Bounds on the largest difference between their clocks; null unless it exceeds the default tolerance. */
+  clockSkewMs: z.object({ min: z.number(), max: z.number() }).nullable(),
+  /** The replica's watch of Leases is behind, although it was moved to a new connection. */
+  isViewStale: z.boolean(),
+});
+/** `atMs` is the time of the slowest API server. */
+const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
+
+export type ServerReport = z.infer<typeof reportSchema>;
+export type NotedReport = z.infer<typeof notedSchema>;
+
+/** LIMIT: renewals of the heartbeat carry the report along. Without them, it is written about half as often. */
+const refreshMs = 5_000;
+/** LIMIT: two writes in a row may fail, and a new replica has made its own findings by then. */
+const validMs = 20_000;
+
+/** The report in a heartbeat Lease; null if it has none that is recent at `nowMs`, the time of any API server. */
+export function reportIn(lease: JsonObject | null, nowMs: number): NotedReport | null {
+  const { data } = notedSchema.safeParse(parseJson(textAt(lease, 'metadata', 'annotations', reportKey)));
+  if (data === undefined) return null;
+  return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
+}
+
+/** The time that the stand-in adds to its tolerance, however old the report is. */
+export function notedSkewMs(lease: JsonObject | null): number {
+  const noted = textAt(lease, 'metadata', 'annotations', clockSkewKey);
+  return new RegExp(clockSkewPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
+}
+
+export function withReport(lease: JsonObject, report: NotedReport): JsonObject {
+  const metadata = objectAt(lease, 'metadata');
+  const others = Object.entries(objectAt(metadata, 'annotations')).filter(([key]) => key !== clockSkewKey);
+  const annotations = {
+    ...Object.fromEntries(others),
+    [reportKey]: JSON.stringify(report),
+    ...(report.clockSkewMs && { [clockSkewKey]: `${Math.ceil(report.clockSkewMs.max / 1000)}s` }),
+  };
+  return { ...lease, metadata: { ...metadata, annotations } };
+}
+
+/** The report that the Lease should hold, and whether that alone is a reason to write it. */
+export function nextReport(
+  stored: NotedReport | null,
+  own: NotedReport | null,
+): { readonly report: NotedReport | null; readonly isDue: boolean } {
+  if (own === null || stored === null) return { report: own ?? stored, isDue: own !== null };
+  const order = compare(own, stored);
+  if (order < 0 && stored.by !== own.by) return { report: stored, isDue: false };
+  return { report: own, isDue: order !== 0 || own.atMs - stored.atMs >= refreshMs };
+}
+
+/** `a`, unless `b` is worse. */
+export function worseOf(a: ServerReport | null, b: ServerReport | null): ServerReport | null {
+  return a === null || (b !== null && compare(b, a) > 0) ? b : a;
+}
+
+/** Positive if `a` is worse. Between two good reports, the one that knows more API servers counts. */
+function compare(a: ServerReport, b: ServerReport): number {
+  const measures: readonly ((report: ServerReport) => number)[] = [
+    ({ uncalled }) => uncalled.length,
+    ({ clockSkewMs }) => Number(clockSkewMs !== null),
+    ({ isViewStale }) => Number(isViewStale),
+    ({ count, proven }) => count - proven,
+    ({ count }) => count,
+  ];
+  return measures.map((measure) => measure(a) - measure(b)).find((difference) => difference !== 0) ?? 0;
+}

@@ -1,0 +1,219 @@
+/**
+ * Encodes the stand-in's scope as CEL maps: from namespaces to numbers, and from numbers to coverage. Only these maps depend on lock policies.
+ * So the deciding expressions are the same for any number of policies, and no policy can break them.
+ *
+ * Lock names often differ per namespace, and settings are mostly shared. So each settings value is stored once, and referred to by index.
+ * INVARIANT: `installed.ts` reads these maps back, also those of earlier releases.
+ */
+import { apiServer } from '../../core/identity.ts';
+import { longhornAccount } from '../../core/succession.ts';
+import { before } from '../cel/lease-cel.ts';
+import { knownLockNames, openShiftPrefix } from '../../policy/built-in.ts';
+import { all, listOf, literal, not, type Variable } from '../cel/cel.ts';
+import {
+  mildestOf,
+  type NamespaceSettings,
+  type Override,
+  type StandInScope,
+  type StandInSettings,
+} from './scope.ts';
+
+/** LIMIT: CEL allows 100,000 characters per expression. A larger map is split over several variables. */
+const expressionMax = 90_000;
+/** LIMIT: etcd allows 1.5 MiB per object. The remainder is for the expressions and the syntax around the entries. */
+const tablesMax = 1_200_000;
+
+/**
+ * Reduces a scope until it fits into one object. The largest namespaces give way first, so that one tenant's policies cannot push out those
+ * of others. Their locks first share the mildest of their settings. If that is not enough, they are left out.
+ */
+export function fitToSizeLimit({ unguarded, others: wanted, classes }: StandInScope): StandInScope {
+  const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
+  const room = new Room(tablesMax - listingSize);
+  // If `others` is kept, dropped namespaces must still be listed, or its settings would apply to them.
+  const others = wanted && room.admit(wanted, 0);
+  if (others === null) room.free += listingSize;
+  const smallestFirst = classes
+    .map((group) => ({ group, size: sizeOf(entriesOf(group.coverage).flat()) }))
+    .sort((a, b) => a.size - b.size);
+  const admitted = new Map(
+    smallestFirst.map(({ group }) => [
+      group,
+      room.admit(group.coverage, others === null ? sizeOfNamespaces(group.namespaces) : 0),
+    ]),
+  );
+  const leftOut = classes.flatMap((group) => (admitted.get(group) ? [] : group.namespaces)).sort();
+  const kept = classes.flatMap((group) => {
+    const coverage = admitted.get(group);
+    return coverage ? { ...group, coverage } : [];
+  });
+  return others !== null
+    ? { unguarded: [...unguarded, ...leftOut].sort(), others, classes: kept, leftOut }
+    : { unguarded, others, classes: kept, leftOut: wanted === null ? leftOut : ['', ...leftOut] };
+}
+
+/** LIMIT: for the key of an entry, and for indexes of up to six digits. */
+const keySize = 16;
+
+/** The space that is left in the tables. */
+class Room {
+  free: number;
+  readonly #storedSettings = new Set<string>();
+
+  constructor(free: number) {
+    this.free = free;
+  }
+
+  /** Takes the space for a coverage, or else for its merged form. Returns the one that fits, or null. */
+  admit(coverage: NamespaceSettings, extraSize: number): NamespaceSettings | null {
+    const [names, settings] = entriesOf(coverage);
+    const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
+    const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
+    if (needed <= this.free && [...names, ...settings].every(({ length }) => length <= expressionMax)) {
+      this.free -= needed;
+      for (const each of added) this.#storedSettings.add(each);
+      return coverage;
+    }
+    const { overrides, ...usual } = coverage;
+    if (overrides === undefined) return null;
+    return this.admit(
+      { ...usual, ...mildestOf([usual, ...overrides.map((each) => each.settings)]) },
+      extraSize,
+    );
+  }
+}
+
+function entriesOf(coverage: NamespaceSettings): [names: readonly string[], settings: readonly string[]] {
+  const { overrides = [] } = coverage;
+  const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
+  return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
+}
+
+/** Looks up the request's lock: `variables.names` (empty if its namespace is not covered) and `variables.settings`. */
+export function tableVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
+  const numbers = [
+    ...unguarded.map((name) => entryOf(name)),
+    ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
+  ];
+  const indexes = new Map<string, number>();
+  const indexOf = (settings: StandInSettings): number => {
+    const list = settingsOf(settings);
+    if (!indexes.has(list)) indexes.set(list, indexes.size);
+    return indexes.get(list) ?? 0;
+  };
+  const names: string[] = [];
+  const overrides: string[] = [];
+  for (const [number, coverage] of [others, ...classes.map((group) => group.coverage)].entries()) {
+    if (coverage === null) continue;
+    names.push(`${number}: ${namesOf(coverage, indexOf(coverage))}`);
+    if (coverage.overrides?.length) overrides.push(`${number}: ${overridesOf(coverage.overrides, indexOf)}`);
+  }
+  const settings = [...indexes].map(([list, index]) => `${index}: ${list}`);
+  const matching = `variables.overrides.filter(each, ${isNamedIn('each[1]')})`;
+  const first = overrides.length === 0 ? 'variables.names' : `(${matching} + [variables.names])[0]`;
+  return [
+    ...lookUp(
+      'number',
+      'request.namespace',
+      numbers,
+      `request.namespace.startsWith(${literal(openShiftPrefix)}) ? -1 : 0`,
+    ),
+    ...lookUp('names', 'variables.number', names, '[]'),
+    ...(overrides.length === 0 ? [] : lookUp('overrides', 'variables.number', overrides, '[]')),
+    ...lookUp('settings', `int(${first}[0])`, settings, '[]'),
+  ];
+}
+
+export const toleranceMs = 'variables.isCovered ? int(variables.settings[0][0]) : 0';
+
+const user = 'request.userInfo';
+const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${patterns} + ')$')`;
+
+/** As in the core. Only an identity of the form `HOST_UUID` shows here that the Lease is one of Longhorn's own elections. */
+const isLonghornShare = all(
+  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${literal(`:${longhornAccount}`)}`,
+  not(`${before.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
+);
+
+/** Whether the stand-in covers the lock, and the requester is not exempt. */
+export const isCovered = all(
+  'size(variables.names) > 0',
+  isNamedIn('variables.names[1]'),
+  not(isNamedIn('variables.names[2]')),
+  not(isNamedIn(literal(patternOf(knownLockNames)))),
+  not(isLonghornShare),
+  `${user}.?username.orValue('') != ${literal(apiServer)}`,
+  not(`${user}.?username.orValue('') in variables.settings[1]`),
+  not(`${user}.?groups.orValue([]).exists(group, group in variables.settings[2])`),
+);
+
+/** Whether the stand-in covers the lock, and its settings enable an optional rule. */
+export function enforces(rule: 'shortening' | 'stamps'): string {
+  return all('variables.isCovered', `${literal(rule)} in variables.settings[0]`);
+}
+
+/** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
+function namesOf({ names, excludeNames }: NamespaceSettings, settings: number): string {
+  return listOf([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
+}
+
+/** A CEL list with a pair for each: the index of its settings, and the pattern of its names. */
+function overridesOf(overrides: readonly Override[], indexOf: (settings: StandInSettings) => number): string {
+  return `[${overrides.map(({ names, settings }) => listOf([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;
+}
+
+/** All values are strings, because CEL does not allow lists of mixed types. */
+function settingsOf({ toleranceMs: ms, exempt, shortening, stamps }: StandInSettings): string {
+  const rules = [...(shortening ? ['shortening'] : []), ...(stamps ? ['stamps'] : [])];
+  return `[${[[String(ms), ...rules], exempt.usernames, exempt.groups].map(listOf).join(', ')}]`;
+}
+
+/**
+ * Converts name patterns to a regular expression. No patterns give the empty one, which matches no name. Object names contain only letters,
+ * digits, `-`, `.` and `:`, so other characters in a pattern cannot match.
+ */
+function patternOf(patterns: readonly string[]): string {
+  const escaped = patterns.map((pattern) =>
+    pattern.replaceAll(/[^a-zA-Z0-9*-]/g, (each) => `[${each}]`).replaceAll('*', '.*'),
+  );
+  return escaped.join('|');
+}
+
+/** The default number marks a namespace that is not covered. */
+function entryOf(namespace: string, number = -1): string {
+  return `${literal(namespace)}: ${number}`;
+}
+
+function sizeOfNamespaces(namespaces: readonly string[]): number {
+  return sizeOf(namespaces.map((name) => entryOf(name)));
+}
+
+function sizeOf(entries: readonly string[]): number {
+  return entries.reduce((sum, entry) => sum + Buffer.byteLength(entry) + ', '.length, 0);
+}
+
+/** The variables that hold the parts of a map, followed by the variable that looks up `key` in them. */
+function lookUp(
+  name: string,
+  key: string,
+  entries: readonly string[],
+  otherwise: string,
+): readonly Variable[] {
+  const parts: string[][] = [];
+  let length = Infinity;
+  for (const entry of entries) {
+    length += entry.length + ', '.length;
+    if (length > expressionMax) {
+      parts.push([]);
+      length = entry.length;
+    }
+    parts.at(-1)?.push(entry);
+  }
+  if (parts.length === 0) return [{ name, expression: otherwise }];
+  const maps = parts.map((part, index) => ({
+    name: `${name}In${index}`,
+    expression: `{${part.join(', ')}}`,
+  }));
+  const found = maps.map((map) => `variables.${map.name}[?${key}]`).reduce((a, b) => `${a}.or(${b})`);
+  return [...maps, { name, expression: `${found}.orValue(${otherwise})` }];
+}

@@ -1,0 +1,115 @@
+/** Finds what a policy loses or drops in combination with others, by resolving examples of the locks that they share. */
+import type { Effective } from '../effective.ts';
+import type { Policy } from '../policy.ts';
+import { describePolicy } from '../policy-ref.ts';
+import { resolve } from '../resolve.ts';
+import type { PolicyStore } from '../store.ts';
+import { droppedRemarks, mayDrop } from './dropped.ts';
+import { labelsFor, mayShareLocks, sharedLocks, type LintContext } from './example-locks.ts';
+import { remarksMax, type Remark } from './finding.ts';
+import { floorRemarks } from './floors.ts';
+
+/** The remarks about one of the policies of a lock. */
+export function remarksForLock(policy: Policy, effective: Effective): readonly Remark[] {
+  return [...floorRemarks(policy, effective), ...droppedRemarks(policy, effective)];
+}
+
+/**
+ * Yields the new remarks after each example, so that the caller can stop.
+ *
+ * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of the policy is ignored
+ */
+export function* combinationRemarks(
+  policy: Policy,
+  all: readonly Policy[],
+  context: LintContext,
+): Generator<readonly Remark[]> {
+  const { name, namespace } = policy.ref;
+  if (!all.some((other) => isFloorFor(policy, other) || mayDrop(policy, other))) return;
+  const others = all.filter(
+    (other) => (other.ref.name !== name || other.ref.namespace !== namespace) && mayShareLocks(policy, other),
+  );
+  const ofCluster = others.filter(({ ref }) => ref.kind === 'ClusterLockPolicy');
+  const reported = new Set<string>();
+  for (const partners of partnersOf(policy, others, ofCluster)) {
+    const policies = [...new Set([policy, ...partners, ...ofCluster])];
+    const shared = new Map<string, Effective>();
+    for (const example of sharedLocks([policy, ...partners], context)) {
+      const effective = resolve({ ...example, policies, ownNamespace: context.ownNamespace }, shared);
+      const remarks = (effective === null ? [] : remarksForLock(policy, effective)).filter(
+        ({ message }) => !reported.has(message),
+      );
+      for (const { message } of remarks) reported.add(message);
+      yield remarks;
+      if (reported.size >= remarksMax) return;
+    }
+  }
+}
+
+/** LIMIT: each selector repeats the whole check of a policy. */
+const assumedSelectorsMax = 8;
+
+/** `combinationRemarks` among files. These often lack the Namespace, whose labels may put a LockPolicy under a floor. */
+export function combinationsInFiles(
+  policy: Policy,
+  all: readonly Policy[],
+  context: LintContext,
+): readonly Remark[] {
+  const { namespace } = policy.ref;
+  const certain = [...combinationRemarks(policy, all, context)].flat();
+  if (namespace === '' || context.namespaces.get(namespace) !== undefined) return certain;
+  const remarks = new Map(certain.map((remark) => [remark.message, remark]));
+  const selecting = all.filter(
+    (other) =>
+      other.spec.match?.namespaceSelector !== undefined &&
+      (isFloorFor(policy, other) || mayDrop(policy, other)) &&
+      mayShareLocks(policy, other),
+  );
+  for (const { ref, spec } of selecting.slice(0, assumedSelectorsMax)) {
+    const namespaces = new Map([[namespace, labelsFor([spec.match?.namespaceSelector ?? {}]) ?? {}]]);
+    for (const remark of [...combinationRemarks(policy, all, { ...context, namespaces })].flat())
+      if (!remarks.has(remark.message))
+        remarks.set(remark.message, {
+          ...remark,
+          message: `if ${describePolicy(ref)} selects its namespace, ${remark.message}`,
+          suggestion: `${remark.suggestion}; to be certain, add the Namespace to the files`,
+        });
+  }
+  return [...remarks.values()];
+}
+
+/** `combinationRemarks` among the policies of a cluster. `added` is a ClusterLockPolicy that is about to be stored. */
+export function combinationsInStore(
+  policy: Policy,
+  store: PolicyStore,
+  ownNamespace: string,
+  added?: Policy,
+): Generator<readonly Remark[]> {
+  const { namespace } = policy.ref;
+  const stored = namespace === '' ? store.inForceIn('') : store.policiesFor(namespace);
+  const all =
+    added === undefined
+      ? stored
+      : [added, ...stored.filter(({ ref }) => ref.namespace !== '' || ref.name !== added.ref.name)];
+  const namespaces = { get: (name: string) => (store.hasNamespace(name) ? store.labelsOf(name) : undefined) };
+  return combinationRemarks(policy, all, { ownNamespace, namespaces });
+}
+
+function isFloorFor({ ref }: Policy, other: Policy): boolean {
+  return ref.kind === 'LockPolicy' && other.spec.floor !== undefined;
+}
+
+/** A floor also protects the values of other ClusterLockPolicies, which may cover only some of its locks. */
+function* partnersOf(
+  policy: Policy,
+  others: readonly Policy[],
+  ofCluster: readonly Policy[],
+): Generator<readonly Policy[]> {
+  for (const floor of ofCluster.filter((other) => isFloorFor(policy, other))) {
+    yield [floor];
+    for (const other of ofCluster)
+      if (other !== floor && (other.spec.match?.names ?? other.spec.match?.kinds) !== undefined)
+        yield [floor, other];
+  }
+  for (const other of others) if (mayDrop(policy, other)) yield [other];
+}

@@ -1,0 +1,65 @@
+/** Expressions that compare a variable with a value that it never has. */
+import { parse, type ASTNode } from '@marcbachmann/cel-js';
+import type { Expiry } from '../../core/expiry.ts';
+import { lockKinds, type LockWrite } from '../../core/lock.ts';
+import type { Transition } from '../../core/transition.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import { childrenOf } from '../expression.ts';
+import type { Policy } from '../policy.ts';
+import { didYouMean, quotedList, type Remark } from './finding.ts';
+
+/** The transitions for which a holder expression is evaluated (docs/semantics.md, P3). */
+const acquisitions: readonly Transition[] = ['create-held', 'acquire', 'takeover'];
+const endings: readonly Transition[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
+/** The transitions for which conditions are evaluated (P4). */
+const changes: readonly Transition[] = ['create-free', ...acquisitions, ...endings];
+
+const enumVariables = new Map<string, readonly string[]>([
+  ['transition', [...changes, 'renew', 'unchanged', 'unheld'] satisfies Transition[]],
+  ['operation', ['CREATE', 'UPDATE', 'DELETE'] satisfies LockWrite['operation'][]],
+  ['lease.state', ['free', 'untimed', 'live', 'expired', 'doubt'] satisfies Expiry['verdict'][]],
+  ['lock.kind', lockKinds],
+]);
+
+export function* comparisonRemarks({ spec: { conditions = [], candidates } }: Policy): Generator<Remark> {
+  for (const [index, { expression }] of conditions.entries())
+    yield* remarksOn(expression, changes, ['spec', 'conditions', index, 'expression']);
+  if (candidates?.holderExpression !== undefined)
+    yield* remarksOn(candidates.holderExpression, acquisitions, ['spec', 'candidates', 'holderExpression']);
+}
+
+function* remarksOn(expression: string, transitions: readonly string[], path: Path): Generator<Remark> {
+  for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
+    const variable = nameOf(left) ?? '';
+    const values = enumVariables.get(variable);
+    if (values === undefined || op !== 'value' || typeof text !== 'string') continue;
+    const possible = variable === 'transition' ? transitions : values;
+    if (possible.includes(text)) continue;
+    yield {
+      rule: 'ImpossibleComparison',
+      path,
+      message: `\`${variable}\` is never \`${text}\`${values.includes(text) ? ' where this expression is asked' : ''}`,
+      suggestion: didYouMean(text, possible) ?? `it is one of ${quotedList(possible)}`,
+    };
+  }
+}
+
+/** The operands of `==` and `!=` in both orders, and the left operand of `in` with each element of its list. */
+function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
+  if (node.op === '==' || node.op === '!=') {
+    yield node.args;
+    yield [node.args[1], node.args[0]];
+  }
+  if (node.op === 'in' && node.args[1].op === 'list')
+    for (const element of node.args[1].args) yield [node.args[0], element];
+  for (const child of childrenOf(node)) yield* comparedPairs(child);
+}
+
+/** The dotted name of a variable, such as `transition` or `lease.state`; null for other nodes. */
+function nameOf(node: ASTNode): string | null {
+  if (node.op === 'id') return node.args;
+  if (node.op !== '.') return null;
+  const [object, field] = node.args;
+  const parent = nameOf(object);
+  return parent === null ? null : `${parent}.${field}`;
+}

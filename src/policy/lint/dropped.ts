@@ -1,0 +1,63 @@
+/** `exempt`, `leaseDuration` and `candidates` replace the inherited field as a whole, so a policy drops the parts that it does not repeat. */
+import { quote } from '../../core/message.ts';
+import { compoundFields, type CompoundField, type Effective } from '../effective.ts';
+import type { Policy } from '../policy.ts';
+import { describePolicy } from '../policy-ref.ts';
+import type { Remark } from './finding.ts';
+import { firstFew } from './values.ts';
+
+export function mayDrop(policy: Policy, other: Policy): boolean {
+  return compoundFields.some(
+    (field) => policy.layer[field] !== undefined && droppedParts(field, other, policy).length > 0,
+  );
+}
+
+export function* droppedRemarks(
+  policy: Policy,
+  { replaced = [], overruled = [] }: Effective,
+): Generator<Remark> {
+  for (const { field, from, by } of replaced) {
+    if (by !== policy) continue;
+    // A floor has brought the inherited value back, and has its own remark.
+    const isKept =
+      by.ref.kind === 'LockPolicy' &&
+      (field === 'exempt' || from.ref.kind !== 'LockPolicy') &&
+      overruled.some((each) => each.field === field);
+    const parts = isKept ? [] : droppedParts(field, from, by);
+    if (parts.length === 0) continue;
+    yield {
+      rule: 'DropsInherited',
+      path: ['spec', field],
+      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${firstFew(parts)}`,
+      suggestion: 'repeat here what should still apply',
+    };
+  }
+}
+
+function droppedParts(
+  field: CompoundField,
+  { spec: inherited }: Policy,
+  { spec: own }: Policy,
+): readonly string[] {
+  switch (field) {
+    case 'exempt':
+      return (['group', 'user'] as const).flatMap((kind) =>
+        (inherited.exempt?.[`${kind}s`] ?? [])
+          .filter((name) => own.exempt?.[`${kind}s`]?.includes(name) !== true)
+          .map((name) => `the ${kind} ${quote(name)}`),
+      );
+    case 'leaseDuration':
+      return (['min', 'max'] as const).flatMap((key) => {
+        const bound = inherited.leaseDuration?.[key];
+        return bound === undefined || own.leaseDuration?.[key] !== undefined ? [] : `\`${key}: ${bound}\``;
+      });
+    case 'candidates':
+      // The API server fills in `holder: Any`, so that value counts as absent.
+      return (['serviceAccounts', 'holder', 'holderExpression'] as const)
+        .filter(
+          (key) =>
+            (inherited.candidates?.[key] ?? 'Any') !== 'Any' && (own.candidates?.[key] ?? 'Any') === 'Any',
+        )
+        .map((key) => `\`${key}\``);
+  }
+}

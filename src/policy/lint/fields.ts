@@ -1,0 +1,167 @@
+/** Fields and values that the API server or lockwarden refuses. */
+import { quoted, valueAt, type Manifest } from '../../text/input/manifests.ts';
+import { unknownFields } from '../../text/input/unknown-fields.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import { clusterLockPolicy, lockPolicy } from '../api.ts';
+import type { JsonSchema } from '../../text/input/json-schema.ts';
+import { objectSchemaOf } from '../json-schema.ts';
+import { describePath, type Fault } from '../policy.ts';
+import { labelKey, labelValue } from '../selector.ts';
+import { didYouMean, quotedList, type Remark } from './finding.ts';
+
+const schemas = {
+  LockPolicy: objectSchemaOf(lockPolicy),
+  ClusterLockPolicy: objectSchemaOf(clusterLockPolicy),
+};
+
+type Kind = keyof typeof schemas;
+
+/** @param faults what `parsePolicy` has found */
+export function* fieldRemarks({ value }: Manifest, kind: Kind, faults: readonly Fault[]): Generator<Remark> {
+  yield* metadataRemarks(value, kind);
+  for (const { path } of unknownFields(value, schemas[kind])) yield unknownField(path, kind);
+  yield* duplicates(value, schemas[kind], []);
+  for (const fault of faults) yield faultRemark(fault, value, kind);
+}
+
+/** The API server ignores case when it validates annotation keys. */
+const annotationKey = new RegExp(labelKey, 'i');
+
+/** Remarks about labels, annotations, and fields of a wrong type. */
+function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<Remark> {
+  for (const [field, content] of Object.entries(valueAt(value, ['metadata']) ?? {}) as [string, unknown][]) {
+    const type = schemaAt(schemas[kind], ['metadata', field])?.type;
+    if (content === null || type === undefined || type === typeOf(content)) continue;
+    yield {
+      rule: 'InvalidValue',
+      path: ['metadata', field],
+      message: `\`metadata.${field}\` does not take ${quoted(content)}`,
+      suggestion: `give a value of the type ${type}`,
+    };
+  }
+  for (const field of ['labels', 'annotations']) {
+    const keyForm = field === 'labels' ? labelKey : annotationKey;
+    const texts = Object.entries(valueAt(value, ['metadata', field]) ?? {}) as [string, unknown][];
+    for (const [key, text] of texts) {
+      const isText = text === null || typeof text === 'string';
+      const isValid = isText && (field === 'annotations' || labelValue.test(text ?? ''));
+      if (isValid && keyForm.test(key)) continue;
+      yield {
+        rule: 'InvalidValue',
+        path: ['metadata', field, key],
+        message: `\`metadata.${field}\` does not take ${quoted(isValid ? key : text)}`,
+        suggestion: isText
+          ? 'keys and labels have at most 63 letters, digits, `-`, `_` and `.`, and begin and end with a letter or digit'
+          : 'put it in quotes; without them it is no text',
+      };
+    }
+  }
+}
+
+/** The JSON Schema type of a value. */
+function typeOf(value: unknown): string {
+  if (Array.isArray(value)) return 'array';
+  return Number.isInteger(value) ? 'integer' : typeof value;
+}
+
+/** Field names that people try in order to select locks by labels. */
+const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
+
+function unknownField(path: Path, kind: Kind): Remark {
+  const name = String(path.at(-1));
+  const parent = path.slice(0, -1);
+  const where = parent.length === 0 ? 'a policy' : `\`${describePath(parent)}\``;
+  if (labelSelection.test(name) && /^spec(\.match)?$/.test(describePath(parent))) {
+    return {
+      rule: 'LabelSelection',
+      path,
+      message: `locks cannot be selected by labels: clients renew with PUT of objects of their own, which drops labels, and the lock would go unguarded`,
+      suggestion: 'select locks by `names`, and namespaces by the `namespaceSelector` of a ClusterLockPolicy',
+    };
+  }
+  return {
+    rule: 'UnknownField',
+    path,
+    message: `${where} has no field \`${name}\`; the API server would drop it`,
+    suggestion: advice(name, parent, kind),
+  };
+}
+
+function advice(name: string, parent: Path, kind: Kind): string {
+  const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
+  if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
+  const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
+  const elsewhere = findField(schemas[kind], name);
+  const fallback = elsewhere === null ? `it has ${quotedList(known)}` : `did you mean \`${elsewhere}\`?`;
+  return didYouMean(name, known) ?? fallback;
+}
+
+/** Finds duplicates in lists that the API server treats as sets or keyed maps. */
+function* duplicates(value: unknown, schema: JsonSchema, path: Path): Generator<Remark> {
+  if (typeof value !== 'object' || value === null) return;
+  if (Array.isArray(value)) yield* duplicateEntries(value, schema, path);
+  for (const [name, child] of Object.entries(value) as [string, unknown][]) {
+    const step = Array.isArray(value) ? Number(name) : name;
+    const inner = schemaAt(schema, [step]);
+    if (inner !== undefined) yield* duplicates(child, inner, [...path, step]);
+  }
+}
+
+function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: Path): Generator<Remark> {
+  const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as readonly string[];
+  if (key === undefined && schema['x-kubernetes-list-type'] !== 'set') return;
+  const seen = new Set<unknown>();
+  for (const index of list.keys()) {
+    const at = key === undefined ? [index] : [index, key];
+    const id = valueAt(list, at);
+    if (typeof id === 'string' && seen.has(id)) {
+      yield {
+        rule: 'DuplicateEntry',
+        path: [...path, ...at],
+        message: `\`${id}\` stands twice in \`${describePath(path)}\`, and the API server takes each once`,
+        suggestion: 'remove one of the two',
+      };
+    }
+    seen.add(id);
+  }
+}
+
+function faultRemark({ path, field, why, isMisformed }: Fault, value: Manifest['value'], kind: Kind): Remark {
+  const found = valueAt(value, path);
+  const values = schemaAt(schemas[kind], path)?.enum;
+  const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
+  if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
+  const message = `\`${field}\` does not take ${quoted(found)}`;
+  if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
+  if (isMisformed) return { ...remark, message };
+  return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
+}
+
+function oneOf(found: unknown, values: readonly string[]): string {
+  const completions = typeof found === 'string' ? values.filter((each) => each.startsWith(found)) : [];
+  return didYouMean(found, values) ?? `it takes ${quotedList(completions.length > 0 ? completions : values)}`;
+}
+
+/** The schema's description of a field, or of its nearest parent that has one. `spec` has one. */
+function descriptionAt(path: Path, kind: Kind): string {
+  const description = schemaAt(schemas[kind], path)?.description;
+  if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
+  return `${describePath(path)}: ${description}`;
+}
+
+function schemaAt(schema: JsonSchema, path: Path): JsonSchema | undefined {
+  return path.reduce<JsonSchema | undefined>(
+    (current, step) => (typeof step === 'number' ? current?.items : current?.properties?.[String(step)]),
+    schema,
+  );
+}
+
+/** The dotted path of the first field with this name; null if there is none. */
+function findField({ properties = {}, items }: JsonSchema, name: string): string | null {
+  if (name in properties) return name;
+  for (const [key, property] of Object.entries(properties)) {
+    const found = findField(property, name);
+    if (found !== null) return `${key}.${found}`;
+  }
+  return items === undefined ? null : findField(items, name);
+}

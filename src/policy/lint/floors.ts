@@ -1,0 +1,90 @@
+/** Values of a LockPolicy that do not hold, or only in part, because of a floor. */
+import { allReasons, type Reason } from '../../core/reasons.ts';
+import type { Settings } from '../../core/settings.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import type { Effective, Overruled } from '../effective.ts';
+import type { Policy } from '../policy.ts';
+import type { Remark } from './finding.ts';
+import { boundsOf, candidatesOf, deadHolderOf, seconds } from './values.ts';
+
+export function* floorRemarks(policy: Policy, effective: Effective): Generator<Remark> {
+  const own = (effective.overruled ?? []).filter((each) => each.policy === policy);
+  const values = own.map((each): [Path, string | null] => [[each.field], aboutValue(each, effective)]);
+  for (const [path, message] of [...aboutRules(policy, own, effective.settings), ...values])
+    if (message !== null)
+      yield {
+        rule: 'BelowFloor',
+        path: ['spec', ...path],
+        message,
+        suggestion: 'stay within the floor, or ask for a lower one',
+      };
+}
+
+function* aboutRules(
+  { spec }: Policy,
+  own: readonly Overruled[],
+  settings: Settings,
+): Generator<[Path, string]> {
+  const { rules = [] } = spec;
+  const floorOf = (reason: Reason): string | undefined =>
+    own.findLast(({ field }) => field === `rules[${reason}]`)?.floor;
+  for (const [index, { reason, enforcement }] of rules.entries()) {
+    const floor = floorOf(reason);
+    if (floor !== undefined)
+      yield [
+        ['rules', index],
+        `\`${enforcement}\` for ${reason} does not hold: the ${floor} makes it \`${settings.enforcement[reason]}\``,
+      ];
+  }
+  const unlisted = allReasons.filter((reason) => !rules.some((rule) => rule.reason === reason));
+  const field =
+    spec.profile !== undefined && (spec.enforcement ?? 'Deny') === 'Deny' ? 'profile' : 'enforcement';
+  for (const [floor, [first = '', ...others]] of Map.groupBy(unlisted, floorOf)) {
+    if (floor === undefined) continue;
+    const which = others.length === 0 ? first : `${first} and ${others.length} more`;
+    const value = spec[field] ?? '';
+    const effect = ['Deny', 'Strict'].includes(value) ? 'does not reset' : 'does not hold for';
+    yield [[field], `\`${value}\` ${effect} ${which}: the ${floor} is higher`];
+  }
+}
+
+function aboutValue(
+  { field, policy: { spec, layer }, floor, cluster }: Overruled,
+  { settings, deadHolder }: Effective,
+): string | null {
+  const replaced = (wanted: string, actual: string): string =>
+    `\`${wanted}\` does not hold: the ${floor} makes it \`${actual}\``;
+  const beside = (value: string, isImpossible = false): string =>
+    `the ${floor} still checks writes against the cluster’s \`${field}\` (${value})${isImpossible ? ', and no candidate can meet both' : ''}`;
+  const {
+    toleranceMs,
+    leaseDurationMs: { min, max },
+    candidates,
+    deletion,
+    exempt,
+  } = settings;
+  switch (field) {
+    case 'tolerance':
+      return toleranceMs === layer.tolerance
+        ? beside(seconds(cluster.tolerance))
+        : replaced(spec.tolerance ?? '', seconds(toleranceMs));
+    case 'leaseDuration':
+      return beside(boundsOf(cluster.leaseDuration), (min ?? 0) > (max ?? Infinity));
+    case 'candidates':
+      return beside(candidatesOf(cluster.candidates), candidates.usernames?.length === 0);
+    case 'deletion':
+      return deletion === 'Deny' ? replaced('Tombstone', deletion) : beside('Deny');
+    case 'exempt':
+      return JSON.stringify(exempt) === JSON.stringify(layer.exempt)
+        ? null
+        : `nobody is exempt by it: the ${floor} does not allow exemptions`;
+    case 'inspectRenewals':
+      return replaced('false', 'true');
+    case 'failurePolicy':
+      return replaced('Ignore', 'Fail');
+    case 'deadHolder':
+      return replaced(deadHolderOf(layer.deadHolder ?? deadHolder), deadHolderOf(deadHolder));
+    default:
+      return null;
+  }
+}

@@ -1,0 +1,145 @@
+/**
+ * Finds mistakes in policies before a cluster gets them: in each policy, and between policies that cover the same locks. Pure: text
+ * in, findings out.
+ */
+import { readManifests, valueAt, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
+import { describePolicy, type PolicyRef } from '../policy-ref.ts';
+import { nameLabel, type Labels } from '../selector.ts';
+import { PolicyStore } from '../store.ts';
+import { combinationsInFiles } from './combinations.ts';
+import { conflictFindings } from './conflicts.ts';
+import { findingAt, findingsOf, type Finding, type Remark } from './finding.ts';
+import { needRemarks } from './needs.ts';
+import { policyRemarks } from './policy-remarks.ts';
+import { isPolicy, readPolicy, type FilePolicy } from './read-policy.ts';
+
+/** Findings, file by file from top to bottom, and the number of policies. */
+export interface LintResult {
+  readonly findings: readonly Finding[];
+  readonly policies: number;
+}
+
+/** Policies from files, loaded as in a cluster. */
+export interface PoliciesOfFiles {
+  readonly store: PolicyStore;
+  /** Policies that select namespaces by labels. Labels are known only for namespaces that the files define. */
+  readonly byLabels: readonly PolicyRef[];
+  /** Why policies cannot be used. */
+  readonly errors: readonly Finding[];
+}
+
+/** The contents of the files read so far. */
+interface Contents {
+  readonly findings: Finding[];
+  /** The valid policies, by name. */
+  readonly policies: Map<string, FilePolicy>;
+  readonly namespaces: Map<string, Labels>;
+  /** Includes invalid policies. */
+  count: number;
+}
+
+export function lint(files: readonly SourceFile[], ownNamespace: string): LintResult {
+  const { findings, policies, namespaces, count } = readFiles(files, ownNamespace);
+  const context = { ownNamespace, namespaces };
+  const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
+  const conflicts = [...byNamespace.values()].flatMap((group) => [...conflictFindings(group, context)]);
+  const combined = [...byNamespace].flatMap(([namespace, group]) => {
+    const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
+    return group.flatMap((policy) =>
+      findingsOf(
+        policy.manifest,
+        combinationsInFiles(policy, around, context).map((remark) => named(policy, remark)),
+      ),
+    );
+  });
+  const all = [...policies.values()];
+  const unmet = all.flatMap((policy) => findingsOf(policy.manifest, needRemarks(policy, all)));
+  return {
+    findings: sortByPlace([...findings, ...conflicts, ...combined, ...unmet], files),
+    policies: count,
+  };
+}
+
+/** Reads the policies of the files, and the labels of the namespaces in them, into a store. */
+export function policiesOf(files: readonly SourceFile[], ownNamespace: string): PoliciesOfFiles {
+  const { findings, policies, namespaces } = readFiles(files, ownNamespace);
+  const store = new PolicyStore(ownNamespace);
+  for (const [name, labels] of namespaces) store.putNamespace(name, labels);
+  for (const policy of policies.values()) store.put(policy);
+  const withSelector = [...policies.values()].filter(({ spec }) => spec.match?.namespaceSelector);
+  const errors = sortByPlace(findings, files).filter(({ severity }) => severity === 'error');
+  return { store, byLabels: withSelector.map(({ ref }) => ref), errors };
+}
+
+/** These remarks are often read for the export of a whole cluster, in which a line number says little. */
+function named({ ref }: FilePolicy, remark: Remark): Remark {
+  return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
+}
+
+function sortByPlace(findings: readonly Finding[], files: readonly SourceFile[]): readonly Finding[] {
+  const order = new Map(files.map(({ name }, index) => [name, index]));
+  const indexOf = ({ file }: Finding): number => order.get(file) ?? 0;
+  return findings.toSorted((a, b) => indexOf(a) - indexOf(b) || a.line - b.line || a.column - b.column);
+}
+
+const noPolicy = {
+  rule: 'NoPolicy',
+  message: 'there is no policy in this file',
+  suggestion: 'leave the file out, or put a LockPolicy or ClusterLockPolicy into it',
+} as const;
+
+function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents {
+  const contents: Contents = { findings: [], policies: new Map(), namespaces: new Map(), count: 0 };
+  for (const file of files) {
+    const read = readManifests(file);
+    if ('faults' in read) {
+      const suggestion = 'mend the YAML; nothing else of this file was looked at';
+      for (const { message, ...place } of read.faults)
+        contents.findings.push(findingAt(file.name, place, { rule: 'InvalidYaml', message, suggestion }));
+      continue;
+    }
+    for (const manifest of read.manifests) {
+      if (manifest.value['kind'] === 'Namespace') addNamespace(contents, manifest);
+      if (isPolicy(manifest)) addPolicy(contents, manifest, ownNamespace);
+    }
+    if (
+      !read.manifests.some(
+        (manifest) =>
+          isPolicy(manifest) || ['LockFence', 'Namespace'].includes(String(manifest.value['kind'])),
+      )
+    )
+      contents.findings.push(findingAt(file.name, { line: 1, column: 1 }, noPolicy));
+  }
+  return contents;
+}
+
+function addNamespace({ namespaces }: Contents, { value }: Manifest): void {
+  const name = valueAt(value, ['metadata', 'name']);
+  const labels = Object.entries(valueAt(value, ['metadata', 'labels']) ?? {});
+  const asText = Object.fromEntries(labels.map(([key, label]) => [key, String(label)]));
+  if (typeof name === 'string') namespaces.set(name, { [nameLabel]: name, ...asText });
+}
+
+function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string): void {
+  const report = (remarks: Iterable<Remark>): number =>
+    contents.findings.push(...findingsOf(manifest, remarks));
+  const { policy, remarks } = readPolicy(manifest);
+  contents.count += 1;
+  report(remarks);
+  if (policy === null) return;
+
+  const earlier = contents.policies.get(describePolicy(policy.ref));
+  contents.policies.set(describePolicy(policy.ref), policy);
+  if (earlier !== undefined) report([duplicateOf(earlier)]);
+  policyRemarks(policy, ownNamespace).forEach(report);
+}
+
+function duplicateOf({ manifest, ref }: FilePolicy): Remark {
+  const path = ['metadata', 'name'];
+  return {
+    rule: 'DuplicatePolicy',
+    path,
+    message: `${describePolicy(ref)} stands already at ${manifest.file}:${manifest.placeOf(path).line}, and the later one would replace it`,
+    suggestion: 'give one of the two another name',
+  };
+}

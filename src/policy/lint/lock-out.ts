@@ -1,0 +1,156 @@
+/** Checks whether the present holder of a lock could take it again. If not, the lock would have no leader after the next failover. Pure. */
+import { contextOf } from '../../core/context.ts';
+import { nothingKnown } from '../../core/facts.ts';
+import type { Finding } from '../../core/finding.ts';
+import { isExempt } from '../../core/identity.ts';
+import {
+  describeLock,
+  stampsAt,
+  type LockRecord,
+  type LockRef,
+  type LockState,
+  type Requester,
+} from '../../core/lock.ts';
+import { quote } from '../../core/message.ts';
+import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from '../../core/policy-rules.ts';
+import { reasons, type Reason } from '../../core/reasons.ts';
+import { policyFor, withFloors, type Settings } from '../../core/settings.ts';
+import { serverMs } from '../../core/time.ts';
+import type { Effective } from '../effective.ts';
+import { readsRequester, type Policy } from '../policy.ts';
+
+export interface Holding {
+  readonly record: LockRecord;
+  /** The requester that took the lock; null: not known. */
+  readonly requester: Requester | null;
+}
+
+/** Whether a holder could take its lock again. `unknown`: the answer depends on who holds the lock, and that is not known. */
+export type Reelection =
+  | { readonly kind: 'allowed' | 'unknown' }
+  | {
+      readonly kind: 'refused'; /** The policy whose requirement it misses. */
+      readonly policy: string;
+      readonly why: string;
+    };
+
+/** The reasons that do not pass with time. */
+const lasting: readonly Reason[] = [
+  'CandidateNotAllowed',
+  'HolderMismatch',
+  'LeaseDurationOutOfBounds',
+  'ConditionNotMet',
+];
+
+/** Whether a policy says who may take a lock, or how. */
+export function restricts({ spec }: Policy): boolean {
+  return (spec.candidates ?? spec.leaseDuration ?? spec.conditions) !== undefined;
+}
+
+/** Whether some writer could be refused a lock that has run out. */
+export function mayLockOut(settings: Settings): boolean {
+  return withFloors(settings).some(hasLastingRule);
+}
+
+function hasLastingRule(settings: Settings): boolean {
+  const { leaseDurationMs, conditions, enforcement } = settings;
+  const isRestricted =
+    asksWho(settings) ||
+    settings.candidates.holderCondition !== null ||
+    conditions.length > 0 ||
+    (leaseDurationMs.min ?? leaseDurationMs.max) !== null;
+  return isRestricted && lasting.some((reason) => enforcement[reason] === 'Deny');
+}
+
+/** LIMIT: a condition may ask candidates to wait for a while. Nobody means an hour. */
+const patienceMs = 3_600_000;
+
+export function reelectionOf(lock: LockRef, holding: Holding, { settings }: Effective): Reelection {
+  const results = withFloors(settings)
+    .filter((each) => each === settings || hasLastingRule(each))
+    .map((each) => reelectionUnder(lock, holding, each));
+  return (
+    results.find(({ kind }) => kind === 'refused') ??
+    results.find(({ kind }) => kind === 'unknown') ?? { kind: 'allowed' }
+  );
+}
+
+function reelectionUnder(lock: LockRef, { record, requester }: Holding, settings: Settings): Reelection {
+  const { usernames, groups } = settings.exempt;
+  if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
+  if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
+  const known = requester === null ? withoutRequester(settings) : settings;
+  const writer = requester ?? { username: '', groups: [], pod: null };
+  const refusalAfter = (waitedMs: number): Finding | undefined =>
+    refusalOf(lock, record, writer, known, waitedMs);
+  const refusal = refusalAfter(1_000) && refusalAfter(patienceMs);
+  if (refusal === undefined) return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
+  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quote(record.holder ?? '')} could not take it again: ${reasons[refusal.reason]} (${refusal.detail}) [${refusal.reason}]`;
+  return { kind: 'refused', policy: refusal.policy ?? policyFor(settings, refusal.reason), why };
+}
+
+function asksWho({ candidates: { usernames, holder, holderCondition }, conditions }: Settings): boolean {
+  return (
+    usernames !== null || holder !== 'Any' || [holderCondition ?? [], conditions].flat().some(readsRequester)
+  );
+}
+
+function withoutRequester(settings: Settings): Settings {
+  const { holderCondition: own } = settings.candidates;
+  return {
+    ...settings,
+    candidates: {
+      usernames: null,
+      holder: 'Any',
+      holderCondition: own === null || readsRequester(own) ? null : own,
+    },
+    conditions: settings.conditions.filter((condition) => !readsRequester(condition)),
+  };
+}
+
+/** Any time will do: expressions see only how much of it has passed. */
+const renewedAtMs = Date.UTC(2026, 0);
+
+/** Judges the holder's takeover from a predecessor whose lease ran out `waitedMs` ago. */
+function refusalOf(
+  lock: LockRef,
+  record: LockRecord,
+  requester: Requester,
+  settings: Settings,
+  waitedMs: number,
+): Finding | undefined {
+  const ageMs = Math.ceil(record.leaseDurationMs ?? 0) + waitedMs;
+  const transitions = record.transitions ?? 0;
+  const before = stateOf({ ...record, holder: `${record.holder ?? ''}-before`, transitions }, renewedAtMs);
+  const after = stateOf({ ...record, transitions: transitions + 1 }, renewedAtMs + ageMs);
+  const facts = {
+    ...nothingKnown,
+    serverNow: { min: renewedAtMs + ageMs, max: renewedAtMs + ageMs },
+    observation: { ageMs: { min: ageMs, max: ageMs }, stampedAt: serverMs(renewedAtMs) },
+  };
+  const context = contextOf(
+    { operation: 'UPDATE', lock, before, after, requester, dryRun: true },
+    facts,
+    settings,
+  );
+  return [outOfBounds, forbiddenCandidate, holderMismatch, conditionsNotMet]
+    .flatMap((rule) => rule(context) ?? [])
+    .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
+}
+
+function stateOf(record: LockRecord, atMs: number): LockState {
+  const time = { raw: String(atMs), at: serverMs(atMs) };
+  const reading = { kind: 'record', record: { ...record, acquireTime: time, renewTime: time } } as const;
+  return { uid: '', version: null, reading, stamps: stampsAt(time.at), createdAt: null, terminating: false };
+}
+
+/** The ServiceAccounts that a policy names and that do not exist, as clauses. `exists` takes `namespace/name`; null: not known. */
+export function missingAccounts(
+  { ref, spec }: Policy,
+  exists: (account: string) => boolean | null,
+): readonly string[] {
+  return (spec.candidates?.serviceAccounts ?? [])
+    .map((account) => (account.includes('/') ? account : `${ref.namespace}/${account}`))
+    .filter((account) => exists(account) === false)
+    .map((account) => `the ServiceAccount \`${account}\` of spec.candidates.serviceAccounts does not exist`);
+}

@@ -1,0 +1,54 @@
+/** Valid Kubernetes names, and operations on name patterns. */
+import { matchesPattern } from '../pattern.ts';
+
+/** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
+export type NameKind = 'lock' | 'namespace';
+
+/** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ (DNS subdomain, DNS label) */
+const forms: Readonly<Record<NameKind, { readonly form: RegExp; readonly lengthMax: number }>> = {
+  lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
+  namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
+};
+
+/** Whether Kubernetes allows the name. */
+export function isName(name: string, kind: NameKind): boolean {
+  const { form, lengthMax } = forms[kind];
+  return name.length <= lengthMax && form.test(name);
+}
+
+/** A name that the pattern matches and Kubernetes allows, or null when there is none. */
+export function nameFor(pattern: string, kind: NameKind): string | null {
+  const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
+    const before = pattern[at - 1] ?? '';
+    const after = /[^*]/.exec(pattern.slice(at))?.[0] ?? '';
+    return mayBeAdjacent(before, after) ? '' : 'x';
+  });
+  return isName(shortest, kind) ? shortest : null;
+}
+
+/** An empty string means the start or end of the name. */
+function mayBeAdjacent(before: string, after: string): boolean {
+  return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
+}
+
+/** Whether two patterns are equal up to the first star or the end of either. Called for millions of pairs. */
+export function haveSamePrefix(a: string, b: string): boolean {
+  for (let at = 0; at < a.length && at < b.length; at += 1) {
+    if (a[at] === '*' || b[at] === '*') return true;
+    if (a[at] !== b[at]) return false;
+  }
+  return true;
+}
+
+/**
+ * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
+ * `other` can match it.
+ */
+export function isWithin(pattern: string, other: string): boolean {
+  return matchesPattern(other, pattern);
+}
+
+/** Whether a pattern has only stars, and so matches every name. */
+export function isAnything(pattern: string): boolean {
+  return /^\*+$/.test(pattern);
+}

@@ -1,0 +1,189 @@
+/** Values that have no effect, or less than they say, without another setting. `lint`, `kubectl apply` and `explain` report them. Pure. */
+import type { LockKind } from '../../core/lock.ts';
+import { milder, severity, type Enforcement, type Reason } from '../../core/reasons.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import { isUnguardedNamespace } from '../built-in.ts';
+import { durationMs } from '../duration.ts';
+import type { Effective } from '../effective.ts';
+import { toleranceMsMax, type Policy } from '../policy.ts';
+import { mayShareLocks } from './example-locks.ts';
+import type { Remark } from './finding.ts';
+
+/** The values that one policy sets, or those of a lock. */
+type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
+
+export interface Need {
+  /** Undefined if the values leave it to other policies. */
+  readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
+  readonly isMetByDefault?: true;
+  /** The rule does its main job anyway, so only `explain` mentions the setting. */
+  readonly isMinor?: true;
+  /** The missing setting. */
+  readonly setting: string;
+  /** What the rule does without it. */
+  readonly without: string;
+}
+
+const neverApplies = 'never applies';
+
+const inspection = (without: string): Need => ({
+  isMet: ({ layer }) => layer.inspectRenewals,
+  setting: '`inspectRenewals: true`',
+  without,
+});
+
+const takeoversRefused: Need = {
+  isMet: ({ layer }, wanted) => {
+    const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
+    return takeovers && severity[takeovers] >= severity[wanted];
+  },
+  isMetByDefault: true,
+  setting: 'a PrematureTakeover that is as strict',
+  without: 'is only as strict as PrematureTakeover',
+};
+
+const annotations: Need = {
+  isMet: ({ kinds }) => kinds.some((kind) => kind !== 'Lease'),
+  setting: 'a ConfigMap or Endpoints lock',
+  without: neverApplies,
+};
+
+/** INVARIANT: every reason is listed, so that a new one does not compile before somebody has thought about it. */
+const needs: Readonly<Record<Reason, Need | null>> = {
+  PrematureTakeover: null,
+  PrematureRecreation: null,
+  HandedOn: takeoversRefused,
+  DeadHolderTakeover: takeoversRefused,
+  LockOfAnotherKind: {
+    isMet: ({ kinds }) => kinds.includes('Lease'),
+    setting: 'a Lease',
+    without: neverApplies,
+  },
+  StaleRenewTime: null,
+  StrippedTiming: null,
+  StrippedRecord: annotations,
+  ForeignRelease: null,
+  ForeignRenewal: inspection('sees only unusual renewals'),
+  DuplicateIdentity: inspection('sees only unusual renewals'),
+  EvidenceTampered: null,
+  LiveLockDeleted: {
+    isMet: ({ layer }, wanted) => wanted === 'Audit' || (layer.deletion && layer.deletion === 'Deny'),
+    setting: '`deletion: Deny`',
+    without: 'only records',
+  },
+  UncertainExpiry: null,
+  UntimedRecord: null,
+  UnreadableRecord: annotations,
+  RenewTimeSkewed: { ...inspection('misses renewals by a slow clock'), isMinor: true },
+  RenewTimeBackward: null,
+  TransitionsOdd: { ...inspection('misses renewals of a Lease'), isMinor: true },
+  AcquireTimeChanged: inspection('misses renewals of a Lease'),
+  LeaseDurationOutOfBounds: {
+    isMet: ({ layer: { leaseDuration } }) =>
+      leaseDuration && (leaseDuration.min ?? leaseDuration.max) !== null,
+    setting: '`leaseDuration`',
+    without: neverApplies,
+  },
+  CandidateNotAllowed: {
+    isMet: ({ layer: { candidates } }) => candidates && candidates.usernames !== null,
+    setting: '`candidates.serviceAccounts`',
+    without: neverApplies,
+  },
+  HolderMismatch: {
+    isMet: ({ layer: { candidates } }) =>
+      candidates && (candidates.holder !== 'Any' || candidates.holderCondition !== null),
+    setting: '`candidates.holder`',
+    without: neverApplies,
+  },
+  // The conditions of all policies apply together.
+  ConditionNotMet: {
+    isMet: ({ conditions }) => conditions.length > 0 || undefined,
+    setting: '`conditions`',
+    without: neverApplies,
+  },
+  CouldNotJudge: null,
+};
+
+/** A rule that is relaxed to `Audit` does what it says, even if it sees less than it could. */
+function isWorthSaying({ without }: Need, wanted: Enforcement): boolean {
+  return wanted !== 'Audit' || without === neverApplies;
+}
+
+/** @param others the policies that may supply a missing setting */
+export function* needRemarks(policy: Policy, others: readonly Policy[]): Generator<Remark> {
+  const givenBy = (each: Policy): Given => ({ ...each, kinds: each.scope.kinds });
+  const lists: [Path, Policy['spec']['rules']][] = [
+    [['spec', 'rules'], policy.spec.rules],
+    [['spec', 'floor', 'rules'], policy.spec.floor?.rules],
+  ];
+  for (const [path, rules = []] of lists)
+    for (const [index, { reason, enforcement }] of rules.entries()) {
+      const need = needs[reason];
+      if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
+      const supplies = (other: Policy): boolean =>
+        need.isMet(givenBy(other), enforcement) === true && mayShareLocks(policy, other);
+      if (need.isMet(givenBy(policy), enforcement) ?? need.isMetByDefault ?? others.some(supplies)) continue;
+      const suggestion = 'add that, unless another policy or a flag of the replicas sets it for these locks';
+      yield { rule: 'NeedsSetting', path: [...path, index], message: describeNeed(reason, need), suggestion };
+    }
+}
+
+/** Values that have no effect, whatever other policies say. */
+export function* idleRemarks({ spec }: Policy): Generator<Remark> {
+  const idle = (path: Path, message: string, suggestion: string): Remark => ({
+    rule: 'NoEffect',
+    path: ['spec', ...path],
+    message,
+    suggestion,
+  });
+  const { deadHolder, floor, inspectRenewals, match } = spec;
+  if (deadHolder?.container !== undefined && (deadHolder.action ?? 'Wait') === 'Wait')
+    yield idle(
+      ['deadHolder', 'container'],
+      'with the action `Wait`, no container is looked at',
+      'set `deadHolder.action`',
+    );
+  const system = match?.namespaces?.find(isUnguardedNamespace);
+  if (inspectRenewals === true && system !== undefined)
+    yield idle(
+      ['inspectRenewals'],
+      `renewals in \`${system}\` are never inspected`,
+      `leave \`${system}\` to another policy`,
+    );
+  if ((durationMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
+    yield idle(
+      ['floor', 'toleranceMax'],
+      `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
+      'give a shorter one',
+    );
+}
+
+export function describeNeed(reason: Reason, { without, setting }: Need): string {
+  return `\`${reason}\` ${without} without ${setting}`;
+}
+
+/** What a rule really does for a lock, and the setting that it lacks to do more. */
+export function effectOfRule(
+  reason: Reason,
+  { settings, renewals }: Effective,
+  kind: LockKind,
+): { readonly enforcement: Enforcement; readonly need: Need | null } {
+  const { deletion, candidates, conditions, enforcement, leaseDurationMs: leaseDuration } = settings;
+  const { PrematureTakeover: takeovers, [reason]: wanted } = enforcement;
+  const layer = {
+    deletion,
+    candidates,
+    leaseDuration,
+    enforcement: takeovers,
+    inspectRenewals: renewals === 'inspect',
+  };
+  const need = needs[reason];
+  if (
+    need === null ||
+    !isWorthSaying(need, wanted) ||
+    need.isMet({ layer, conditions, kinds: [kind] }, wanted) === true
+  )
+    return { enforcement: wanted, need: null };
+  const atMost = reason === 'LiveLockDeleted' ? 'Audit' : need === takeoversRefused ? takeovers : wanted;
+  return { enforcement: milder(wanted, atMost), need };
+}

@@ -1,0 +1,125 @@
+/** Patterns that match nothing, exclude everything, or exclude nothing. */
+import type { Path } from '../../text/input/yaml.ts';
+import { openShiftPrefix, takesByPriority, unguardedNamespaces } from '../built-in.ts';
+import { intersectPatterns, matchesPattern } from '../pattern.ts';
+import type { Policy } from '../policy.ts';
+import { labelsFor } from './example-locks.ts';
+import { quotedList, type Remark } from './finding.ts';
+import { isAnything, isWithin, nameFor, type NameKind } from './names.ts';
+
+export function* patternRemarks(policy: Policy, ownNamespace: string): Generator<Remark> {
+  for (const kind of ['lock', 'namespace'] as const) {
+    yield* impossibleNames(policy, kind);
+    yield* exclusions(policy, kind);
+  }
+  const selector = policy.spec.match?.namespaceSelector;
+  if (selector !== undefined && labelsFor([selector]) === null) {
+    const message = 'no labels can meet all requirements of the selector';
+    yield matchesNothing(['namespaceSelector'], message, 'remove the requirement that contradicts another');
+  }
+  yield* uncoveredNamespaces(policy, ownNamespace);
+  yield* uncoveredIstioLocks(policy);
+}
+
+const fields = { lock: ['names', 'excludeNames'], namespace: ['namespaces', 'excludeNamespaces'] } as const;
+
+const nameRules = {
+  lock: 'in names of locks each `.` stands between letters or digits',
+  namespace: 'names of namespaces have at most 63 characters, none of them a `.`',
+};
+
+function matchesNothing(pathInMatch: Path, message: string, suggestion: string): Remark {
+  return { rule: 'MatchesNothing', path: ['spec', 'match', ...pathInMatch], message, suggestion };
+}
+
+function* impossibleNames({ spec: { match = {} } }: Policy, kind: NameKind): Generator<Remark> {
+  for (const field of fields[kind])
+    for (const [index, pattern] of (match[field] ?? []).entries()) {
+      const message = `no ${kind} can have a name that \`${pattern}\` matches`;
+      if (nameFor(pattern, kind) === null) yield matchesNothing([field, index], message, nameRules[kind]);
+    }
+}
+
+function* exclusions({ spec: { match = {} } }: Policy, kind: NameKind): Generator<Remark> {
+  const [field, excludeField] = fields[kind];
+  const { [field]: included, [excludeField]: excluded = [] } = match;
+  for (const [index, pattern] of (included ?? []).entries()) {
+    const wider = excluded.find((each) => isWithin(pattern, each));
+    if (wider === undefined || nameFor(pattern, kind) === null) continue;
+    const message = `whatever \`${pattern}\` matches, \`${wider}\` of ${excludeField} leaves out again`;
+    yield matchesNothing([field, index], message, `remove one of the two, or narrow \`${wider}\``);
+  }
+  for (const [index, pattern] of excluded.entries()) {
+    if (nameFor(pattern, kind) === null) continue;
+    if (included === undefined && isAnything(pattern)) {
+      const message = `\`${pattern}\` leaves out every ${kind}`;
+      yield matchesNothing([excludeField, index], message, 'narrow the pattern, or remove the policy');
+    } else if (included?.every((each) => intersectPatterns(each, pattern) === null) === true) {
+      yield {
+        rule: 'ExcludesNothing',
+        path: ['spec', 'match', excludeField, index],
+        message: `\`${pattern}\` leaves out no ${kind} that ${field} matches`,
+        suggestion: 'remove it, or correct the pattern',
+      };
+    }
+  }
+}
+
+/** Namespaces that a policy matches but does not cover: lockwarden's own, and those that a ClusterLockPolicy must name exactly. */
+function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<Remark> {
+  const { namespaces = [], excludeNamespaces = [] } = policy.spec.match ?? {};
+  const unmentioned = unguardedNamespaces.filter(
+    (name) => !namespaces.includes(name) && !excludeNamespaces.some((each) => matchesPattern(each, name)),
+  );
+  for (const [pattern, path] of namespaceFields(policy)) {
+    const missed = unmentioned.filter((name) => matchesPattern(pattern, name));
+    const isOfOpenShift = pattern.startsWith(openShiftPrefix);
+    if (pattern === ownNamespace) {
+      yield {
+        rule: 'NeverCovered',
+        path,
+        message: `\`${pattern}\` is lockwarden’s own namespace, and its locks are never guarded by itself`,
+        suggestion: 'remove it; if lockwarden is installed elsewhere, say where',
+      };
+    } else if ((missed.length > 0 || isOfOpenShift) && policy.ref.kind === 'LockPolicy') {
+      yield {
+        rule: 'NeverCovered',
+        path,
+        message: `policies of \`${pattern}\` itself do not count: its locks are left alone`,
+        suggestion: `use a ClusterLockPolicy with \`namespaces: [${pattern}]\``,
+      };
+    } else if (isOfOpenShift && pattern.includes('*')) {
+      yield {
+        rule: 'NeverCovered',
+        path,
+        message: `\`${pattern}\` covers nothing: the namespaces of OpenShift are covered only by their full names`,
+        suggestion: 'list the namespaces that are meant',
+      };
+    } else if (missed.length > 0 && !isAnything(pattern)) {
+      yield {
+        rule: 'CoversLess',
+        path,
+        message: `\`${pattern}\` does not cover ${quotedList(missed)}: only full names do`,
+        suggestion: 'add the full names to `namespaces`, or to `excludeNamespaces` if they are not meant',
+      };
+    }
+  }
+}
+
+/** A policy for Istio's namespace covers Istio's locks only if it names them. */
+function* uncoveredIstioLocks(policy: Policy): Generator<Remark> {
+  const { namespace, pattern } = takesByPriority;
+  const [, path] = namespaceFields(policy).find(([name]) => name === namespace) ?? [];
+  if (path === undefined || policy.spec.match?.names?.every(isAnything) === false) return;
+  yield {
+    rule: 'CoversLess',
+    path,
+    message: `in \`${namespace}\` the locks \`${pattern}\` go on as built in, because they are taken on purpose and no pattern names them`,
+    suggestion: `if they are meant, add \`${pattern}\` to \`names\``,
+  };
+}
+
+function namespaceFields({ ref, spec }: Policy): readonly [pattern: string, path: Path][] {
+  if (ref.kind === 'LockPolicy') return [[ref.namespace, ['metadata', 'namespace']]];
+  return (spec.match?.namespaces ?? []).map((name, index) => [name, ['spec', 'match', 'namespaces', index]]);
+}

@@ -1,0 +1,87 @@
+/** Reads policies from manifests, and reports what the API server or lockwarden would refuse. */
+import { quoted, valueAt, type Manifest } from '../../text/input/manifests.ts';
+import type { Path } from '../../text/input/yaml.ts';
+import { apiGroup, apiVersion } from '../api.ts';
+import { parsePolicy, type Policy } from '../policy.ts';
+import type { PolicyRef } from '../policy-ref.ts';
+import { fieldRemarks } from './fields.ts';
+import { didYouMean, type Remark } from './finding.ts';
+import { isName } from './names.ts';
+
+/** A valid policy from a file. */
+export interface FilePolicy extends Policy {
+  readonly manifest: Manifest;
+}
+
+const kinds = ['LockPolicy', 'ClusterLockPolicy'];
+
+/** Whether an object is meant to be a policy. Suites of policy tests are in the same API group. */
+export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): boolean {
+  if (kind === 'LockTest' || kind === 'LockFence') return false;
+  return isKind(kind) || (typeof version === 'string' && version.startsWith(`${apiGroup}/`));
+}
+
+/** The policy, or null if it cannot be used, and remarks about its fields. The default namespace is kubectl's. */
+export function readPolicy(
+  manifest: Manifest,
+  defaultNamespace = 'default',
+): { readonly policy: FilePolicy | null; readonly remarks: Iterable<Remark> } {
+  const ref = refOf(manifest.value, defaultNamespace);
+  if ('rule' in ref) return { policy: null, remarks: [ref] };
+  const parsed = parsePolicy({ ref, generation: 1, spec: withoutNulls(manifest.value['spec']) });
+  const remarks = fieldRemarks(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
+  return { policy: parsed.ok ? { ...parsed.policy, manifest } : null, remarks };
+}
+
+/**
+ * Removes null fields recursively, as the API server does.
+ * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#defaulting-and-nullable
+ */
+function withoutNulls(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutNulls);
+  if (typeof value !== 'object' || value === null) return value;
+  const fields = Object.entries(value).filter(([, child]) => child !== null);
+  return Object.fromEntries(fields.map(([name, child]) => [name, withoutNulls(child)]));
+}
+
+function isKind(kind: unknown): kind is PolicyRef['kind'] {
+  return typeof kind === 'string' && kinds.includes(kind);
+}
+
+/** The policy's name, or what is wrong with it. */
+function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | Remark {
+  const { apiVersion: version, kind, spec } = value;
+  const name = valueAt(value, ['metadata', 'name']);
+  const namespace = valueAt(value, ['metadata', 'namespace']) ?? '';
+  if (!isKind(kind)) {
+    const message = kind === undefined ? 'the policy has no `kind`' : `${quoted(kind)} is no kind of policy`;
+    return invalid(['kind'], message, didYouMean(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`');
+  }
+  if (version !== apiVersion)
+    return invalid(
+      ['apiVersion'],
+      version === undefined
+        ? `the \`apiVersion\` of a ${kind} is missing`
+        : `${quoted(version)} is not the version of a ${kind}`,
+      `it is \`${apiVersion}\``,
+    );
+  if (typeof name !== 'string' || !isName(name, 'lock')) {
+    const message = name === undefined ? 'the policy has no name' : `${quoted(name)} is no name of an object`;
+    return invalid(['metadata', 'name'], message, 'give one of lower case letters, digits, `-` and `.`');
+  }
+  if (spec === undefined || spec === null)
+    return invalid(['spec'], 'the policy has no `spec`', 'give one, if only `spec: {}`');
+  // The API server drops a namespace here, and some tools add one to everything.
+  if (kind === 'ClusterLockPolicy') return { kind, name, namespace: '' };
+  if (namespace === '') return { kind, name, namespace: defaultNamespace };
+  if (typeof namespace === 'string' && isName(namespace, 'namespace')) return { kind, name, namespace };
+  return invalid(
+    ['metadata', 'namespace'],
+    `${quoted(namespace)} is no name of a namespace`,
+    'give one of at most 63 lower case letters, digits and `-`',
+  );
+}
+
+function invalid(path: Path, message: string, suggestion: string): Remark {
+  return { rule: 'InvalidObject', path, message, suggestion };
+}

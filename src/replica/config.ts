@@ -1,0 +1,277 @@
+/** Validates and parses the options of `serve`. Flags and environment variables are declared in src/commands/cli. */
+import { isIP } from 'node:net';
+import { hostname } from 'node:os';
+import { defaultLifetimes, lifetimesProblem, type Lifetimes } from '../certificates/lifetimes.ts';
+import { enforcements, type Enforcement } from '../core/reasons.ts';
+import { span } from '../core/span.ts';
+import { jitterFactor } from '../election/timing.ts';
+import { usageError, type LockwardenError } from '../runtime/errors.ts';
+import { durationMs } from '../policy/duration.ts';
+import { logLevels, type LogLevel } from '../reports/records/log-level.ts';
+
+/** The timing of the leader election, with the same meaning as in client-go. */
+export interface ElectionConfig {
+  readonly leaseDurationMs: number;
+  readonly renewDeadlineMs: number;
+  readonly retryPeriodMs: number;
+}
+
+/**
+ * The source of the serving certificate. Either lockwarden issues and rotates it, or the user supplies `tls.crt`, `tls.key` and `ca.crt` in
+ * a folder or in a Secret in lockwarden's namespace.
+ */
+export type CertificateSource =
+  | { readonly kind: 'own'; readonly lifetimes: Lifetimes }
+  | { readonly kind: 'secret'; readonly name: string; readonly publishDwellMs: number }
+  | { readonly kind: 'folder'; readonly path: string; readonly publishDwellMs: number };
+
+/** The settings of a serving process. */
+export interface ServeConfig {
+  /** Path of a kubeconfig, or null for the usual chain ($KUBECONFIG, ~/.kube/config, in-cluster). */
+  readonly kubeconfig: string | null;
+  /** Context of the kubeconfig, or null for its current one. */
+  readonly context: string | null;
+  /** The namespace of lockwarden's Service. Locks in it are not guarded. */
+  readonly namespace: string;
+  /** 1 to 65535, or 0 for any free port. */
+  readonly port: number;
+  readonly healthPort: number;
+  /** The port of the read API, or null to disable it. */
+  readonly readPort: number | null;
+  /** `::` stands for all addresses, also on a machine without IPv6. */
+  readonly bindAddress: string;
+  /** The file with the CAs of the webhook's callers, or null if callers need no certificate. */
+  readonly clientCaFile: string | null;
+  /** Where the API server reaches this process, or null to register the Service. Always https. */
+  readonly webhookUrl: URL | null;
+  /** The default enforcement, unless a label of the namespace sets it. Helm cannot label the namespace of its own release. */
+  readonly enforcement: Enforcement;
+  /** Omit the match condition that keeps plain renewals away from the webhook. */
+  readonly inspectRenewals: boolean;
+  /** Have the API server itself refuse premature takeovers while lockwarden is down. */
+  readonly standIn: boolean;
+  /** Whether the leader writes the stand-in admission policies. False if users apply the output of `lockwarden render`. */
+  readonly generatePolicies: boolean;
+  /** Whether the leader maintains the admission policies for LockFences. */
+  readonly fences: boolean;
+  /** Whether the canary's webhook entry for Leases has the failure policy `Ignore`. */
+  readonly canaryFailsOpen: boolean;
+  /** The election of the replica that manages certificates and registration. Null if this process runs alone. */
+  readonly election: ElectionConfig | null;
+  /** The name of this replica's pod. */
+  readonly replicaName: string;
+  readonly certificates: CertificateSource;
+  /** How long a shutdown waits for callers to disconnect. */
+  readonly shutdownGraceMs: number;
+  readonly logLevel: LogLevel;
+}
+
+/** The raw values from the command line. Omitted flags without a default are undefined. */
+export interface ServeOptions {
+  readonly kubeconfig?: string;
+  readonly context?: string;
+  readonly namespace: string;
+  readonly port: string;
+  readonly healthPort: string;
+  readonly readPort?: string;
+  readonly bindAddress: string;
+  readonly webhookUrl?: string;
+  readonly enforcement?: string;
+  readonly inspectRenewals: boolean;
+  readonly standIn?: boolean;
+  readonly generatePolicies?: boolean;
+  readonly fences?: boolean;
+  readonly canaryFailsOpen?: boolean;
+  readonly leaderElect?: boolean;
+  readonly leaderElectLeaseDuration?: string;
+  readonly leaderElectRenewDeadline?: string;
+  readonly leaderElectRetryPeriod?: string;
+  readonly replicaName?: string;
+  readonly caValidity?: string;
+  readonly certificateValidity?: string;
+  readonly publishDwell?: string;
+  readonly retireAfter?: string;
+  readonly tlsSecret?: string;
+  readonly tlsDir?: string;
+  readonly clientCaFile?: string;
+  readonly shutdownGracePeriod?: string;
+  readonly logLevel: string;
+}
+
+/** The URL path that receives admission reviews. */
+export const reviewPath = '/validate';
+
+/** @throws LockwardenError `UsageInvalid` naming the flag */
+export function serveConfigOf(options: ServeOptions): ServeConfig {
+  const election = electionOf(options);
+  const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
+  return {
+    kubeconfig: options.kubeconfig ?? null,
+    context: options.context ?? null,
+    namespace: namespaceOf(options.namespace),
+    port: portOf('--port', options.port),
+    healthPort: portOf('--health-port', options.healthPort),
+    readPort: options.readPort === undefined ? null : portOf('--read-port', options.readPort),
+    bindAddress: addressOf(options.bindAddress),
+    clientCaFile: options.clientCaFile ?? null,
+    webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
+    enforcement: enforcementOf(options.enforcement ?? 'Deny'),
+    inspectRenewals: options.inspectRenewals,
+    standIn: options.standIn ?? true,
+    generatePolicies: options.generatePolicies ?? true,
+    fences: options.fences ?? false,
+    canaryFailsOpen: options.canaryFailsOpen ?? false,
+    election,
+    replicaName: replicaNameOf(options.replicaName ?? hostname()),
+    certificates: certificatesOf(options),
+    shutdownGraceMs: durationOf('--shutdown-grace-period', options.shutdownGracePeriod, graceMs),
+    logLevel: logLevelOf(options.logLevel),
+  };
+}
+
+/** LIMIT: API servers keep idle connections for 90 s, so any later call uses a newer connection. */
+const replicaGraceMs = 100_000;
+/** LIMIT: no new calls arrive once the registration is removed, and a call in flight takes at most two seconds. */
+const standaloneGraceMs = 2_500;
+
+/** LIMIT: a third of the leader's renewal window, which is the last third of the leaf's lifetime. */
+const breakGlassPart = 1 / 9;
+
+/** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
+function electionOf(options: ServeOptions): ElectionConfig | null {
+  if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
+  const {
+    leaderElectLeaseDuration: lease,
+    leaderElectRenewDeadline: deadline,
+    leaderElectRetryPeriod: retry,
+  } = options;
+  // LIMIT: client-go's defaults, which Kubernetes' own components also use.
+  const leaseDurationMs = durationOf('--leader-elect-lease-duration', lease, 15_000);
+  const renewDeadlineMs = durationOf('--leader-elect-renew-deadline', deadline, 10_000);
+  const retryPeriodMs = durationOf('--leader-elect-retry-period', retry, 2_000);
+
+  // Report common mistakes as usage errors. The elector checks the rest, but its errors are reported as defects.
+  if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
+    throw invalid('--leader-elect-lease-duration', lease ?? '', 'give whole seconds');
+  // Each message names a flag that was given, because the other one may have its default.
+  if (leaseDurationMs <= renewDeadlineMs) {
+    throw lease === undefined
+      ? invalid(
+          '--leader-elect-renew-deadline',
+          deadline ?? '',
+          `give less than the lease duration of ${span(leaseDurationMs)}`,
+        )
+      : invalid(
+          '--leader-elect-lease-duration',
+          lease,
+          `give more than the renew deadline of ${span(renewDeadlineMs)}`,
+        );
+  }
+  if (retryPeriodMs < 1) throw invalid('--leader-elect-retry-period', retry ?? '', 'give at least 1ms');
+  if (renewDeadlineMs <= jitterFactor * retryPeriodMs) {
+    throw deadline === undefined
+      ? invalid(
+          '--leader-elect-retry-period',
+          retry ?? '',
+          `give less than the renew deadline of ${span(renewDeadlineMs)}, divided by ${jitterFactor}`,
+        )
+      : invalid(
+          '--leader-elect-renew-deadline',
+          deadline,
+          `give more than ${jitterFactor} times the retry period of ${span(retryPeriodMs)}`,
+        );
+  }
+  return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
+}
+
+function certificatesOf(options: ServeOptions): CertificateSource {
+  const { tlsSecret, tlsDir } = options;
+  if (tlsSecret !== undefined && tlsDir !== undefined)
+    throw invalid('--tls-dir', tlsDir, 'give either --tls-dir or --tls-secret');
+  const publishDwellMs = durationOf('--publish-dwell', options.publishDwell, defaultLifetimes.publishDwellMs);
+  if (tlsSecret !== undefined) return { kind: 'secret', name: secretNameOf(tlsSecret), publishDwellMs };
+  if (tlsDir !== undefined) return { kind: 'folder', path: tlsDir, publishDwellMs };
+  const leafValidityMs = durationOf(
+    '--certificate-validity',
+    options.certificateValidity,
+    defaultLifetimes.leafValidityMs,
+  );
+  const lifetimes: Lifetimes = {
+    ...defaultLifetimes,
+    caValidityMs: durationOf('--ca-validity', options.caValidity, defaultLifetimes.caValidityMs),
+    leafValidityMs,
+    breakGlassMs: Math.min(defaultLifetimes.breakGlassMs, leafValidityMs * breakGlassPart),
+    publishDwellMs,
+    retireAfterMs: durationOf('--retire-after', options.retireAfter, defaultLifetimes.retireAfterMs),
+  };
+  const problem = lifetimesProblem(lifetimes);
+  if (problem !== null) throw usageError(`these lifetimes cannot work: ${problem}`);
+  return { kind: 'own', lifetimes };
+}
+
+function durationOf(flag: string, value: string | undefined, defaultMs: number): number {
+  if (value === undefined) return defaultMs;
+  const ms = durationMs(value);
+  if (ms !== null) return ms;
+  throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
+}
+
+/** SOURCE: the rules for pod names and ConfigMap keys. The name is used as such a key. */
+function replicaNameOf(value: string): string {
+  if (/^[a-zA-Z0-9][-.a-zA-Z0-9]{0,252}$/.test(value)) return value;
+  throw invalid('--replica-name', value, 'give letters, digits, dots and dashes, as in the name of a pod');
+}
+
+function secretNameOf(value: string): string {
+  if (/^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/.test(value)) return value;
+  throw invalid('--tls-secret', value, 'give the name of a Secret in lockwarden’s namespace');
+}
+
+export function portOf(flag: string, value: string): number {
+  const port = /^\d{1,5}$/.test(value) ? Number(value) : NaN;
+  if (port >= 0 && port <= 65_535) return port;
+  throw invalid(flag, value, 'give a port from 0 (any free one) to 65535');
+}
+
+/** SOURCE: https://www.rfc-editor.org/rfc/rfc1123 (labels), as the API server checks the name of a namespace */
+export function namespaceOf(value: string): string {
+  if (/^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/.test(value)) return value;
+  throw invalid('--namespace', value, 'give the name of a namespace');
+}
+
+function addressOf(value: string): string {
+  if (isIP(value) !== 0) return value;
+  throw invalid('--bind-address', value, 'give an IP address of this machine, such as 127.0.0.1');
+}
+
+function webhookUrlOf(value: string): URL {
+  const url = URL.canParse(value) ? new URL(value) : null;
+  if (url?.protocol !== 'https:' || url.username !== '' || url.search !== '' || url.hash !== '') {
+    throw invalid(
+      '--webhook-url',
+      value,
+      'give a URL such as https://127.0.0.1:9443, without user, query or fragment',
+    );
+  }
+  if (url.pathname === '/') url.pathname = reviewPath;
+  if (url.pathname !== reviewPath) {
+    throw invalid('--webhook-url', value, `leave out the path, which is always ${reviewPath}`);
+  }
+  return url;
+}
+
+function enforcementOf(value: string): Enforcement {
+  const enforcement = enforcements.find((each) => each === value);
+  if (enforcement !== undefined) return enforcement;
+  throw invalid('--enforcement', value, `give one of ${enforcements.join(', ')}`);
+}
+
+function logLevelOf(value: string): LogLevel {
+  const level = logLevels.find((each) => each === value);
+  if (level !== undefined) return level;
+  throw invalid('--log-level', value, `give one of ${logLevels.join(', ')}`);
+}
+
+function invalid(flag: string, value: string, advice: string): LockwardenError {
+  return usageError(`${flag} does not take \`${value}\`: ${advice}`);
+}

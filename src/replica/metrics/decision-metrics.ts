@@ -1,0 +1,69 @@
+/** Metrics about decisions. No label takes its value from a write. */
+import type { Decision } from '../../core/decision.ts';
+import { isTimed } from '../../core/expiry.ts';
+import { lockKinds, type LockWrite } from '../../core/lock.ts';
+import { reasons } from '../../core/reasons.ts';
+import type { MetricRegistry } from './registry.ts';
+
+export interface DecisionMetrics {
+  record(write: LockWrite, decision: Decision, tookMs: number): void;
+}
+
+/** LIMIT: a decision takes about ten microseconds, plus up to 800 ms for a pod lookup. More means that the process was stalled. */
+const decisionBuckets = [
+  0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
+  0.35, 1,
+];
+
+export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics {
+  const decisions = registry.counter(
+    'lockwarden_admission_decisions_total',
+    'Decisions about lock writes, by kind of lock, outcome (Allow, Warn, Deny), reason (the rule) and its enforcement.',
+    'kind',
+    'outcome',
+    'reason',
+    'enforcement',
+  );
+  const evidence = registry.counter(
+    'lockwarden_admission_evidence_total',
+    'Decisions by the evidence for the age of the lease (observed, stamped, recorded, none) and the verdict on it.',
+    'source',
+    'verdict',
+  );
+  const takeovers = registry.counter(
+    'lockwarden_takeovers_allowed_total',
+    'Allowed takeovers without dry runs, by kind of lock and the evidence for the age of the lease.',
+    'kind',
+    'source',
+  );
+  const durationSeconds = registry.histogram(
+    'lockwarden_decision_duration_seconds',
+    'Duration of a decision, including any pod lookup.',
+    decisionBuckets,
+  );
+  // Each series starts at 0, or Prometheus would not see the first refusal as an increase.
+  for (const kind of lockKinds)
+    for (const reason of Object.keys(reasons))
+      decisions.inc({ kind, outcome: 'Deny', reason, enforcement: 'Deny' }, 0);
+
+  return {
+    record: (write, decision, tookMs) => {
+      const { expiry, outcome, transition } = decision;
+      const source = isTimed(expiry) ? expiry.source : 'none';
+      decisions.inc({ kind: write.lock.kind, ...labelsOf(decision) });
+      durationSeconds.observe(tookMs / 1000);
+      evidence.inc({ source, verdict: expiry.verdict });
+      if (transition === 'takeover' && outcome === 'Allow' && !write.dryRun)
+        takeovers.inc({ kind: write.lock.kind, source });
+    },
+  };
+}
+
+/** The labels come from the first violation, which is the severest. */
+function labelsOf({
+  outcome,
+  violations: [first],
+}: Decision): Record<'outcome' | 'reason' | 'enforcement', string> {
+  const { reason = 'None', enforcement = 'None' } = first ?? {};
+  return { outcome: enforcement === 'Warn' ? 'Warn' : outcome, reason, enforcement };
+}

@@ -1,0 +1,175 @@
+/**
+ * Authenticates and authorizes callers. INVARIANT: fails closed. A request is served only if the signature check, a TokenReview and a
+ * SubjectAccessReview have succeeded, in this order, each within the last minute.
+ */
+import { createHash } from 'node:crypto';
+import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { AnswerCache } from './answer-cache.ts';
+import { ClusterKeys } from './cluster-keys.ts';
+import type { ReadContext } from './context.ts';
+import { reviewGroup, type ReadQuery } from './query.ts';
+import { overloaded, Refusal, unauthorized, unavailable } from './refusal.ts';
+import { reviewAudience } from '../../stored/names.ts';
+import { hasTokenShape, verifyToken, type TokenFault } from './token.ts';
+
+interface User {
+  readonly username: string;
+  readonly uid: string;
+  readonly groups: readonly string[];
+  readonly extra: Readonly<Record<string, readonly string[]>>;
+}
+
+/** An authenticated caller. */
+export interface Caller {
+  readonly user: User;
+  /** A hash of the token, so that the caches do not hold the token itself. */
+  readonly key: string;
+  /** When the token expires, by the API server's clock. */
+  readonly expiresMs: number;
+}
+
+type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
+
+/** `remembered`: accepted from the cache. `rejected`: refused by the API server. */
+type Authentication =
+  | { readonly outcome: 'accepted' | 'remembered'; readonly caller: Caller }
+  | { readonly outcome: 'missing' | 'rejected' | TokenFault };
+
+/** LIMIT: a user with a thousand groups takes some 100 KiB. */
+const answerBytesMax = 1024 * 1024;
+/** LIMIT: other log lines already report an unreachable API server. */
+const warnEveryMs = 60_000;
+
+export class Authorizer {
+  readonly #context: ReadContext;
+  readonly #keys: ClusterKeys;
+  readonly #users: AnswerCache<User | null>;
+  readonly #permissions: AnswerCache<boolean>;
+  #reviewsInFlight = 0;
+  #warnedAt = -Infinity;
+
+  constructor(context: ReadContext) {
+    this.#context = context;
+    this.#keys = new ClusterKeys(context);
+    this.#users = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
+    this.#permissions = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
+  }
+
+  /** Authenticates the caller by the `Authorization` header. @throws Refusal */
+  async authenticate(authorization = ''): Promise<Caller> {
+    const { authentications } = this.#context.metrics;
+    const result = await this.#identify(authorization).catch((error: unknown) => {
+      authentications.inc({ outcome: error === overloaded ? 'overload' : 'unavailable' });
+      return this.#failClosed(error);
+    });
+    authentications.inc({ outcome: result.outcome });
+    if ('caller' in result) return result.caller;
+    throw unauthorized;
+  }
+
+  /** @throws Refusal if the access is denied or cannot be checked */
+  async authorize({ user, key }: Caller, access: Access): Promise<void> {
+    const { resource, verb, namespace } = access;
+    const { allowedTtlMs, deniedTtlMs } = this.#context.limits;
+    const isAllowed = await this.#permissions.get(
+      JSON.stringify([key, resource, verb, namespace]),
+      () => this.#reviewAccess(user, access).catch((error: unknown) => this.#failClosed(error)),
+      (allowed) => (allowed ? allowedTtlMs : deniedTtlMs),
+    );
+    if (isAllowed) return;
+    // In the API server's words. INVARIANT: the same whether the namespace exists or not, and whatever is in it.
+    const scope = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
+    const message = `you cannot ${verb} resource "${resource}" in API group "${reviewGroup}" ${scope}`;
+    throw new Refusal(403, 'Forbidden', message);
+  }
+
+  async #identify(authorization: string): Promise<Authentication> {
+    const { limits, nowMs } = this.#context;
+    // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1; the scheme's name is case-insensitive
+    const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
+    if (token === undefined) return { outcome: 'missing' };
+    const expiry = await this.#verify(token);
+    if (typeof expiry !== 'number') return { outcome: expiry };
+
+    // INVARIANT: only tokens signed by the cluster get here, so a forged one costs neither a TokenReview nor a cache entry.
+    const key = createHash('sha256').update(token).digest('base64url');
+    const outcome = this.#users.peek(key) === undefined ? 'accepted' : 'remembered';
+    const user = await this.#users.get(
+      key,
+      () => this.#reviewToken(token),
+      (found) => (found === null ? limits.deniedTtlMs : Math.min(limits.allowedTtlMs, expiry - nowMs())),
+    );
+    return user === null ? { outcome: 'rejected' } : { outcome, caller: { user, key, expiresMs: expiry } };
+  }
+
+  async #verify(token: string): Promise<number | TokenFault> {
+    const { limits, nowMs } = this.#context;
+    if (!hasTokenShape(token, limits.tokenLengthMax)) return 'malformed';
+    const keys = await this.#keys.current();
+    const result = await verifyToken(token, keys, nowMs());
+    const newer = result === 'unknownKey' ? await this.#keys.newerThan(keys) : null;
+    return newer === null ? result : verifyToken(token, newer, nowMs());
+  }
+
+  /** The token's user; null if the token is invalid or not for lockwarden's audience. */
+  async #reviewToken(token: string): Promise<User | null> {
+    const spec = { token, audiences: [reviewAudience] };
+    const status = await this.#review('authentication.k8s.io', 'TokenReview', spec);
+    // INVARIANT: the audience must be confirmed. An authenticator without audience support omits it, and the token may be for anybody.
+    const isForUs = listAt(status, 'audiences').includes(reviewAudience);
+    if (status['authenticated'] !== true || !isForUs) return null;
+    const user = readUser(status['user']);
+    return user.username === '' || user.username === 'system:anonymous' ? null : user;
+  }
+
+  async #reviewAccess({ username, ...details }: User, access: Access): Promise<boolean> {
+    const { resource, verb, namespace } = access;
+    const status = await this.#review('authorization.k8s.io', 'SubjectAccessReview', {
+      user: username,
+      ...details,
+      // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/ (an empty namespace: all)
+      resourceAttributes: { group: reviewGroup, version: 'v1', resource, verb, namespace: namespace ?? '' },
+    });
+    return status['allowed'] === true && status['denied'] !== true;
+  }
+
+  async #review(group: string, kind: string, spec: object): Promise<JsonObject> {
+    const { client, limits } = this.#context;
+    if (this.#reviewsInFlight >= limits.reviewsInFlightMax) throw overloaded;
+    this.#reviewsInFlight += 1;
+    try {
+      const { body } = await client.request({
+        method: 'POST',
+        path: `/apis/${group}/v1/${kind.toLowerCase()}s`,
+        body: { apiVersion: `${group}/v1`, kind, spec },
+        timeoutMs: limits.reviewTimeoutMs,
+        bytesMax: answerBytesMax,
+      });
+      return objectAt(body, 'status');
+    } finally {
+      this.#reviewsInFlight -= 1;
+    }
+  }
+
+  #failClosed(error: unknown): never {
+    if (error === overloaded) throw overloaded;
+    const now = this.#context.clock.monotonicMs();
+    if (now - this.#warnedAt >= warnEveryMs) {
+      this.#warnedAt = now;
+      this.#context.log.warn({ reason: messageOf(error) }, 'read API cannot let anybody in');
+    }
+    throw unavailable;
+  }
+}
+
+function readUser(user: unknown): User {
+  // Drops `__proto__`, as a precaution against prototype pollution.
+  const extra = Object.entries(objectAt(user, 'extra')).filter(([key]) => key !== '__proto__');
+  return {
+    username: textAt(user, 'username'),
+    uid: textAt(user, 'uid'),
+    groups: listAt(user, 'groups').map(String),
+    extra: Object.fromEntries(extra.map(([key, values]) => [key, listAt(values).map(String)])),
+  };
+}

@@ -1,0 +1,92 @@
+/**
+ * The cluster's public keys for tokens. They are fetched from the API server on demand and cached for minutes. A token with an unknown key,
+ * as after a rotation, triggers an early refresh, at most once per cooldown for all callers.
+ */
+import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
+import { isObject, listAt, textAt } from '../../core/locks/json.ts';
+import type { ReadContext } from './context.ts';
+import type { IssuerKeys } from './token.ts';
+
+/** LIMIT: an RSA key takes 500 bytes; a cluster has one or two, and a few more while it rotates them. */
+const answerBytesMax = 64 * 1024;
+const keysMax = 32;
+/** LIMIT: a failed fetch is retried soon, but not for every request. */
+const failedMs = 1_000;
+
+export class ClusterKeys {
+  readonly #context: ReadContext;
+  #keys: IssuerKeys | null = null;
+  #fetching: Promise<IssuerKeys> | null = null;
+  #failure: { readonly error: unknown; readonly at: number } | null = null;
+  #fetchedAt = -Infinity;
+  #refreshedAt = -Infinity;
+
+  constructor(context: ReadContext) {
+    this.#context = context;
+  }
+
+  /** INVARIANT: never returns keys older than `keysTtlMs`. Without keys, nobody is authenticated. @throws if they cannot be fetched */
+  async current(): Promise<IssuerKeys> {
+    const now = this.#context.clock.monotonicMs();
+    if (this.#keys !== null && now - this.#fetchedAt < this.#context.limits.keysTtlMs) return this.#keys;
+    return this.#sharedFetch(now);
+  }
+
+  /** Newer keys than `known`; null during the cooldown after a refresh. */
+  async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
+    if (this.#keys !== known) return this.#keys;
+    if (this.#fetching !== null) return this.#fetching;
+    const now = this.#context.clock.monotonicMs();
+    if (now - this.#refreshedAt < this.#context.limits.keysCooldownMs) return null;
+    this.#refreshedAt = now;
+    return this.#sharedFetch(now);
+  }
+
+  #sharedFetch(now: number): Promise<IssuerKeys> {
+    if (this.#failure !== null && now - this.#failure.at < failedMs) throw this.#failure.error;
+    return (this.#fetching ??= this.#fetch(now));
+  }
+
+  async #fetch(now: number): Promise<IssuerKeys> {
+    try {
+      const [discovery, keySet] = await Promise.all([
+        this.#get('/.well-known/openid-configuration'),
+        // `jwks_uri` is ignored, because it may point anywhere. The API server has the keys too, and its identity is verified.
+        this.#get('/openid/v1/jwks'),
+      ]);
+      const issuer = textAt(discovery, 'issuer');
+      if (issuer === '') throw new Error('the API server does not say who issues its tokens');
+      this.#keys = { issuer, find: createLocalJWKSet(keySetOf(keySet)) };
+      this.#fetchedAt = now;
+      return this.#keys;
+    } catch (error) {
+      this.#failure = { error, at: this.#context.clock.monotonicMs() };
+      throw error;
+    } finally {
+      this.#fetching = null;
+    }
+  }
+
+  async #get(path: string): Promise<unknown> {
+    const { client, limits } = this.#context;
+    const { body } = await client.request({
+      method: 'GET',
+      path,
+      accept: 'application/json, application/jwk-set+json',
+      timeoutMs: limits.reviewTimeoutMs,
+      bytesMax: answerBytesMax,
+    });
+    return body;
+  }
+}
+
+/** INVARIANT: only public keys of the kinds that API servers sign with; a symmetric one would let its readers sign. */
+function keySetOf(body: unknown): JSONWebKeySet {
+  const keys = listAt(body, 'keys')
+    .filter(isObject)
+    .filter((key) => ['RSA', 'EC'].includes(textAt(key, 'kty')));
+  if (keys.length === 0 || keys.length > keysMax) {
+    throw new Error(`the API server tells of ${keys.length} keys that tokens are signed by`);
+  }
+  return { keys };
+}

@@ -1,0 +1,136 @@
+/**
+ * The HTTP handler of the read API. All checks run before any data is read: the cheap ones (method, size, rate, path), authentication, the
+ * query, then authorization.
+ */
+import type { ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { TokenBucket } from '../../api-server/token-bucket.ts';
+import { Authorizer, type Caller } from './authorizer.ts';
+import type { ReadContext } from './context.ts';
+import { ContinueTokens } from './continue-tokens.ts';
+import { listOf } from './pages.ts';
+import { parseReadQuery, type ReadQuery, type ReadResource } from './query.ts';
+import { Refusal, tooManyRequests, unavailable } from './refusal.ts';
+import { RejectionStream } from './rejection-stream.ts';
+
+/** `other`: an unknown path. */
+type Resource = ReadResource | 'other';
+
+/** LIMIT: a page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections. */
+const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, other: 1 };
+
+/** INVARIANT: responses are never cached, and pages of other origins cannot read them. */
+const commonHeaders = { 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' };
+
+export class ReadHandler {
+  readonly #context: ReadContext;
+  readonly #authorizer: Authorizer;
+  readonly #tokens = new ContinueTokens();
+  readonly #sharedRate: TokenBucket;
+  readonly #connectionRates = new WeakMap<Socket, TokenBucket>();
+  /** The open streams, each with the name of its user. */
+  readonly #streams = new Map<RejectionStream, string>();
+  #closed = false;
+
+  constructor(context: ReadContext) {
+    this.#context = context;
+    this.#authorizer = new Authorizer(context);
+    this.#sharedRate = new TokenBucket(context.limits.allCallers);
+  }
+
+  async serve(response: ServerResponse, resource: Resource): Promise<void> {
+    const [, search = ''] = (response.req.url ?? '').split(/\?(.*)/s, 2);
+    // A reset after the answer must not end the process.
+    response.req.on('error', () => undefined);
+    response.on('error', () => undefined);
+    try {
+      this.#checkRequest(response, resource);
+      await this.#answer(response, resource, search);
+    } catch (error) {
+      if (!(error instanceof Refusal)) this.#context.log.error({ err: error }, 'read request failed');
+      const refusal = error instanceof Refusal ? error : new Refusal(500, 'InternalError', 'internal error');
+      if (response.headersSent) response.destroy();
+      else this.#refuse(response, resource, refusal);
+    }
+  }
+
+  /** Ends all streams, and refuses new ones. */
+  closeStreams(): void {
+    this.#closed = true;
+    for (const stream of this.#streams.keys()) stream.close(unavailable);
+  }
+
+  /** The checks that come before authentication. */
+  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadResource {
+    const { limits, clock } = this.#context;
+    const { headers, url = '', method, socket } = response.req;
+    if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
+      // The body is not read, so the connection is closed after the response.
+      response.shouldKeepAlive = false;
+      throw new Refusal(413, 'RequestEntityTooLarge', 'no request has a body');
+    }
+    if (url.length > limits.targetLengthMax)
+      throw new Refusal(414, 'RequestURITooLong', 'the path with its query is too long');
+    const rate = this.#connectionRates.get(socket) ?? new TokenBucket(limits.perConnection);
+    this.#connectionRates.set(socket, rate);
+    if (!rate.take(clock.monotonicMs(), costs[resource])) throw tooManyRequests;
+    if (method !== 'GET') throw new Refusal(405, 'MethodNotAllowed', 'only GET is served');
+    if (resource === 'other') throw new Refusal(404, 'NotFound', 'there is nothing at this path');
+  }
+
+  async #answer(response: ServerResponse, resource: ReadResource, search: string): Promise<void> {
+    const caller = await this.#authenticate(response);
+    // INVARIANT: only authenticated callers count, or anybody could exhaust the shared rate limit.
+    if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource])) throw tooManyRequests;
+    const query = parseReadQuery(resource, search);
+    await this.#authorizer.authorize(caller, query);
+    if (response.destroyed) return;
+    if (query.verb === 'watch') return this.#watch(response, query, caller);
+
+    const list = listOf(this.#context, query, this.#tokens);
+    // A stalled reader would keep the page in memory.
+    response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
+    this.#send(response, resource, 200, list);
+  }
+
+  /** Node would silently use the first of several `Authorization` headers. Such a request is suspicious, and is refused. */
+  #authenticate({ req: request }: ServerResponse): Promise<Caller> {
+    const headers = request.headersDistinct['authorization'] ?? [];
+    return this.#authorizer.authenticate(headers.length === 1 ? headers[0] : undefined);
+  }
+
+  async #watch(response: ServerResponse, query: ReadQuery, { user, expiresMs }: Caller): Promise<void> {
+    const { limits, metrics } = this.#context;
+    const own = [...this.#streams.values()].filter((name) => name === user.username).length;
+    if (this.#closed) throw unavailable;
+    if (this.#streams.size >= limits.streamsMax || own >= limits.streamsPerUserMax) throw tooManyRequests;
+
+    response.writeHead(200, { 'Content-Type': 'application/jsonl', ...commonHeaders }).flushHeaders();
+    metrics.requests.inc({ resource: query.resource, code: '200' });
+    const reauthorize = async () => this.#authorizer.authorize(await this.#authenticate(response), query);
+    const stream = new RejectionStream(this.#context, response, { ...query, expiresMs, reauthorize });
+    this.#streams.set(stream, user.username);
+    metrics.streams.inc();
+    try {
+      await stream.run();
+    } finally {
+      this.#streams.delete(stream);
+      metrics.streams.dec();
+    }
+  }
+
+  #refuse(response: ServerResponse, resource: Resource, refusal: Refusal): void {
+    const { code, retryAfterSeconds } = refusal;
+    if (code === 401) response.setHeader('WWW-Authenticate', 'Bearer realm="lockwarden"');
+    if (code === 405) response.setHeader('Allow', 'GET');
+    if (retryAfterSeconds !== null) response.setHeader('Retry-After', retryAfterSeconds);
+    this.#send(response, resource, code, refusal.toStatus());
+  }
+
+  #send(response: ServerResponse, resource: Resource, code: number, content: object): void {
+    const body = JSON.stringify(content);
+    const headers = { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) };
+    response.writeHead(code, { ...headers, ...commonHeaders }).end(body);
+    this.#context.metrics.requests.inc({ resource, code: String(code) });
+  }
+}

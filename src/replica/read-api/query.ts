@@ -1,0 +1,80 @@
+/** Parses the query of a request. Pure. Only errors that reveal nothing may be returned before authentication. */
+import { isName } from '../../policy/lint/names.ts';
+import { Refusal } from './refusal.ts';
+
+/** The API group of the virtual resources in RBAC rules. No object of this group exists. */
+export const reviewGroup = 'review.lockwarden.dev';
+export const reviewVersion = `${reviewGroup}/v1`;
+
+export const readResources = ['rejections', 'locks'] as const;
+
+export type ReadResource = (typeof readResources)[number];
+
+export interface ReadQuery {
+  readonly resource: ReadResource;
+  readonly verb: 'list' | 'watch';
+  /** Null: all namespaces. */
+  readonly namespace: string | null;
+  readonly limit: number;
+  /** The encrypted continue token from the previous page. */
+  readonly continueToken: string | null;
+  /** Unix milliseconds. */
+  readonly sinceMs: number | null;
+}
+
+/** LIMIT: a page of 500 usual records is some 350 KiB, of the longest 3 MiB. */
+const limitMax = 500;
+const limitDefault = 100;
+
+/** @throws Refusal */
+export function parseReadQuery(resource: ReadResource, query: string): ReadQuery {
+  const parameters = new URLSearchParams(query);
+  const keys = [...parameters.keys()];
+  const known: readonly string[] = parametersOf[resource];
+  if (keys.some((key) => !known.includes(key))) throw badRequest(`the parameters are ${known.join(', ')}`);
+  if (new Set(keys).size < keys.length) throw badRequest('a parameter can be given only once');
+  const namespace = parameters.get('namespace') ?? '';
+  if (namespace !== '' && !isName(namespace, 'namespace'))
+    throw badRequest('`namespace` is no name of a namespace');
+  const limit = limitOf(parameters.get('limit'));
+  const watch = parameters.get('watch') ?? 'false';
+  if (watch !== 'true' && watch !== 'false') throw badRequest('`watch` is true or false');
+  const sinceMs = sinceOf(parameters.get('since'));
+  const continueToken = parameters.get('continue');
+  if (watch === 'true' && continueToken !== null)
+    throw badRequest('a watch has no pages: leave `continue` out');
+  return {
+    resource,
+    verb: watch === 'true' ? 'watch' : 'list',
+    namespace: namespace === '' ? null : namespace,
+    limit,
+    continueToken: continueToken === '' ? null : continueToken,
+    sinceMs,
+  };
+}
+
+/** The parameters of the query, for each resource. */
+export const parametersOf: Readonly<Record<ReadResource, readonly string[]>> = {
+  rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
+  // No `watch`: clients can watch the Leases directly.
+  locks: ['namespace', 'limit', 'continue'],
+};
+
+/** 0 is what client-go sends for no limit. */
+function limitOf(text: string | null): number {
+  if (text === null || text === '' || text === '0') return limitDefault;
+  if (/^\d{1,4}$/.test(text) && Number(text) >= 1 && Number(text) <= limitMax) return Number(text);
+  throw badRequest(`\`limit\` is a number from 1 to ${limitMax}`);
+}
+
+function sinceOf(text: string | null): number | null {
+  if (text === null) return null;
+  const ms = Date.parse(text);
+  if (/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text) && !Number.isNaN(ms))
+    return ms;
+  throw badRequest('`since` is a time such as 2026-03-01T03:12:03Z (RFC 3339)');
+}
+
+function badRequest(message: string): Refusal {
+  return new Refusal(400, 'BadRequest', message);
+}

@@ -1,0 +1,53 @@
+/** The HTTPS listener of the read API. The API is off unless it is given a port. */
+import type { RequestListener } from 'node:http';
+import type { Metrics } from '../metrics/metrics.ts';
+import { reviewRoot } from '../../stored/names.ts';
+import { HttpsListener } from '../webhook/https.ts';
+import { createRouter } from '../webhook/router.ts';
+import type { ReadContext } from './context.ts';
+import { ReadHandler } from './handler.ts';
+import { readConnectionLimits, readLimits } from './limits.ts';
+import { readResources } from './query.ts';
+import { Refusal } from './refusal.ts';
+
+export interface ReadApiOptions extends Omit<ReadContext, 'limits' | 'metrics'> {
+  readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
+}
+
+/** LIMIT: a request takes milliseconds, unless it is waiting for an unresponsive API server. */
+const graceMs = 2_000;
+
+export class ReadApi extends HttpsListener {
+  readonly #handler: ReadHandler;
+
+  constructor({ metrics, ...options }: ReadApiOptions, limits = readLimits) {
+    const handler = new ReadHandler({ ...options, metrics: metrics.readApi, limits });
+    super({
+      handler: routesOf(handler),
+      limits: readConnectionLimits,
+      metrics: metrics.webhook,
+      errorBody: (code, message) => {
+        metrics.readApi.requests.inc({ resource: 'other', code: String(code) });
+        return new Refusal(code, 'BadRequest', message).toStatus();
+      },
+      flag: '--read-port',
+    });
+    this.#handler = handler;
+  }
+
+  async close(): Promise<void> {
+    this.#handler.closeStreams();
+    await this.drain({ settleMs: 0, graceMs });
+  }
+}
+
+/** Wrong methods and paths go to the handler too, because they count against its rate limits. */
+function routesOf(handler: ReadHandler): RequestListener {
+  return createRouter(
+    (router) => {
+      for (const resource of readResources)
+        router.all(`${reviewRoot}/${resource}`, (_, response) => void handler.serve(response, resource));
+    },
+    (_, response) => void handler.serve(response, 'other'),
+  );
+}

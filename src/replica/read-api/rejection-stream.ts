@@ -1,0 +1,137 @@
+/**
+ * One live stream of rejections: first the existing ones, then each new or updated one. Each line is a JSON object, as in a Kubernetes
+ * watch. The stream respects backpressure, and disconnects a slow reader whose queue is full.
+ */
+import type { Writable } from 'node:stream';
+import type { RecentRejection } from '../../reports/records/recent-rejections.ts';
+import type { ReadContext } from './context.ts';
+import { reviewVersion, type ReadQuery } from './query.ts';
+import { Refusal, unavailable } from './refusal.ts';
+
+/** INVARIANT: the caller is authorized for `namespace`. */
+export interface Subscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
+  /** When the caller's token expires, by the API server's clock. The stream does not outlive it. */
+  readonly expiresMs: number;
+  /** Rejects if the caller may no longer read. */
+  readonly reauthorize: () => Promise<void>;
+}
+
+interface Line {
+  readonly type: 'ADDED' | 'MODIFIED' | 'BOOKMARK' | 'ERROR';
+  readonly object: object;
+}
+
+/** LIMIT: heartbeats and deadlines only need a precision of seconds. */
+const tickMs = 1_000;
+
+export class RejectionStream {
+  readonly #context: ReadContext;
+  readonly #output: Writable;
+  readonly #subscription: Subscription;
+  /** By sequence number, so that a group takes one slot however often it changes. */
+  readonly #queue = new Map<number, Line>();
+  readonly #ended = Promise.withResolvers<undefined>();
+  readonly #endsAt: number;
+  /** Whether the bookmark after the initial rejections has been written. */
+  #caughtUp = false;
+  #state: 'flowing' | 'blocked' | 'ended' = 'flowing';
+  #wroteAt: number;
+  #authorizedAt: number;
+
+  constructor(context: ReadContext, output: Writable, subscription: Subscription) {
+    const now = context.clock.monotonicMs();
+    this.#context = context;
+    this.#output = output;
+    this.#subscription = subscription;
+    this.#endsAt = now + Math.min(context.limits.streamMs, subscription.expiresMs - context.nowMs());
+    this.#wroteAt = now;
+    this.#authorizedAt = now;
+  }
+
+  /** Resolves when the stream has ended. */
+  async run(): Promise<void> {
+    const { recent } = this.#context;
+    const { namespace, sinceMs } = this.#subscription;
+    const { rejections } = recent.list({ namespace, sinceMs, before: null, limit: Infinity });
+    for (const { sequence, record } of rejections.toReversed())
+      this.#queue.set(sequence, { type: 'ADDED', object: record });
+    this.#output.on('close', () => this.#finish());
+    this.#output.on('drain', () => {
+      if (this.#state === 'blocked') this.#state = 'flowing';
+      this.#flush();
+    });
+    this.#flush();
+
+    const unsubscribe = recent.subscribe((rejection, kind) => {
+      if (namespace === null || namespace === rejection.record.namespace) this.#enqueue(rejection, kind);
+    });
+    const timer = setInterval(() => this.#tick(), tickMs).unref();
+    await this.#ended.promise;
+    clearInterval(timer);
+    unsubscribe();
+  }
+
+  /** Ends the stream with `refusal` as its last line. A blocked reader would never get to the end, so it is disconnected. */
+  close(refusal?: Refusal): void {
+    if (this.#state === 'blocked') this.#output.destroy();
+    if (this.#state === 'flowing') {
+      if (refusal !== undefined) this.#write({ type: 'ERROR', object: refusal.toStatus() });
+      this.#output.end();
+    }
+    this.#finish();
+  }
+
+  #enqueue({ sequence, record }: RecentRejection, kind: 'added' | 'modified'): void {
+    // Writes are deferred, so that they do not delay admission reviews.
+    if (this.#queue.size === 0) setImmediate(() => this.#flush());
+    const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
+    this.#queue.set(sequence, { type, object: record });
+    if (this.#queue.size > this.#context.limits.queuedMax) {
+      this.#output.destroy();
+      this.#finish();
+    }
+  }
+
+  #tick(): void {
+    const { clock, limits } = this.#context;
+    const now = clock.monotonicMs();
+    const isStalled = this.#state === 'blocked' && now - this.#wroteAt >= limits.stalledMs;
+    if (isStalled || now >= this.#endsAt) this.close();
+    else if (now - this.#authorizedAt >= limits.reauthorizeMs) {
+      this.#authorizedAt = now;
+      this.#subscription.reauthorize().catch((error: unknown) => {
+        this.close(error instanceof Refusal ? error : unavailable);
+      });
+    }
+    if (now - this.#wroteAt >= limits.heartbeatMs) this.#bookmark();
+  }
+
+  /** Writes queued lines until the reader applies backpressure. */
+  #flush(): void {
+    for (const [sequence, line] of this.#queue) {
+      if (this.#state !== 'flowing') return;
+      this.#queue.delete(sequence);
+      this.#write(line);
+    }
+    if (!this.#caughtUp) this.#bookmark();
+  }
+
+  /** Says that the reader has everything up to now. */
+  #bookmark(): void {
+    if (this.#state !== 'flowing') return;
+    this.#caughtUp = true;
+    const { replica } = this.#context.sources;
+    this.#write({ type: 'BOOKMARK', object: { kind: 'Rejection', apiVersion: reviewVersion, replica } });
+  }
+
+  #write(line: Line): void {
+    this.#wroteAt = this.#context.clock.monotonicMs();
+    if (!this.#output.write(`${JSON.stringify(line)}\n`)) this.#state = 'blocked';
+  }
+
+  #finish(): void {
+    this.#state = 'ended';
+    this.#queue.clear();
+    this.#ended.resolve(undefined);
+  }
+}

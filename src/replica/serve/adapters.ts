@@ -1,0 +1,81 @@
+/** Builds the options of components from other folders, which do not know a replica's context. */
+import { EventRecorder } from '../../api-server/event-recorder.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { olderKindOf } from '../../enforcement/failover/dual-lock.ts';
+import { Failover } from '../../enforcement/failover/failover.ts';
+import { FenceKeeper, type FenceStop } from '../../enforcement/fence/keeper.ts';
+import { unlimitedLabel } from '../../enforcement/fence/limits.ts';
+import { lockViewOf } from '../../enforcement/judge/lock-view.ts';
+import { waiting } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { ReadApi } from '../read-api/read-api.ts';
+import { DecisionReporter, type DecisionReporterOptions } from '../../reports/records/decision-reporter.ts';
+import type { RecentRejections } from '../../reports/records/recent-rejections.ts';
+import type { Context } from './context.ts';
+import type { PolicyChecks } from './policies/policy-checks.ts';
+import { RenewalTracker } from './renewal-tracker.ts';
+
+export function createEventRecorder(context: Context): EventRecorder {
+  return new EventRecorder(context.client, {
+    ...context,
+    instance: context.config.replicaName,
+    onDrop: (cause) => context.metrics.eventsDropped.inc({ cause }),
+  });
+}
+
+function stopOf({ controls }: Context): FenceStop | null {
+  if (controls.isTurnedOff) return 'TurnedOff';
+  return controls.suspension === null ? null : 'Suspended';
+}
+
+/** The tracker of renewals comes with it, because both must agree on which locks may be released early. */
+export function createFailover(context: Context, store: PolicyStore, events: EventRecorder) {
+  const { memories, clock, metrics } = context;
+  const deadHolderFor = (lock: LockRef) =>
+    (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waiting;
+  const isCovered = (lock: LockRef) => deadHolderFor(lock).action !== 'Wait';
+  const renewals = new RenewalTracker({ ...context, isCovered });
+  const failover = new Failover({
+    ...context,
+    renewals,
+    namespace: context.ownNamespace,
+    deadHolderFor,
+    holderPodOf: (lock) => memories.holderPod(lock),
+    olderKindOf: (lock) => olderKindOf(lock, (it) => memories.shown(it, clock.monotonicMs())?.state ?? null),
+    recordEvent: (event) => events.record(event),
+    count: (outcome) => metrics.deadHolders.inc({ outcome }),
+  });
+  memories.onShown((lock, before, after) => renewals.shown(lock, before, after));
+  renewals.onChange(({ tracked, before }) => failover.changed(tracked, before));
+  return { renewals, failover };
+}
+
+export function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyChecks): FenceKeeper {
+  return new FenceKeeper({
+    ...context,
+    nowMs: () => context.serverTime.atLeastMs,
+    holderOf: (fence) => checks.holderOf(fence),
+    isUnlimited: (namespace) =>
+      store.labelsOf(context.ownNamespace)[unlimitedLabel(namespace)] === 'unlimited',
+    stops: { namespace: context.ownNamespace, current: () => stopOf(context) },
+    synced: context.sync.done,
+  });
+}
+
+type Outputs = Pick<DecisionReporterOptions, 'policies' | 'recent' | 'events' | 'summary'>;
+
+export function createReporter(context: Context, outputs: Outputs): DecisionReporter {
+  const [instance, dropped] = [context.config.replicaName, context.metrics.reviewsDropped];
+  return new DecisionReporter({ ...context, ...outputs, instance, dropped, log: context.logger });
+}
+
+export function createReadApi(context: Context, store: PolicyStore, recent: RecentRejections): ReadApi {
+  const { config, memories, clock, logger: log } = context;
+  const viewOf = (lock: LockRef) => {
+    const at = clock.monotonicMs();
+    const [stored, now] = [memories.shown(lock, at), memories.serverTimeAt(at)];
+    return stored && lockViewOf({ lock, ...stored, effective: store.effectiveFor(lock) }, now);
+  };
+  const sources = { replica: config.replicaName, locks: () => memories.locks(), viewOf };
+  return new ReadApi({ ...context, recent, sources, log });
+}

@@ -1,0 +1,185 @@
+/**
+ * Checks outcomes: reports a stored write that ended a live lease, unless a replica has allowed it.
+ *
+ * Only one replica is asked about a write, so each publishes what it has allowed and what it has not (`stored/bypasses.ts`). The answer to
+ * a patch has the lists of all. The first replica to claim a bypass there reports it.
+ */
+import { abortAfter, repeat } from '../../../api-server/ports.ts';
+import { endsOthersLease } from '../../../core/decide.ts';
+import type { Decision } from '../../../core/decision.ts';
+import { podOf } from '../../../core/identity.ts';
+import { describeLock, type LockRef, type LockState, type LockWrite } from '../../../core/lock.ts';
+import { hasPodName } from '../../../core/pod-names.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import type { Stored } from '../../../core/stored.ts';
+import { earlyEndOf, shownEnding } from '../../../reports/diagnosis/early-end.ts';
+import { stampOf, type Arrival } from '../../../reports/diagnosis/watched-write.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import { bypassSchema, type Bypass } from '../../../reports/records/bypass.ts';
+import { BypassLists, compareMs } from '../../../stored/bypass-lists.ts';
+import { bypassesName, outdatedBypassKeys, readBypassEntries, writeKeyOf } from '../../../stored/bypasses.ts';
+import type { ProtectionReport } from '../canary/protection-report.ts';
+import type { Roster } from '../certificates/roster.ts';
+import type { Context } from '../context.ts';
+import { Publisher } from '../publisher.ts';
+
+export interface BypassSources {
+  readonly store: Pick<PolicyStore, 'effectiveFor'>;
+  readonly protection: Pick<ProtectionReport, 'guard'>;
+  readonly roster: Pick<Roster, 'living' | 'unheard'>;
+  readonly report: (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
+}
+
+/** The installation at one moment. A write is compared with the state at its own time, however late it is read. */
+interface Snapshot {
+  /** On the monotonic clock. */
+  readonly at: number;
+  readonly isReady: boolean;
+  readonly covers: (lock: LockRef) => boolean;
+  readonly replicas: readonly string[];
+}
+
+/** LIMIT: replicas and API servers learn of a new configuration, a new policy or a resume within a few seconds. */
+const settleMs = 10_000;
+/** LIMIT: three minutes of snapshots. A watch that shows nothing for 150 s is replaced by a list. */
+const snapshotsMax = 180;
+/** LIMIT: a deleted or damaged ConfigMap hides a bypass from `status` for about this long. */
+const repairMs = 10_000;
+/** LIMIT: the API server waits this long for an answer. */
+const callMs = 2_000;
+/** LIMIT: the whole shutdown has only a few seconds. */
+const lastWriteMs = 1_000;
+
+export class BypassCheck extends Publisher {
+  readonly #sources: BypassSources;
+  readonly #lists: BypassLists;
+  readonly #stopping = new AbortController();
+  #snapshots: readonly Snapshot[] = [];
+
+  constructor(context: Context, sources: BypassSources) {
+    super(context, {
+      name: bypassesName,
+      check: (signal) => this.#compare(signal),
+      onError: (error, retryInMs) =>
+        context.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
+      outdatedIn: (configMap) => outdatedBypassKeys(configMap, context.nowMs()),
+      backoff: { baseMs: compareMs, capMs: 2 * compareMs },
+    });
+    this.#sources = sources;
+    this.#lists = new BypassLists(context.config.replicaName);
+  }
+
+  override start(): void {
+    super.start();
+    void repeat(() => this.#takeSnapshot(), 1_000, this.context.sleep, this.#stopping.signal);
+  }
+
+  /** Publishes the last allowed writes, which the other replicas would otherwise doubt. */
+  override async stop(): Promise<void> {
+    this.#stopping.abort();
+    await super.stop();
+    if (this.#lists.isBusy)
+      await this.#publish(abortAfter(lastWriteMs, this.context.sleep)).catch(() => false);
+  }
+
+  decided(write: LockWrite, decision: Decision): void {
+    const { lock, before, after, dryRun } = write;
+    const isRoutine = ['renew', 'unchanged', 'unheld'].includes(decision.transition);
+    if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
+    const { serverTime, isStandalone } = this.context;
+    const key = writeKeyOf(lock, before, after);
+    // The API server has stored the write without waiting for this answer.
+    if (this.#lists.isOpen(key) && endsOthersLease(write, decision)) return;
+    if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
+    this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
+    this.wake();
+  }
+
+  /** Takes a watch event before the memory does. `state` is the object's last one if it `isDeleted`. */
+  event(lock: LockRef, before: Stored | null, state: LockState, isDeleted: boolean): void {
+    const [after, arrival] = [isDeleted ? null : state, this.#arrival()];
+    const ending = before?.holder == null ? shownEnding(this.context.memories.memoryOf(lock), arrival) : null;
+    const end = earlyEndOf({ before, after, ending }, arrival);
+    const settings = end && this.#sources.store.effectiveFor(lock)?.settings;
+    if (end === null || settings == null) return;
+    const isRefused = settings.enforcement.PrematureTakeover === 'Deny' && end.leftMs > settings.toleranceMs;
+    const writtenAt = arrival.at - (arrival.serverMs - end.atMs);
+    const newHolder = recordOf(after)?.holder ?? null;
+    this.#lists.stored({
+      id: `${state.uid.slice(0, 8)}@${state.version}`,
+      key: writeKeyOf(lock, before?.state ?? null, after),
+      uid: state.uid,
+      bypass: bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder }),
+      seenAt: arrival.at,
+      isTheft: end.isForeign && isRefused,
+      judges: () => this.#judgesOf(lock, writtenAt, end.isForeign),
+    });
+    this.wake();
+  }
+
+  /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
+  recentOf(lock: string): readonly Bypass[] | null {
+    return this.#lists.recentOf(lock, this.context.clock.monotonicMs());
+  }
+
+  /** Only the replica that judged a release knows who made it. Its report has arrived once `recentOf` no longer returns null. */
+  wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
+    return this.#lists.wasReleasedByStranger(lock, holder, atMs);
+  }
+
+  #arrival(): Arrival {
+    const { clock, memories, serverTime } = this.context;
+    const at = clock.monotonicMs();
+    return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: serverTime.estimateMs };
+  }
+
+  /** A replica that has stood still judges writes that were stored long before. Only the holder's own are certain to have been right. */
+  #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
+    const { waitedMs, serverMs } = this.#arrival();
+    const [stamp, pod] = [stampOf(before, after), podOf(requester)];
+    if (waitedMs === 0 || (pod !== null && hasPodName(recordOf(before)?.holder ?? '', pod.name)))
+      return false;
+    const writtenMs = stamp ?? recordOf(after)?.renewTime?.at;
+    // A deletion has no time, so its review may also have come just now.
+    if (writtenMs == null) return expiry.verdict === 'expired';
+    return expiry.verdict !== 'live' && serverMs - writtenMs > callMs;
+  }
+
+  #takeSnapshot(): void {
+    const { clock, readiness, sync } = this.context;
+    const { protection, roster } = this.#sources;
+    // A replica that starts does not know the configuration yet.
+    const guard = sync.isDone ? protection.guard : null;
+    const covers = (lock: LockRef) => !guard || (!guard.isSuspended && guard.failurePolicyFor(lock) !== null);
+    // A replica that cannot reach the API server may still be called by it.
+    const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
+    const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
+    this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
+  }
+
+  /** The replicas that may have been asked about a write. Null if none had to be. Handovers pass unjudged while lockwarden starts or stops. */
+  #judgesOf(lock: LockRef, writtenAt: number, isForeign: boolean): readonly string[] | null {
+    const first = this.#snapshots.findLastIndex(({ at }) => at <= writtenAt - settleMs);
+    const since = this.#snapshots.slice(Math.max(0, first));
+    const isExpected = since.every(({ covers, isReady }) => covers(lock) && (isReady || isForeign));
+    return isExpected ? [...new Set(since.flatMap(({ replicas }) => replicas))] : null;
+  }
+
+  /** @throws KubeError */
+  async #compare(signal: AbortSignal): Promise<number> {
+    if (!(await this.#publish(signal))) return this.#lists.isBusy ? compareMs : Infinity;
+    if (this.#lists.hasClaims) await this.#publish(signal);
+    await this.context.sleep(compareMs, signal);
+    return this.#lists.isBusy ? 0 : repairMs;
+  }
+
+  /** Resolves to false if there was nothing to write. @throws KubeError */
+  async #publish(signal: AbortSignal): Promise<boolean> {
+    const own = this.#lists.entry(Math.floor(this.context.nowMs()), this.context.clock.monotonicMs());
+    if (own === null) return false;
+    const entries = readBypassEntries(await this.write(own, signal));
+    for (const each of this.#lists.compare(entries)) this.#sources.report(each.bypass, each);
+    return true;
+  }
+}

@@ -1,0 +1,101 @@
+/** Reports the replica's view of its API servers in the log, the metrics and `/readyz`. */
+import { monotonicMs } from '../../../core/time.ts';
+import { isConclusive, remedies, remedyFor, type CanaryFailure } from '../../../stored/canary-outcome.ts';
+import type { Context } from '../context.ts';
+import { isBehind, labelOf, provenMs, reportOf } from './findings.ts';
+import { emptyView, type Answer, type Server, type View } from './view.ts';
+
+/** LIMIT: an API server loads a new registration within a second, so early failures are normal. Well below the promised ten seconds. */
+const settleMs = 4_000;
+/** LIMIT: if the cause keeps changing, it is logged every half minute, not for every probe. */
+const otherCauseMs = 30_000;
+
+type Outputs = Pick<Context, 'logger' | 'metrics' | 'readiness'>;
+
+export class Announcer {
+  readonly #outputs: Outputs;
+  #view = emptyView;
+  #report = reportOf(emptyView);
+  #firstProbeAt = Infinity;
+  /** The last failure that was logged since the last proof. */
+  #logged: { readonly cause: string; readonly at: number } | null = null;
+
+  constructor(outputs: Outputs) {
+    const { canary, apiServers, watch } = outputs.metrics;
+    this.#outputs = outputs;
+    outputs.readiness.setDetail('canary', false, 'not proven yet');
+    canary.lastProof.follow(() =>
+      this.#view.provenAt > -Infinity ? monotonicMs(this.#view.provenAt) : null,
+    );
+    for (const state of ['proven', 'uncalled', 'unknown'] as const)
+      apiServers.count.follow(() => this.#view.latest && this.#counts[state], { state });
+    apiServers.clockSkewSeconds.follow(() => (this.#report.clockSkewMs?.min ?? 0) / 1000);
+    watch.stale.follow(() => Number(isBehind(this.#view)), { kind: 'Lease' });
+  }
+
+  /** @param answer the sample that has led to `view`, if that was an answer */
+  show(view: View, answer?: Answer): void {
+    const { attempts } = this.#outputs.metrics.canary;
+    if (answer !== undefined && answer.outcome !== 'met') {
+      const { outcome, sentAt, at } = answer;
+      this.#firstProbeAt = Math.min(this.#firstProbeAt, sentAt);
+      attempts.inc({ outcome: outcome === 'proven' ? outcome : outcome.cause });
+      if (outcome === 'proven') this.#proven(answer);
+      else if (view.latest === answer) this.#failed(outcome, at);
+    }
+    this.#view = view;
+    this.#logServers(view);
+  }
+
+  get #counts() {
+    const { count, proven, uncalled } = this.#report;
+    return { proven, uncalled: uncalled.length, unknown: Math.max(0, count - proven - uncalled.length) };
+  }
+
+  #proven({ sentAt, at }: Answer): void {
+    const { metrics, readiness, logger } = this.#outputs;
+    const unprovenForMs = Math.round(at - this.#view.provenAt);
+    metrics.canary.proven.set(1);
+    metrics.canary.durationSeconds.observe((at - sentAt) / 1000);
+    readiness.setDetail('canary', true, 'ok');
+    if (unprovenForMs === Infinity) logger.info({}, 'canary proven');
+    else if (this.#logged !== null) logger.info({ unprovenForMs }, 'canary proven');
+    this.#logged = null;
+  }
+
+  #failed({ cause, detail }: CanaryFailure, at: number): void {
+    const { metrics, readiness, logger } = this.#outputs;
+    metrics.canary.proven.set(0);
+    readiness.setDetail('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
+    // `notPossible` does not depend on API servers loading the registration.
+    const isEarly =
+      this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
+    if (isEarly || this.#logged?.cause === cause || at - (this.#logged?.at ?? -Infinity) < otherCauseMs)
+      return;
+    this.#logged = { cause, at };
+    // Only a warning if no probe was possible, because the webhook may still work.
+    const level = isConclusive({ cause, detail }) ? 'error' : 'warn';
+    logger[level]({ cause, remedy: remedies[cause], detail }, 'canary not proven');
+  }
+
+  #logServers(view: View): void {
+    const { logger } = this.#outputs;
+    const before = this.#report;
+    this.#report = reportOf(view);
+    const { uncalled, clockSkewMs, count, proven } = this.#report;
+    const known = before.uncalled.map(({ name }) => name);
+    for (const { name: server, cause } of uncalled.filter(({ name }) => !known.includes(name)))
+      logger.error({ server, cause, remedy: remedyFor(cause) }, 'an API server does not call lockwarden');
+    if (known.length > 0 && uncalled.length === 0)
+      logger.info({ servers: count }, 'no API server fails to call lockwarden');
+    const unproven = labelsOf(view.servers.filter(({ provenAt }) => view.at - provenAt >= provenMs));
+    if (proven > 0 && proven < before.proven && proven + uncalled.length < count)
+      logger.warn({ unproven }, 'an API server is not proven');
+    if ((before.clockSkewMs === null) === (clockSkewMs === null)) return;
+    const fastestFirst = labelsOf(view.servers.toSorted((a, b) => b.offsetMs.min - a.offsetMs.min));
+    if (clockSkewMs === null) logger.info({}, 'clocks of API servers agree');
+    else logger.error({ skewMs: clockSkewMs.min, fastestFirst }, 'clocks of API servers differ');
+  }
+}
+
+const labelsOf = (servers: readonly Server[]): readonly string[] => [...new Set(servers.map(labelOf))];

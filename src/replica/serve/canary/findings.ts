@@ -1,0 +1,53 @@
+/** The conclusions from a view. Pure. */
+import type { ServerReport } from '../../../enforcement/stand-in/server-report.ts';
+import { skewOf } from '../../../stored/canary-path.ts';
+import { isSuspect, roundMs, working, type Server, type View } from './view.ts';
+
+/** LIMIT: as for the heartbeat, one late and one lost probe do not end a proof. */
+export const provenMs = 4 * roundMs;
+/** LIMIT: the event of a write that was read may still be on its way. */
+const graceMs = 2_000;
+
+export const labelOf = ({ address, name }: Pick<Server, 'address' | 'name'>): string => address ?? name ?? '';
+
+export function reportOf(view: View): ServerReport {
+  const { servers, listed, spread, at } = view;
+  // Servers with one name can be counted only if they have addresses of their own.
+  const groups = [...Map.groupBy(servers, ({ name }) => name).values()].flatMap((group) => {
+    const direct = group.filter(({ address }) => address !== null);
+    return direct.length > 1 ? direct.map((each) => [each]) : [group];
+  });
+  const isProven = (group: readonly Server[]): boolean =>
+    group.some((each) => at - each.provenAt < provenMs) && group.every((each) => each.blamed === null);
+  return {
+    count: Math.max(listed.length, groups.length),
+    proven: groups.filter(isProven).length,
+    uncalled: servers.flatMap((each) =>
+      each.blamed === null ? [] : { name: labelOf(each), cause: each.blamed },
+    ),
+    clockSkewMs: spread?.skewMs ?? null,
+    // By then, the watch has had the time to move.
+    isViewStale: isBehind(view, 3 * graceMs),
+  };
+}
+
+/** Whether the watch of Leases is behind what is stored. */
+export function isBehind({ awaited, at }: View, forMs = graceMs): boolean {
+  return awaited !== null && at - awaited.since >= forMs;
+}
+
+/** Whether `Date` headers disagree, and further probes must show if all clocks have stepped, or only one. */
+export function isTimeInDoubt({ servers, spread, at }: View): boolean {
+  const recent = servers.filter(({ metAt }) => at - metAt < 2 * roundMs);
+  return spread === null && skewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
+}
+
+/** Whether some calls fail and others work, and further probes must show if an API server is to blame. */
+export const isBlameInDoubt = (view: View): boolean =>
+  view.servers.some(isSuspect) && working(view).length > 0;
+
+/** The name that all servers share, if none has an address of its own. Any new connection may then lead to a different server. */
+export function commonName({ servers }: View): string | null {
+  const name = servers[0]?.name ?? null;
+  return servers.every((each) => each.name === name && each.address === null) ? name : null;
+}

@@ -1,0 +1,284 @@
+/**
+ * Asks the API servers whether they call lockwarden, what time it is, and whether the watch of Leases is behind
+ * (docs/decisions/0008-canary.md). Each answer changes the view as it arrives, so a slow server cannot delay the heartbeat.
+ */
+import { KubeError } from '../../../api-server/errors.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import type { ObservedObject } from '../../../api-server/observed-object.ts';
+import { moved } from '../../../api-server/watch.ts';
+import { revealsSuspension } from '../../../enforcement/cel/webhook-configuration.ts';
+import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
+import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
+import { worseOf, type ServerReport } from '../../../enforcement/stand-in/server-report.ts';
+import { isConclusive } from '../../../stored/canary-outcome.ts';
+import { CanaryConnection, isFailedCall, proofsToBlame, type Probed } from '../../../stored/canary-path.ts';
+import { KeptCanary } from '../../../stored/canary-kept.ts';
+import { electionName } from '../../../stored/names.ts';
+import type { Context } from '../context.ts';
+import type { WebhookWriter } from '../webhook-writer.ts';
+import { Announcer } from './announcer.ts';
+import {
+  commonName,
+  isBehind,
+  isBlameInDoubt,
+  isTimeInDoubt,
+  labelOf,
+  provenMs,
+  reportOf,
+} from './findings.ts';
+import { addressesIn, watchListedServers } from './listed-servers.ts';
+import { emptyView, next, roundMs, tickMs, working, type Answer, type Sample } from './view.ts';
+
+type Writer = Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
+type Beat = Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'>;
+
+/** LIMIT: the new connections in each of the first rounds, and while a server is missing. */
+const search = { connections: 4, firstRounds: 3 };
+/**
+ * LIMIT: the regular search for new servers. It opens two connections, because with one, a round-robin load balancer could send each
+ * replica to the same server every time.
+ */
+const look = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
+/** LIMIT: the heartbeat is renewed in each round, so after this time a renewal is two seconds overdue. */
+const quietMs = roundMs + 2 * tickMs;
+/** LIMIT: a move costs two requests for each watch. If it does not help, all API servers may be in trouble, so the gap doubles. */
+const moveGapMs = { first: 10_000, max: 80_000 };
+/** LIMIT: the first moves follow each other in every round, because a load balancer may lead back to the one server that lags. */
+const quickMoves = 6;
+
+export class Prober {
+  readonly #context: Context;
+  readonly #writer: Writer;
+  readonly #heartbeat: Beat | null;
+  readonly #canary: KeptCanary;
+  readonly #announcer: Announcer;
+  readonly #listed: ObservedObject;
+  readonly #loop: Loop;
+  readonly #stopping = new AbortController();
+  readonly #connections = new Map<number, CanaryConnection>();
+  readonly #busy = new Map<CanaryConnection, Promise<void>>();
+  #view = emptyView;
+  #opened = 0;
+  #ticks = 0;
+  #isRegistered = false;
+  #isSynced = false;
+  #readAt = -Infinity;
+  /** Since when the latest probe has been a proof. */
+  #provenSince = Infinity;
+  #lastMove = { at: -Infinity, gapMs: 0, count: 0 };
+
+  constructor(context: Context, writer: Writer, heartbeat: Beat | null) {
+    this.#context = context;
+    this.#writer = writer;
+    this.#heartbeat = heartbeat;
+    this.#canary = new KeptCanary(context);
+    this.#announcer = new Announcer(context);
+    this.#listed = watchListedServers(context);
+    const check = () => Promise.resolve(this.#tick());
+    const onError = (error: unknown) => context.logger.error({ err: error }, 'API servers not surveyed');
+    this.#loop = new Loop({ check, onError, sleep: context.sleep });
+  }
+
+  /** The findings of this replica about the API servers, or those of another if they are worse. */
+  get servers(): ServerReport | null {
+    return worseOf(this.#report, this.#heartbeat?.report ?? null);
+  }
+
+  /** Whether the last probe was a proof, and no API server is known to fail; null if none could be made. */
+  get isProven(): boolean | null {
+    const outcome = this.#view.latest?.outcome;
+    if (this.servers?.uncalled.length || (typeof outcome === 'object' && isConclusive(outcome))) return false;
+    return outcome === 'proven' || null;
+  }
+
+  /** Until the webhook is registered, it asks only for the time. */
+  start(): void {
+    void this.#context.sync.done.then(() => (this.#isSynced = true));
+    void this.#writer.registered.then(() => {
+      if (this.#stopping.signal.aborted) return;
+      [this.#isRegistered, this.#ticks] = [true, 0];
+      this.#listed.start();
+      this.#loop.wake();
+    });
+    this.#loop.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all([this.#loop.stop(), this.#listed.stop(), ...this.#busy.values()]);
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  /** Null while no API server is proven. The heartbeat then runs out by itself. */
+  get #report(): ServerReport | null {
+    const { at, provenAt, servers } = this.#view;
+    return at - provenAt < provenMs && servers.length > 0 ? reportOf(this.#view) : null;
+  }
+
+  #tick(): number {
+    const { config, memories, clock } = this.#context;
+    const at = clock.monotonicMs();
+    const name = config.standIn ? heartbeatLeaseName : electionName;
+    const shown =
+      memories.shown({ kind: 'Lease', namespace: config.namespace, name }, at)?.state.version ?? 0;
+    const listedBefore = this.#view.listed;
+    this.#apply({ kind: 'tick', at, listed: addressesIn(this.#listed.object), shown });
+    for (const [id, connection] of this.#connections)
+      if (!this.#busy.has(connection) && !this.#isKept(id) && this.#connections.delete(id))
+        connection.close();
+    const { outcome, at: answeredAt = 0 } = this.#view.latest ?? {};
+    const failure = typeof outcome === 'object' ? outcome : null;
+    if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return tickMs;
+    const round = (this.#ticks++ * tickMs) / roundMs;
+    // An API server that is in trouble gets no more probes than a healthy one.
+    const isInDoubt = failure === null ? this.#heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
+    if (Number.isInteger(round) || isBlameInDoubt(this.#view) || isTimeInDoubt(this.#view)) this.#probeAll();
+    else if (isInDoubt === true && reportOf(this.#view).uncalled.length === 0) this.#probe(this.#open());
+    if (!this.#isRegistered) return tickMs;
+    this.#lookForServers(round, listedBefore);
+    if (this.#isSynced && (config.standIn || config.election !== null)) this.#checkWatch(name);
+    return tickMs;
+  }
+
+  /** A connection on which a probe has failed is kept, so the finding does not depend on the load balancer's next choice. */
+  #probeAll(): void {
+    const { servers } = this.#view;
+    const hasOneName = commonName(this.#view) !== null;
+    if (hasOneName || working(this.#view).length === 0) this.#probe(this.#open());
+    if (hasOneName && servers.length === 1) return;
+    for (const { connection } of servers) if (connection !== null) this.#probe(connection);
+  }
+
+  #lookForServers(round: number, listedBefore: readonly string[]): void {
+    const view = this.#view;
+    const isDue = round % (commonName(view) === null ? look.everyRounds : look.everyRoundsWithOneName) === 0;
+    for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
+      if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
+    // While no API server works, more connections would only add to their load.
+    if (!Number.isInteger(round) || (round > 0 && working(view).length === 0)) return;
+    const { count = 0, clockSkewMs = null } = this.#heartbeat?.report ?? {};
+    const isMissing =
+      view.servers.some(({ connection }) => connection === null) ||
+      count > reportOf(view).count ||
+      (clockSkewMs !== null && view.spread === null);
+    const { connections } =
+      isMissing || round < search.firstRounds ? search : isDue ? look : { connections: 0 };
+    for (let opened = 0; opened < connections; opened += 1) this.#meet(this.#open());
+  }
+
+  /** An API server without etcd still sends bookmarks, so a watch cannot tell by itself. But it must show lockwarden's own renewals. */
+  #checkWatch(name: string): void {
+    const { at, shown } = this.#view;
+    if (isBehind(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
+    if (at - Math.max(shown.since, this.#readAt - tickMs / 2) < quietMs - 1) return;
+    this.#readAt = at;
+    this.#use(this.#open(), async (connection) => {
+      const stored = await connection.versionOf(name).catch((error: unknown) => {
+        this.#context.logger.error({ err: error }, 'watches not checked');
+        return null;
+      });
+      if (stored !== null) this.#apply({ kind: 'read', at: this.#context.clock.monotonicMs(), stored });
+    });
+  }
+
+  #meet(id: number): void {
+    this.#use(id, async (connection) => {
+      this.#take(id, await connection.meet());
+      if (this.#isRegistered && this.#isKept(id)) await this.#probeOn(id, connection);
+    });
+  }
+
+  #probe(id: number): void {
+    if (this.#isRegistered) this.#use(id, (connection) => this.#probeOn(id, connection));
+    else this.#meet(id);
+  }
+
+  /** While another server is under suspicion, the first that works is probed again at once. */
+  async #probeOn(id: number, connection: CanaryConnection): Promise<void> {
+    const { controls } = this.#context;
+    for (let probes = 0; probes < proofsToBlame; probes += 1) {
+      const asksSuspension = controls.suspension === null && revealsSuspension(this.#writer.configuration);
+      const attempt = this.#canary.attempt({
+        asksSuspension,
+        mayRenew: this.#view.spread === null || this.isProven !== true,
+      });
+      this.#take(id, await connection.probe(attempt, commonName(this.#view)));
+      const [first] = working(this.#view);
+      if (!isBlameInDoubt(this.#view) || first?.connection !== id || first.proofs >= proofsToBlame) return;
+    }
+  }
+
+  #take(connection: number, probed: Probed): void {
+    this.#stopping.signal.throwIfAborted();
+    const { serverTime, controls } = this.#context;
+    const { outcome, offsetMs, date, sentAt, at } = probed;
+    const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
+    const answer: Answer = { ...probed, kind: 'answer', connection };
+    this.#apply(answer);
+    const isTimeKnown = !isTimeInDoubt(this.#view);
+    if (date !== null && isTimeKnown) serverTime.sampled(date);
+    if (outcome === 'met') return;
+    this.#heartbeat?.surveyed(this.#report);
+    if (outcome === 'proven') {
+      this.#provenSince = Math.min(this.#provenSince, at);
+      if (probed.isUnsuspended === true) controls.unsuspendedAt = at;
+      if (offsetMs !== null && isTimeKnown)
+        this.#heartbeat?.proven({ sentAt, serverAt: sentAt + offsetMs.min });
+      return;
+    }
+    if (this.#view.latest === answer) this.#provenSince = Infinity;
+    if (isFailedCall(outcome) && !this.servers?.uncalled.length) this.#heartbeat?.failed(sentAt);
+    if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
+      this.#writer.recheck();
+    // Each watch has its own connection, so any of them may be with that server.
+    const isAlone = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
+    if (outcome.isStalled === true && isAlone && !(typeof before === 'object' && before.isStalled))
+      this.#moveWatches(`the API server ${labelOf(answer)} does not answer`);
+  }
+
+  #apply(sample: Sample): void {
+    this.#view = next(this.#view, sample);
+    this.#context.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
+    this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
+  }
+
+  #moveWatches(reason: string): void {
+    const { client, metrics, logger } = this.#context;
+    const [{ at, servers }, last] = [this.#view, this.#lastMove];
+    if (at - last.at < last.gapMs) return;
+    const count = at - last.at < 2 * last.gapMs + moveGapMs.first ? last.count + 1 : 1;
+    const isQuick = isBehind(this.#view) && servers.length > 1 && count <= quickMoves;
+    const gapMs = Math.min(Math.max(count > 1 ? 2 * last.gapMs : 0, moveGapMs.first), moveGapMs.max);
+    this.#lastMove = { at, gapMs: isQuick ? roundMs - 1 : gapMs, count };
+    metrics.watch.moves.inc();
+    logger.warn({ reason }, 'watches moved to new connections');
+    // After a timeout, the memory of locks is not used until its watch is back. A mere suspicion should not cost that.
+    client.reconnect?.(
+      new KubeError(isBehind(this.#view) ? 'timeout' : 'unreachable', reason, { reason: moved }),
+    );
+  }
+
+  #open(address: string | null = null): number {
+    const { client, clock, config } = this.#context;
+    const options = { clock, namespace: config.namespace, address, signal: this.#stopping.signal };
+    this.#connections.set(this.#opened, new CanaryConnection(client, options));
+    return this.#opened++;
+  }
+
+  #isKept(id: number): boolean {
+    return this.#view.servers.some(({ connection }) => connection === id);
+  }
+
+  /** Does nothing if the connection is busy, because a second request would open another. */
+  #use(id: number, work: (connection: CanaryConnection) => Promise<void>): void {
+    const connection = this.#connections.get(id);
+    if (connection === undefined || this.#busy.has(connection)) return;
+    const done = work(connection).catch((error: unknown) => this.#logDefect(error));
+    this.#busy.set(connection, done);
+    void done.then(() => this.#busy.delete(connection));
+  }
+
+  #logDefect(error: unknown): void {
+    if (!this.#stopping.signal.aborted) this.#context.logger.error({ err: error }, 'canary failed');
+  }
+}

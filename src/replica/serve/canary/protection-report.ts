@@ -1,0 +1,180 @@
+/** The state of protection as this replica sees it. The leader also counts the locks in each state, for the metrics. */
+import { Loop } from '../../../api-server/loop.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import type { Settings } from '../../../core/settings.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import type { Stored } from '../../../core/stored.ts';
+import type { LeaderTask } from '../../../election/leader-task.ts';
+import type { Term } from '../../../election/term.ts';
+import {
+  noLocks,
+  protectionOrder,
+  dependsOnHolder,
+  protectionOf,
+  protectionWhileDown,
+  withoutLease,
+  type Guard,
+  type Protection,
+  type ProtectionCounts,
+  type ProtectionWhileDown,
+} from '../../../enforcement/judge/protection.ts';
+import type { Target } from '../../../enforcement/judge/thefts.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import { guardOf } from '../../../enforcement/stand-in/guard.ts';
+import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
+import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
+import type { Prober } from './prober.ts';
+import type { Roster } from '../certificates/roster.ts';
+import type { Context } from '../context.ts';
+import type { Holders } from '../facts/holders.ts';
+import { Pacer } from '../../../api-server/pacer.ts';
+import type { WebhookWriter } from '../webhook-writer.ts';
+
+interface Sources {
+  readonly store: PolicyStore;
+  readonly holders: Pick<Holders, 'holdingOf'>;
+  readonly roster: Pick<Roster, 'living'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
+  readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
+  readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
+  readonly canary: Pick<Prober, 'isProven' | 'servers'>;
+}
+
+/** LIMIT: gauges are scraped every fifteen seconds or so. */
+const intervalMs = 5_000;
+/**
+ * LIMIT: some changes trigger no new count: a lease runs out, a holder's pod is found, or the configuration is edited. They show within
+ * this time.
+ */
+const recountMs = 60_000;
+/**
+ * LIMIT: changes of policies wake the count up to ten times a second. A lock takes about 20 us, so with this rest the counts take a
+ * twentieth of the leader's time.
+ */
+const restMsPerLock = 0.4;
+
+export class ProtectionReport implements LeaderTask {
+  readonly #context: Context;
+  readonly #sources: Sources;
+  /** Null unless this replica leads. */
+  #counts: ProtectionCounts | null = null;
+  /** The inputs of the last count. Null if a lock has changed since. */
+  #counted: string | null = null;
+  #loop: Loop | null = null;
+
+  constructor(context: Context, sources: Sources) {
+    this.#context = context;
+    this.#sources = sources;
+    for (const state of protectionOrder)
+      context.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
+  }
+
+  get guard(): Guard {
+    const { config, failures } = this.#context;
+    // A thief can try again until its write reaches the replica that fails.
+    const others = this.#sources.roster.living().filter(({ name }) => name !== config.replicaName);
+    return {
+      ...guardOf(this.#facts()),
+      failures: [...failures.current, ...others.flatMap((each) => each.failures ?? [])],
+    };
+  }
+
+  /** The protection of a lock now, and while lockwarden is down. */
+  of(
+    lock: LockRef,
+    guard = this.guard,
+  ): { readonly now: Protection; readonly whileDown: ProtectionWhileDown } {
+    const [target, settings] = this.#targetOf(lock, guard);
+    return {
+      now: this.#protectionOf(guard, target, settings),
+      whileDown: protectionWhileDown(guard, target, settings),
+    };
+  }
+
+  #protectionOf(guard: Guard, target: Target, settings: Settings | null): Protection {
+    const { lock, memory } = target;
+    const protection = protectionOf(guard, target, settings);
+    const isLeaseless =
+      memory.stored?.holder === null && this.#context.memories.entryOf(lock)?.notes?.isLeaseless === true;
+    return isLeaseless && settings !== null ? withoutLease(lock, protection) : protection;
+  }
+
+  #targetOf(lock: LockRef, guard: Guard): [Target, Settings | null] {
+    const { memories, clock } = this.#context;
+    const { store, holders } = this.#sources;
+    const settings = store.effectiveFor(lock)?.settings ?? null;
+    const needsHolder =
+      settings !== null && [settings, guard.standInFor(lock) ?? settings].some(dependsOnHolder);
+    const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
+    const now = memories.serverTimeAt(clock.monotonicMs());
+    return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
+  }
+
+  /** Renewals change no state, so they cause no count. */
+  shown(before: Stored | null, after: Stored | null): void {
+    const [was, is] = [recordOf(before?.state ?? null), recordOf(after?.state ?? null)];
+    const isSame =
+      before !== null &&
+      after !== null &&
+      was?.holder === is?.holder &&
+      was?.leaseDurationMs === is?.leaseDurationMs &&
+      (before.state.stamps.count === 0) === (after.state.stamps.count === 0);
+    if (!isSame) this.#counted = null;
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    const { logger, sleep } = this.#context;
+    this.#counted = null;
+    this.#loop = new Loop({
+      check: (signal) => this.#count(signal),
+      onError: (error) => logger.error({ err: error }, 'locks not counted'),
+      sleep,
+    });
+    await this.#loop.run(term.signal);
+    this.#counts = null;
+  }
+
+  #facts() {
+    const { controls, serverTime } = this.#context;
+    const { webhookWriter, standInKeeper, heartbeat, canary, store } = this.#sources;
+    return {
+      configuration: webhookWriter.configuration,
+      heartbeat: heartbeat?.record ?? null,
+      isIntermittent: heartbeat?.isIntermittent === true,
+      isProven: canary.isProven,
+      servers: canary.servers,
+      isSuspended: controls.suspension !== null,
+      standIn: standInKeeper.activeScope,
+      store,
+      nowMs: serverTime.estimateMs,
+    };
+  }
+
+  async #count(signal: AbortSignal): Promise<number> {
+    const { memories, clock, sleep } = this.#context;
+    const { guard } = this;
+    // The stand-in matters only while the webhook is not called, and may wake at any time then.
+    const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
+    const failing = guard.failures?.map(({ task }) => task).join();
+    const inputs =
+      guard.webhook === 'called'
+        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period} ${failing}`
+        : null;
+    if (inputs !== null && inputs === this.#counted) return intervalMs;
+    this.#counted = inputs;
+    const counts = noLocks();
+    let seen = 0;
+    await new Pacer(this.#context, signal).forEach(memories.locks(), (lock) => {
+      seen += 1;
+      counts[this.#protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
+    });
+    this.#counts = counts;
+    const restMs = Math.floor(restMsPerLock * seen);
+    if (restMs > 0) await sleep(restMs, signal);
+    return Math.max(0, intervalMs - restMs);
+  }
+}

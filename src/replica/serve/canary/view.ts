@@ -1,0 +1,218 @@
+/**
+ * A replica's view of its API servers, and the one function that changes it. Pure.
+ *
+ * The view lists connections and not names, because some providers give all their API servers one name. Two connections count as one
+ * server unless their names, their clocks or their outcomes differ.
+ */
+import type { ResourceVersion } from '../../../core/resource-version.ts';
+import { hull, intersect, type Interval } from '../../../core/time.ts';
+import type { CanaryFailure } from '../../../stored/canary-outcome.ts';
+import {
+  failuresToBlame,
+  isFailedCall,
+  proofsToBlame,
+  skewOf,
+  type Probed,
+} from '../../../stored/canary-path.ts';
+import { serversMax } from './listed-servers.ts';
+
+/** The result of a probe or a greeting. All times are on the monotonic clock. */
+export interface Answer extends Pick<Probed, 'address' | 'name' | 'offsetMs' | 'outcome'> {
+  readonly kind: 'answer';
+  readonly connection: number;
+  readonly sentAt: number;
+  readonly at: number;
+}
+
+/** `shown` and `stored` are versions of a Lease that lockwarden renews: in the watch, and in etcd. */
+export type Sample =
+  | Answer
+  | {
+      readonly kind: 'tick';
+      readonly at: number;
+      readonly listed: readonly string[];
+      readonly shown: ResourceVersion;
+    }
+  | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
+
+export interface Server extends Pick<Answer, 'address' | 'name' | 'outcome'> {
+  /** Null: its connection now leads to another server. */
+  readonly connection: number | null;
+  readonly offsetMs: Interval;
+  /** Its clock has had this offset from `steadyAt` to `metAt`. */
+  readonly steadyAt: number;
+  readonly metAt: number;
+  readonly provenAt: number;
+  /** `proofs` counts its successful probes in a row since any server began to fail. `wellAt` is its first success after a failure. */
+  readonly proofs: number;
+  readonly wellAt: number;
+  /** The failed calls since its last proof. */
+  readonly failures: number;
+  /** Why it does not call the webhook, once that is confirmed. */
+  readonly blamed: CanaryFailure['cause'] | null;
+}
+
+export interface View {
+  readonly at: number;
+  readonly listed: readonly string[];
+  readonly servers: readonly Server[];
+  /** The latest probe, apart from failures that concern only one API server. */
+  readonly latest: Answer | null;
+  readonly provenAt: number;
+  /** The offsets of all clocks and their difference, while that exceeds the tolerance. */
+  readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
+  readonly shown: { readonly version: ResourceVersion; readonly since: number };
+  /** A stored version that the watch has not shown yet. */
+  readonly awaited: View['shown'] | null;
+}
+
+/**
+ * LIMIT: a suspension must take effect within three seconds, so a round of three ticks is shorter. `Date` headers have whole seconds, so
+ * probes at changing fractions of a second narrow the estimate of a server's clock.
+ */
+export const tickMs = 937;
+export const roundMs = 3 * tickMs;
+/** LIMIT: 48 new connections look for a lost server. A load balancer that chooses at random among five misses it once in 45,000 times. */
+const forgetMs = 12 * roundMs;
+/** LIMIT: NTP slews a clock by 500 ppm at most. */
+const driftMax = 0.0005;
+
+export const emptyView: View = {
+  at: 0,
+  listed: [],
+  servers: [],
+  latest: null,
+  provenAt: -Infinity,
+  spread: null,
+  shown: { version: -1, since: 0 },
+  awaited: null,
+};
+
+export function next(before: View, sample: Sample): View {
+  const { at } = sample;
+  const view = { ...before, at };
+  if (sample.kind === 'answer') return withSpread(afterAnswer(view, sample));
+  const { shown, awaited } = view;
+  if (sample.kind === 'read') {
+    // The awaited version is never shown if the Lease was deleted, or etcd was restored.
+    const kept =
+      awaited !== null && sample.stored >= awaited.version ? awaited : { version: sample.stored, since: at };
+    return { ...view, awaited: sample.stored > shown.version ? kept : null };
+  }
+  const isKept = ({ address, metAt }: Server): boolean =>
+    at - metAt < forgetMs && (address === null || sample.listed.includes(address));
+  return withSpread({
+    ...view,
+    listed: sample.listed,
+    servers: view.servers.filter(isKept),
+    shown: sample.shown === shown.version ? shown : { version: sample.shown, since: at },
+    awaited: sample.shown >= (awaited?.version ?? 0) ? null : awaited,
+  });
+}
+
+export const isSuspect = ({ failures, blamed, connection }: Server): boolean =>
+  failures > 0 && blamed === null && connection !== null;
+
+/** The servers that have called the webhook in the last round. */
+export function working({ servers, at }: View): readonly Server[] {
+  return servers.filter(({ outcome, provenAt }) => outcome === 'proven' && at - provenAt < roundMs + tickMs);
+}
+
+function afterAnswer(view: View, answer: Answer): View {
+  const { connection, address, name, outcome, sentAt } = answer;
+  const others = working(view).filter((each) => each.connection !== connection);
+  const known = view.servers.find(
+    (each) => each.connection === connection && (name === null || address !== null || each.name === name),
+  );
+  const server = afterOutcome(afterClock(known, answer), answer, others);
+  const raisesSuspicion = server?.failures === 1 && !view.servers.some(isSuspect);
+  const servers = view.servers
+    .map((each) =>
+      each.connection === connection ? (each === known && server) || { ...each, connection: null } : each,
+    )
+    .concat(known === undefined ? (server ?? []) : [])
+    .map((each) => (raisesSuspicion ? { ...each, proofs: 0 } : each));
+  const isOfOneServer = others.some(
+    (each) => each.name !== name || each.address !== address || view.servers.some((it) => it.failures > 0),
+  );
+  const counts = outcome === 'proven' || (outcome !== 'met' && sentAt > view.provenAt && !isOfOneServer);
+  return {
+    ...view,
+    servers: merged(servers).slice(0, serversMax),
+    latest: counts ? answer : view.latest,
+    provenAt: outcome === 'proven' ? Math.max(view.provenAt, sentAt) : view.provenAt,
+  };
+}
+
+function afterClock(known: Server | undefined, answer: Answer): Server | undefined {
+  const { connection, address, name, offsetMs, outcome, at } = answer;
+  if (offsetMs === null || name === null) return known;
+  const untried = { outcome, provenAt: -Infinity, proofs: 0, wellAt: Infinity, failures: 0, blamed: null };
+  const server = known ?? { connection, address, name, ...untried };
+  // A date that contradicts the earlier ones means that a clock has stepped.
+  return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, steadyAt: at, metAt: at };
+}
+
+function narrowed(server: Server, sample: Interval, at: number): Server | null {
+  const driftMs = driftMax * Math.abs(at - server.metAt);
+  const offsetMs = intersect(
+    { min: server.offsetMs.min - driftMs, max: server.offsetMs.max + driftMs },
+    sample,
+  );
+  return offsetMs && { ...server, offsetMs, metAt: Math.max(at, server.metAt) };
+}
+
+function afterOutcome(
+  server: Server | undefined,
+  { outcome, sentAt, at }: Answer,
+  others: readonly Server[],
+): Server | undefined {
+  if (server === undefined || outcome === 'met') return server;
+  if (outcome === 'proven') {
+    const run = { proofs: server.proofs + 1, wellAt: Math.min(server.wellAt, at) };
+    return { ...server, ...run, outcome, provenAt: sentAt, failures: 0, blamed: null };
+  }
+  if (!isFailedCall(outcome)) return { ...server, outcome };
+  const failures = server.failures + 1;
+  // Proofs that began after this probe was sent may show only that an outage has ended.
+  const isAlone = others.some(({ proofs, wellAt }) => proofs >= proofsToBlame && wellAt < sentAt);
+  const blamed = server.blamed !== null || (failures >= failuresToBlame && isAlone) ? outcome.cause : null;
+  return { ...server, outcome, proofs: 0, wellAt: Infinity, failures, blamed };
+}
+
+/** Keeps one connection to each server: that to its own address, or else the oldest. One that fails never gives way to one that works. */
+function merged(servers: readonly Server[]): readonly Server[] {
+  const rank = ({ address, connection }: Server): number =>
+    Number(address === null) + Number(connection === null);
+  const kept: Server[] = [];
+  for (const server of servers.toSorted((a, b) => rank(a) - rank(b))) {
+    const twin = kept.find((each) => server.address === null && isTwin(each, server));
+    if (twin === undefined) kept.push(server);
+    else {
+      const { outcome, provenAt } = server.provenAt > twin.provenAt ? server : twin;
+      kept[kept.indexOf(twin)] = {
+        ...(narrowed(twin, server.offsetMs, server.metAt) ?? twin),
+        outcome,
+        provenAt,
+      };
+    }
+  }
+  return kept;
+}
+
+function isTwin(kept: Server, other: Server): boolean {
+  if (kept.name !== other.name) return false;
+  // A server whose connection was lost counts as failing until the new connection has its own result.
+  if (other.connection === null)
+    return other.blamed === null || kept.blamed !== null || kept.outcome === 'proven';
+  return skewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
+}
+
+function withSpread(view: View): View {
+  // An older date may be from before a step of all clocks. So it can prolong a finding, but not begin one.
+  const steppedAt =
+    view.spread === null ? Math.max(...view.servers.map(({ steadyAt }) => steadyAt)) + tickMs / 2 : -Infinity;
+  const offsets = view.servers.filter(({ metAt }) => metAt > steppedAt).map(({ offsetMs }) => offsetMs);
+  const skewMs = skewOf(offsets);
+  return { ...view, spread: skewMs && { offsetMs: offsets.reduce(hull), skewMs } };
+}

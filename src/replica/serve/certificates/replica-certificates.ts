@@ -1,0 +1,200 @@
+/** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
+import { nullIf } from '../../../api-server/errors.ts';
+import type { EventRecorder } from '../../../api-server/event-recorder.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { CaBundleRepair } from '../../../certificates/ca-bundle-repair.ts';
+import { CertificateRotator } from '../../../certificates/certificate-rotator.ts';
+import type { Certificate } from '../../../certificates/certificate.ts';
+import type { LeafStatus } from '../../../certificates/choose-leaf.ts';
+import type { Issuer } from '../../../certificates/issuer.ts';
+import { externalLifetimes } from '../../../certificates/lifetimes.ts';
+import { folderSource, secretSource } from '../../../certificates/external-source.ts';
+import { FirstTrust } from '../../../certificates/first-trust.ts';
+import { ClusterView } from '../../../certificates/observed-bundle.ts';
+import type { Offer, Source } from '../../../certificates/source.ts';
+import type { Plan } from '../../../certificates/plan.ts';
+import { authoritySecretName, SecretStore } from '../../../certificates/secret-store.ts';
+import { ServingCertificate, type CertificateServer } from '../../../certificates/serving-certificate.ts';
+import type { CertificateSource } from '../../config.ts';
+import type { LeaderTask } from '../../../election/leader-task.ts';
+import type { Term } from '../../../election/term.ts';
+import { version } from '../../../runtime/version.ts';
+import { webhookHosts } from '../address.ts';
+import type { Context } from '../context.ts';
+import type { Leadership } from '../leadership.ts';
+import { reportedPlan, type ReplicaState, type ReportedPlan } from '../../../stored/presence.ts';
+import type { Roster } from './roster.ts';
+
+interface Dependencies {
+  /** The listeners that serve the certificate. */
+  readonly servers: readonly CertificateServer[];
+  readonly leadership: Leadership;
+  readonly roster: Roster;
+  readonly events: EventRecorder;
+  readonly issuer: Issuer;
+}
+
+export class ReplicaCertificates implements LeaderTask {
+  readonly serving: ServingCertificate;
+  readonly #context: Context;
+  readonly #dependencies: Dependencies;
+  readonly #version = version();
+  readonly #view: ClusterView;
+  /** Null: the certificate is external. */
+  readonly #rotator: LeaderTask | null;
+  readonly #source: Source;
+  readonly #repair: CaBundleRepair;
+  readonly #firstTrust: FirstTrust;
+  /** The result of the last check of the serving certificate. */
+  #state: ReplicaState | null = null;
+  /** The rotation plan that this replica reports while it leads. */
+  #plan: ReportedPlan | null = null;
+
+  constructor(context: Context, dependencies: Dependencies) {
+    const { config, metrics, serverTime, clock, sleep, logger } = context;
+    const source = config.certificates;
+    this.#context = context;
+    this.#dependencies = dependencies;
+    this.#repair = new CaBundleRepair(context);
+    this.#firstTrust = new FirstTrust(clock);
+    this.#view = new ClusterView({
+      clock,
+      hosts: webhookHosts(config),
+      lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
+      nowMs: () => serverTime.atLeastMs,
+      replicas: () => dependencies.roster.living(),
+      unheard: () => dependencies.roster.unheard(),
+    });
+    [this.#source, this.#rotator] = this.#createSource();
+    this.serving = new ServingCertificate({
+      source: this.#source,
+      view: this.#view,
+      servers: dependencies.servers,
+      issuer: dependencies.issuer,
+      sleep,
+      onChecked: (served, status, offer) => this.#checked(served, status, offer),
+      onReload: () => metrics.certificates.reloads.inc(),
+      onFailure: () => metrics.certificates.failures.inc(),
+      logger,
+    });
+  }
+
+  get isServing(): boolean {
+    return this.serving.served !== null;
+  }
+
+  start(): void {
+    this.#source.start();
+    this.serving.start();
+  }
+
+  async stop(): Promise<void> {
+    await this.serving.stop();
+    await Promise.all([this.#repair.stop(), this.#source.stop()]);
+  }
+
+  async run(term: Term): Promise<void> {
+    await this.#rotator?.run(term);
+    this.#planned(null);
+  }
+
+  wake(): void {
+    this.#rotator?.wake();
+  }
+
+  /**
+   * Reads lockwarden's own Secret directly, because its watch may be behind. Without the right to read it, the published CAs stay anyway.
+   * @throws KubeError
+   */
+  async refresh(): Promise<void> {
+    if (this.#source instanceof SecretStore) await this.#source.refresh().catch(nullIf('forbidden'));
+  }
+
+  /** Reads from the stored webhook configuration which CAs the API servers trust. */
+  observe(configuration: JsonObject | null): void {
+    this.#view.observe(configuration);
+    // A standalone process is called at its own address, whether it is ready or not.
+    if (!this.#context.isStandalone) this.#firstTrust.observe(configuration);
+    this.#changed();
+  }
+
+  #createSource(): readonly [Source, LeaderTask | null] {
+    const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#context;
+    const { namespace, certificates: source } = config;
+    const options = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
+    if (source.kind === 'folder') return [folderSource(source.path, options), null];
+    if (source.kind === 'secret') return [secretSource(source.name, options), null];
+    const store = new SecretStore({ ...options, isStandalone, identity });
+    const rotator = new CertificateRotator({
+      store,
+      issuer: this.#dependencies.issuer,
+      sleep,
+      view: this.#view,
+      onPlan: (plan) => this.#planned(plan),
+      onStep: (step, why) => this.#recordStep(step, why),
+      onFailure: () => metrics.certificates.failures.inc(),
+      logger,
+    });
+    return [store, rotator];
+  }
+
+  #changed(): void {
+    this.serving.wake();
+    this.#dependencies.leadership.wakeTasks();
+  }
+
+  #checked(served: Certificate | null, { problem, works }: LeafStatus, offer: Offer): void {
+    const { config, readiness, metrics, serverTime } = this.#context;
+    const { expiry } = metrics.certificates;
+    const isEarly = this.#firstTrust.isAwaited(served !== null, serverTime.atLeastMs ?? 0);
+    const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
+    // The replica is ready if any webhook entry trusts it. One entry with a wrong CA must not stop the calls of the others.
+    readiness.set('certificate', served !== null && works && !isEarly, why);
+    if (served !== null) expiry.set({ certificate: 'leaf' }, served.notAfterMs / 1000);
+    const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
+    if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
+    this.#state = {
+      servesLeaf: served?.fingerprint ?? null,
+      leafNotAfterMs: served?.notAfterMs ?? null,
+      hesitates: problem,
+      version: this.#version,
+      brought: describeExternal(config.certificates),
+    };
+    this.#report();
+    // Only followers repair the CA bundle. The leader writes the whole configuration.
+    const needsRepair = problem !== null && !this.#dependencies.leadership.leads;
+    this.#repair.check(needsRepair ? offer.caPem : null, serverTime.atLeastMs ?? 0);
+  }
+
+  #planned(plan: Plan | null): void {
+    const { isStandalone, metrics, serverTime } = this.#context;
+    metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
+    // A standalone process has nobody to report to, and would only wake itself.
+    if (isStandalone) return;
+    this.#plan = plan && reportedPlan(this.#plan, plan, serverTime.atLeastMs ?? 0);
+    this.#report();
+  }
+
+  #report(): void {
+    if (this.#state === null) return;
+    this.#dependencies.roster.report({ ...this.#state, plan: this.#plan ?? undefined });
+  }
+
+  #recordStep(step: string, why: string): void {
+    const { config, isStandalone, metrics } = this.#context;
+    metrics.certificates.steps.inc({ step });
+    if (isStandalone) return;
+    this.#dependencies.events.record({
+      regarding: { apiVersion: 'v1', kind: 'Secret', namespace: config.namespace, name: authoritySecretName },
+      type: step === 'replaceBroken' ? 'Warning' : 'Normal',
+      reason: 'CertificateRotation',
+      action: `${step.charAt(0).toUpperCase()}${step.slice(1)}`,
+      note: `${step}: ${why}`,
+    });
+  }
+}
+
+function describeExternal(source: CertificateSource): string | undefined {
+  if (source.kind === 'own') return undefined;
+  return source.kind === 'secret' ? `secret/${source.name}` : `the folder ${source.path}`;
+}

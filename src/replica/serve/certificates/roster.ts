@@ -1,0 +1,165 @@
+/** Reports this replica's state to the others, and watches theirs. */
+import { objectAt, type JsonObject } from '../../../core/locks/json.ts';
+import { ObservedObject } from '../../../api-server/observed-object.ts';
+import { abortAfter, untilAborted } from '../../../api-server/ports.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import type { Context } from '../context.ts';
+import { Publisher } from '../publisher.ts';
+import type { Leadership } from '../leadership.ts';
+import {
+  afterReport,
+  judgedAtMs,
+  living,
+  presenceLabels,
+  presenceName,
+  readReplicas,
+  type OwnReports,
+  type Replica,
+  type ReplicaState,
+} from '../../../stored/presence.ts';
+
+/** LIMIT: five replicas that report every five seconds make one small write a second. */
+const intervalMs = 5_000;
+/** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. By then, Kubernetes evicts the pods of a node that is cut off. */
+const forgottenMs = 5 * 60_000;
+/** LIMIT: the whole shutdown has only a few seconds. */
+const removeTimeoutMs = 1_000;
+
+/** A standalone process has a roster of one, in memory. */
+export class Roster extends Publisher {
+  readonly #leadership: Pick<Leadership, 'wakeTasks'>;
+  readonly #name: string;
+  readonly #observed: ObservedObject;
+  #state: ReplicaState | null = null;
+  #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
+  /**
+   * The replicas that the ConfigMap listed when it was deleted. They are remembered, because one that is cut off cannot list itself again.
+   */
+  #lost: readonly Replica[] = [];
+  #reports: OwnReports | null = null;
+  /** The last regular write of this replica's line. */
+  #reporting: Promise<unknown> = Promise.resolve();
+  #isLeaving = false;
+
+  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks' | 'leads'>) {
+    super(context, {
+      name: presenceName,
+      labels: presenceLabels,
+      check: (signal) => (this.#reporting = this.#publish(signal)),
+      onError: (error) => {
+        if (!this.hasFailed)
+          context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
+      },
+      outdatedIn: (list) =>
+        leadership.leads ? readReplicas(list).flatMap((it) => (this.#isForgotten(it) ? it.name : [])) : [],
+      retryMs: intervalMs,
+    });
+    this.#leadership = leadership;
+    this.#name = context.config.replicaName;
+    this.#observed = new ObservedObject(
+      { collection: `/api/v1/namespaces/${context.ownNamespace}/configmaps`, name: presenceName },
+      { ...context, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
+    );
+    context.failures.onChange(() => this.wake());
+  }
+
+  override start(): void {
+    if (this.context.isStandalone) return;
+    super.start();
+    this.#observed.start();
+  }
+
+  /** Removes this replica's line, so that nobody waits for it. */
+  override async stop(): Promise<void> {
+    if (this.context.isStandalone) return;
+    await Promise.all([super.stop(), this.#observed.stop()]);
+    await this.write(null, abortAfter(removeTimeoutMs, this.context.sleep)).catch(() => undefined);
+  }
+
+  /** Sets this replica's state. A change is written at once. */
+  report(state: ReplicaState): void {
+    if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
+    this.#state = state;
+    if (this.context.isStandalone) this.#leadership.wakeTasks();
+    else this.wake();
+  }
+
+  /** All lines. They are read several times a second, and change less often. */
+  get #replicas(): readonly Replica[] {
+    const { object } = this.#observed;
+    if (this.#parsed?.object !== object) {
+      const replicas = readReplicas(object);
+      const lost = object === null ? [...this.#lost, ...(this.#parsed?.replicas ?? [])] : this.#lost;
+      this.#lost = lost.filter(({ name }) => !replicas.some((each) => each.name === name));
+      this.#parsed = { object, replicas };
+    }
+    return this.#parsed.replicas;
+  }
+
+  /** The live replicas, including this one. */
+  living(): readonly Replica[] {
+    if (!this.context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
+    return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
+  }
+
+  /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
+  unheard(): readonly Replica[] {
+    const names = new Set(this.living().map(({ name }) => name));
+    return [...this.#replicas, ...this.#lost].filter(
+      (each) => !names.has(each.name) && each.leaves !== true && !this.#isForgotten(each),
+    );
+  }
+
+  /**
+   * Announces the shutdown. Resolves to whether this is the last replica that serves a certificate. Another one counts even if it is
+   * unready for a different reason. Never rejects.
+   */
+  async leave(signal: AbortSignal): Promise<boolean> {
+    if (this.context.isStandalone) return true;
+    this.#isLeaving = true;
+    // A write that is under way would overtake this one, and take the announcement back.
+    await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
+    let list = this.#observed.object;
+    try {
+      // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
+      list = await this.write(this.#line(), signal);
+    } catch (error) {
+      this.context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
+    }
+    const others = living(readReplicas(list), this.#nowMs).filter(({ name }) => name !== this.#name);
+    return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
+  }
+
+  async #publish(signal: AbortSignal): Promise<number> {
+    const line = this.#line();
+    if (line === null) return intervalMs;
+    await this.write(line, signal);
+    this.#reports = afterReport(this.#reports, this.#nowMs);
+    return intervalMs;
+  }
+
+  #isForgotten({ saidAtMs }: Replica): boolean {
+    return this.#nowMs - saidAtMs > forgottenMs;
+  }
+
+  /** If the time is unknown, all listed replicas count as live. */
+  get #nowMs(): number {
+    return this.context.serverTime.atLeastMs ?? 0;
+  }
+
+  #changed(): void {
+    // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
+    if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.wake();
+    this.#leadership.wakeTasks();
+  }
+
+  /** Null: there is nothing to report yet, or the time is not known. */
+  #line(): object | null {
+    const saidAtMs = this.context.serverTime.atLeastMs;
+    const failures = this.context.failures.current;
+    // A replica that cannot read its certificate has no state, and must still say why.
+    const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
+    if (state === null || saidAtMs === null) return null;
+    return { ...state, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
+  }
+}

@@ -1,0 +1,52 @@
+/** Starts and stops the components of a replica. Each belongs to one group, and the groups give the order. */
+import type { LeaderTask } from '../../election/leader-task.ts';
+
+/** The groups start from top to bottom, and stop from bottom to top. */
+const groups = [
+  // The ports open first, so that /readyz can explain a start that hangs.
+  'process',
+  // Watches and writers run until the last review is answered, and then store what they still hold.
+  'background',
+  // Grouped refusals are reported before the writers of Events and of the summary stop.
+  'reporting',
+  // The replica leads, renews the heartbeat and answers calls.
+  'service',
+  // Self-checks stop first, because they would take the shutdown for a fault.
+  'checks',
+] as const;
+
+type Group = (typeof groups)[number];
+
+export interface Component {
+  /** The next component starts once the result has resolved. */
+  start?(stopping: AbortSignal): unknown;
+  /** This is also called if the component has not started. `hurry` aborts at a second signal. */
+  stop?(hurry: AbortSignal): unknown;
+}
+
+export class Components {
+  readonly leaderTasks: LeaderTask[] = [];
+  readonly #groups = new Map<Group, Component[]>(groups.map((group) => [group, []]));
+
+  readonly add = <T extends Component>(group: Group, component: T): T => {
+    this.#groups.get(group)?.push(component);
+    return component;
+  };
+
+  /** Adds a task that runs while this replica leads. */
+  readonly lead = <T extends LeaderTask>(task: T): T => {
+    this.leaderTasks.push(task);
+    return task;
+  };
+
+  /** The members of a group start in the order in which they were added. */
+  async start(stopping: AbortSignal): Promise<void> {
+    for (const each of [...this.#groups.values()].flat()) if (!stopping.aborted) await each.start?.(stopping);
+  }
+
+  /** The members of a group stop together. After `deadline`, the remaining groups are stopped without waiting for them. */
+  async stop(hurry: AbortSignal, deadline: Promise<unknown>): Promise<void> {
+    for (const members of [...this.#groups.values()].reverse())
+      await Promise.race([Promise.all(members.map((each) => each.stop?.(hurry))), deadline]);
+  }
+}

@@ -1,0 +1,100 @@
+/** The first contact with the API server, before any watch starts. */
+import { isKind, isTransient, KubeError, nullIf } from '../../api-server/errors.ts';
+import { listAt, objectAt, textAt } from '../../core/locks/json.ts';
+import { heartbeatLeaseName } from '../../enforcement/stand-in/policies.ts';
+import { configurationPath } from '../../enforcement/cel/webhook-configuration.ts';
+import { recordOf } from '../../election/record.ts';
+import { instantOf } from '../../core/locks/recorded-time.ts';
+import { Backoff } from '../../api-server/backoff.ts';
+import { clusterIdentity } from '../../api-server/cluster-identity.ts';
+import { ownName } from '../../api-server/own-user.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import type { Context } from './context.ts';
+
+/** LIMIT: an operator who has fixed something should not wait longer than this to see it. */
+const retryCapMs = 10_000;
+
+/**
+ * Checks that no other lockwarden runs, and fills in the context's identity and server time. Failed requests are retried until `signal`
+ * aborts.
+ *
+ * @throws LockwardenError `AlreadyGuarded`
+ */
+export async function connect(context: Context, signal: AbortSignal): Promise<void> {
+  const { logger, readiness, sleep } = context;
+  const backoff = new Backoff({ capMs: retryCapMs });
+  while (!signal.aborted) {
+    try {
+      await connectOnce(context, signal);
+      return;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      if (error.kind === 'aborted') return;
+      const retryInMs = backoff.nextMs(error.retryAfterMs);
+      logger.warn({ reason: error.message, retryInMs }, 'API server not reached');
+      readiness.set('certificate', false, error.message);
+      await sleep(retryInMs, signal);
+    }
+  }
+}
+
+async function connectOnce(context: Context, signal: AbortSignal): Promise<void> {
+  const { client, identity, serverTime } = context;
+  const other = await otherInstallation(context, signal);
+  if (other !== null) {
+    throw new LockwardenError(
+      'AlreadyGuarded',
+      `another lockwarden guards this cluster already, through ${other}, so this one ends and has changed nothing; if the other is gone, run \`kubectl delete validatingwebhookconfiguration lockwarden\``,
+    );
+  }
+  if (context.isStandalone) await createNamespace(context, signal);
+  identity.cluster = await clusterIdentity(client, signal);
+  await serverTime.sampleOnce(signal);
+  identity.username = await ownName(client, signal).catch((error: unknown) => {
+    if (isTransient(error)) throw error;
+    // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
+    return null;
+  });
+}
+
+/** A standalone process is not installed from manifests, so it creates its namespace itself. */
+async function createNamespace({ config, client, logger }: Context, signal: AbortSignal): Promise<void> {
+  try {
+    const body = { metadata: { name: config.namespace } };
+    await client.request({ method: 'POST', path: '/api/v1/namespaces', body, signal });
+    logger.info({ namespace: config.namespace }, 'namespace created');
+  } catch (error) {
+    // Without the right to create it, it may still be there. If it is not, the canary says so.
+    if (!isKind(error, 'already-exists') && !isKind(error, 'forbidden')) throw error;
+  }
+}
+
+/** SOURCE: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables (every pod has it) */
+const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined;
+
+/** The address of another installation, or null. Two installations would keep overwriting each other's webhook configuration. */
+async function otherInstallation({ config, client }: Context, signal: AbortSignal): Promise<string | null> {
+  const { webhookUrl, namespace, port, election, replicaName } = config;
+  // A process that may not read the configuration cannot write it either, and logs that later.
+  const read = (path: string) =>
+    client.request({ method: 'GET', path, signal }).catch(nullIf('not-found')).catch(nullIf('forbidden'));
+  const [entry] = listAt((await read(configurationPath))?.body, 'webhooks');
+  const address = objectAt(entry, 'clientConfig');
+  const service = objectAt(address, 'service');
+  const url = textAt(address, 'url');
+  if (textAt(service, 'name') !== '') {
+    // Only pods are behind a Service.
+    if (isInPod() && textAt(service, 'namespace') === namespace) return null;
+    return `the Service ${textAt(service, 'name')} in namespace ${textAt(service, 'namespace')}`;
+  }
+  // Replicas elect who writes the configuration, so they never fight over it, even while a rolling update changes the URL.
+  if (election !== null || webhookUrl === null || url === '') return null;
+  if (port !== 0 && url === webhookUrl.href) return null;
+  // A configuration left by a killed process may be replaced. A live process renews the guard Lease.
+  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`;
+  const response = await read(path);
+  const { holder, renewTime, durationSeconds } = recordOf(objectAt(response?.body, 'spec'));
+  const endsMs = (instantOf(renewTime) ?? 0) + durationSeconds * 1000;
+  const isAlive = holder !== '' && holder !== replicaName && endsMs > (response?.dateMs ?? 0);
+  return isAlive ? url : null;
+}

@@ -1,0 +1,75 @@
+/** The shared dependencies of a replica's components. Nothing in here depends on a component. */
+import { getHeapStatistics } from 'node:v8';
+import type { KubeClient } from '../../api-server/client.ts';
+import { timerSleep, type Sleep } from '../../api-server/ports.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ServeConfig } from '../config.ts';
+import type { Suspension } from '../../enforcement/judge/suspension.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { isNodeLease } from '../../policy/built-in.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import { LockMemories, locksThatFit } from '../../enforcement/judge/lock-memories.ts';
+import { Readiness } from '../webhook/readiness.ts';
+import { Failures } from './failures.ts';
+import { InitialSync } from './initial-sync.ts';
+import { ServerTime } from './server-time.ts';
+import type { TrackedLock } from './tracked-lock.ts';
+
+interface Environment {
+  readonly client: KubeClient;
+  readonly clock: Clock;
+  readonly logger: Log;
+  readonly metrics: Metrics;
+}
+
+export interface Context extends Environment {
+  readonly config: ServeConfig;
+  /** Whether this process runs without an election. It then always leads, and unregisters when it stops. */
+  readonly isStandalone: boolean;
+  /** The start fills in the cluster's identity, this process's user name, and the port that the webhook has got. Null: not known. */
+  readonly identity: { cluster: string | null; username: string | null; port: number };
+  readonly ownNamespace: string;
+  /** An estimate of the API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  /** How an administrator has stopped lockwarden, if at all: by a suspension, or by deleting the webhook configuration. */
+  readonly controls: {
+    suspension: Suspension | null;
+    isTurnedOff: boolean;
+    /** When a probe last showed that there is no suspension. */
+    unsuspendedAt: number;
+  };
+  readonly readiness: Readiness;
+  readonly failures: Failures;
+  readonly sync: InitialSync;
+  readonly memories: LockMemories<TrackedLock>;
+  readonly serverTime: ServerTime;
+  readonly sleep: Sleep;
+}
+
+export function createContext(config: ServeConfig, environment: Environment, sleep = timerSleep): Context {
+  const isStandalone = config.election === null;
+  // With several replicas, readiness does not wait for the registration: a replica must be reachable before API servers call it.
+  const readiness = new Readiness(
+    isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
+  );
+  environment.metrics.ready.follow(() => Number(readiness.ready));
+  // In a container, V8 limits the heap to half of the memory limit.
+  const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
+  const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
+  const serverTime = new ServerTime(environment.client, memories, environment.clock);
+  return {
+    ...environment,
+    config,
+    isStandalone,
+    identity: { cluster: null, username: null, port: config.port },
+    ownNamespace: config.namespace,
+    nowMs: () => serverTime.estimateMs,
+    controls: { suspension: null, isTurnedOff: false, unsuspendedAt: -Infinity },
+    readiness,
+    failures: new Failures(config, environment),
+    sync: new InitialSync(readiness, sleep),
+    memories,
+    serverTime,
+    sleep,
+  };
+}

@@ -1,0 +1,106 @@
+/**
+ * Tries the requests that stop a theft in two steps: lookups of pods, and writes of shared facts. A quiet cluster needs neither, so without
+ * these checks a missing right or a full quota would first be noticed by a thief. They store nothing, and do not call the webhook.
+ */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { isKind, isMissing, KubeError, nullIf, sentenceOfMissing } from '../../../api-server/errors.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import type { Task } from '../../../enforcement/judge/failures.ts';
+import { shardNames, shardObject, type Marks } from '../../../stored/fact-shard.ts';
+import type { Context } from '../context.ts';
+
+/** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
+const intervalMs = 20_000;
+export const retryMs = 5_000;
+const timeoutMs = 2_000;
+/** LIMIT: only the lookup of a deleted pod needs a watch, so every third check tries one. */
+const watchEvery = 3;
+
+/** A pod and a namespace that do not exist. Only a right for the whole cluster covers them. */
+const missingName = 'lockwarden-access-check';
+const podsPath = `/api/v1/namespaces/${missingName}/pods`;
+
+/** A check reports under this name, so that its success does not hide a failure of the task's real requests. */
+export const checkPart = 'check';
+
+/** A loop that repeats `attempt`, and reports its outcome as that of `task`. */
+export function accessCheck(
+  { failures, sleep }: Pick<Context, 'failures' | 'sleep'>,
+  task: Task,
+  attempt: (signal: AbortSignal) => Promise<void>,
+  log: (error: unknown) => void,
+): Loop {
+  return new Loop({
+    check: async (signal) => {
+      await attempt(signal);
+      failures.worked(task, checkPart);
+      return intervalMs;
+    },
+    onError: (error) => {
+      failures.failed(task, error, checkPart);
+      log(error);
+    },
+    retryMs,
+    sleep,
+  });
+}
+
+export function podAccessCheck(context: Context): Loop {
+  const { client, failures, logger } = context;
+  let successes = 0;
+  let isLogged = false;
+  const attempt = async (signal: AbortSignal): Promise<void> => {
+    const request = { method: 'GET', timeoutMs, signal } as const;
+    await client.request({ ...request, path: `${podsPath}/${missingName}` }).catch((error: unknown) => {
+      if (!isMissing(error)) throw error;
+    });
+    if (successes % watchEvery === 0) {
+      // Without a version, the API server may wait for seconds until its cache of pods is known to be fresh.
+      const query = { watch: 'true', resourceVersion: '0', fieldSelector: `metadata.name=${missingName}` };
+      (await client.stream({ ...request, path: podsPath, query })).close();
+    }
+    successes += 1;
+    isLogged = false;
+  };
+  return accessCheck(
+    context,
+    'PodLookups',
+    (signal) => attempt(signal).catch(rethrowForCluster),
+    (error) => {
+      if (isLogged || !failures.current.some(({ task }) => task === 'PodLookups')) return;
+      logger.warn({ reason: messageOf(error) }, 'pods cannot be looked up');
+      isLogged = true;
+    },
+  );
+}
+
+/**
+ * Removes the made-up namespace from the error. A right that is granted only there would pass the check, and real lookups would still
+ * fail.
+ */
+function rethrowForCluster(error: unknown): never {
+  if (!isKind(error, 'forbidden') || error.missing === null) throw error;
+  throw new KubeError('forbidden', sentenceOfMissing({ ...error.missing, namespace: null }), {
+    cause: error,
+  });
+}
+
+/** Creates one ConfigMap of facts and updates another, in dry runs. A quota or a role may allow only one of the two. @throws KubeError */
+export async function tryFactWrites(
+  client: KubeClient,
+  namespace: string,
+  shards: ReadonlyMap<string, { readonly marks?: Marks }>,
+  signal: AbortSignal,
+): Promise<void> {
+  const collection = `/api/v1/namespaces/${namespace}/configmaps`;
+  const query = { fieldManager: 'lockwarden', dryRun: 'All' };
+  const bodyOf = (name: string) => shardObject(name, namespace, new Map(), '', shards.get(name)?.marks);
+  const exists = (name: string) => shards.has(name);
+  const send = (method: 'POST' | 'PUT', path: string, name: string) =>
+    client.request({ method, path, query, body: bodyOf(name), timeoutMs, signal });
+  const [missing, existing] = [shardNames.find((name) => !exists(name)), shardNames.find(exists)];
+  if (missing !== undefined) await send('POST', collection, missing).catch(nullIf('already-exists'));
+  if (existing !== undefined)
+    await send('PUT', `${collection}/${existing}`, existing).catch(nullIf('not-found'));
+}

@@ -1,0 +1,174 @@
+/**
+ * Finds out which pod holds a lock, and as which user it writes. A replica knows both for the takeovers that it has judged, and reads the
+ * other holders' pods in the background. A pod that no replica knew becomes a shared fact. The user is kept for the checks of policies.
+ */
+import { isKind } from '../../../api-server/errors.ts';
+import { requesterIn } from '../../../api-server/holder-requester.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import { podReportOf, readPodNamed } from '../../../api-server/pod-reports.ts';
+import { TokenBucket } from '../../../api-server/token-bucket.ts';
+import type { Decision } from '../../../core/decision.ts';
+import { expiryOf } from '../../../core/expiry.ts';
+import { matchOf } from '../../../core/found-pod.ts';
+import { holderLengthMax, podNamesIn, resolvePod } from '../../../core/holder-pod.ts';
+import { describeLock, type LockRef, type LockWrite, type Requester } from '../../../core/lock.ts';
+import { tenancyOf } from '../../../core/process.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import type { Stored } from '../../../core/stored.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import type { Holding } from '../../../policy/lint/lock-out.ts';
+import { isNodeLease } from '../../../policy/built-in.ts';
+import { setNewest } from '../../../reports/records/lru.ts';
+import type { Context } from '../context.ts';
+
+interface Known {
+  readonly holder: string;
+  /** Null: its pod was not found. */
+  readonly requester: Requester | null;
+  /** The uid of the pod that was known to hold the lock at the time, or empty. */
+  readonly podUid: string;
+}
+
+/** LIMIT: at about 500 bytes each. */
+const knownMax = 10_000;
+/** LIMIT: in a larger cluster, users are looked up only once a policy or a fence asks for them. */
+const inAdvanceMax = 1_000;
+/** LIMIT: at most 100 locks a second. A cluster with 300 elections takes three seconds, and one with 100,000 a quarter of an hour. */
+const [batchMax, pauseMs] = [10, 100];
+/** LIMIT: checking this many locks in memory keeps reviews waiting for a few milliseconds. */
+const scanMax = 500;
+/** LIMIT: if another replica has judged the takeover, its fact has arrived by then. */
+const settleMs = 1_000;
+const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
+
+export class Holders extends Loop {
+  readonly #context: Context;
+  readonly #known = new Map<string, Known>();
+  /** By lock, the earliest first. A lock is queued when its holder `isNew`, or when a policy or a fence needs its user. */
+  readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
+  /** The locks that are looked up after their next renewal. */
+  readonly #dormant = new Set<string>();
+  /** LIMIT: no verdict depends on a user, so users get five requests a second, however fast locks change hands. */
+  readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
+  #hasWarned = false;
+
+  constructor(context: Context) {
+    const { memories, sleep } = context;
+    super({ check: (signal) => this.#check(signal), onError: (error) => this.#failed(error), sleep });
+    this.#context = context;
+    memories.onShown((lock, before, after) => this.#shown(lock, before, after));
+    void context.sync.done.then(() => this.wake());
+  }
+
+  judged({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
+    if (outcome === 'Deny' || dryRun || !taking.includes(transition)) return;
+    const holder = recordOf(after)?.holder ?? null;
+    if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
+  }
+
+  /** Null if nobody holds the lock. If the requester is not known, it is looked up for a later call. */
+  holdingOf(lock: LockRef): Holding | null {
+    const record = recordOf(this.#context.memories.memoryOf(lock).stored?.state ?? null);
+    if (record?.holder == null) return null;
+    const known = this.#knownOf(lock, record.holder);
+    if (known === null && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
+    return { record, requester: known?.requester ?? null };
+  }
+
+  #shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
+    const isSameTenure = after?.tenure === before?.tenure;
+    if (isSameTenure && this.#dormant.size === 0) return;
+    const key = describeLock(lock);
+    if (!this.#dormant.delete(key) && isSameTenure) return;
+    this.#queue.delete(key);
+    if (after === null) this.#known.delete(key);
+    const isOfWorkload = !isNodeLease(lock) && lock.namespace !== this.#context.ownNamespace;
+    if (after?.holder != null && isOfWorkload) this.#enqueue(lock, true);
+  }
+
+  #knownOf(lock: LockRef, holder: string): Known | null {
+    const known = this.#known.get(describeLock(lock));
+    const pod = this.#context.memories.holderPod(lock);
+    return known?.holder === holder && (pod === null || pod.uid === known.podUid) ? known : null;
+  }
+
+  #remember(lock: LockRef, known: Known): void {
+    if (known.holder.length <= holderLengthMax) setNewest(this.#known, describeLock(lock), known, knownMax);
+  }
+
+  #enqueue(lock: LockRef, isNew: boolean): void {
+    const dueAt = this.#context.clock.monotonicMs() + settleMs;
+    if (this.#queue.set(describeLock(lock), { lock, dueAt, isNew }).size === 1) this.wake();
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { sync, clock } = this.#context;
+    if (!sync.isDone) return Infinity;
+    const lookups: Promise<void>[] = [];
+    const leftMin = this.#queue.size - scanMax;
+    for (const [key, { lock, dueAt, isNew }] of this.#queue) {
+      if (dueAt > clock.monotonicMs() || lookups.length === batchMax || this.#queue.size === leftMin) break;
+      this.#queue.delete(key);
+      const lookup = this.#lookUp(lock, isNew, signal);
+      if (lookup !== null) lookups.push(lookup);
+    }
+    const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
+    if (failure !== undefined) throw failure.reason;
+    // `wake` must not cut this pause short.
+    if (lookups.length > 0) await this.#context.sleep(pauseMs, signal);
+    const [next] = this.#queue.values();
+    return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
+  }
+
+  /** Null if the lock needs no request. */
+  #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
+    const { client, memories, clock } = this.#context;
+    const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
+    if (holder === null || holder.length > holderLengthMax) return null;
+    const pod = resolvePod(lock, holder, memories.holderPod(lock));
+    if (pod === null) return null;
+    const unknown = isNew ? memories.withUnknownAuthor(lock) : null;
+    if (unknown !== null) {
+      const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
+      if (verdict !== 'expired') return this.#search(lock, unknown, signal);
+      // Most clusters have many abandoned locks.
+      this.#dormant.add(describeLock(lock));
+    }
+    const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
+    if (!isWanted || this.#knownOf(lock, holder) !== null || !this.#userLookups.take(at)) return null;
+    return readPodNamed(client, pod, signal).then((object) =>
+      this.#remember(lock, { holder, requester: requesterIn(object, pod), podUid: pod.uid }),
+    );
+  }
+
+  /** Tries the names in the holder's identity. @throws KubeError, after it has queued the lock again */
+  async #search(lock: LockRef, stored: Stored, signal: AbortSignal): Promise<void> {
+    const { client, memories } = this.#context;
+    const tenancy = tenancyOf(stored.state);
+    if (tenancy === null) return;
+    const [{ namespace }, { holder }] = [lock, tenancy];
+    for (const name of podNamesIn(holder)) {
+      const object = await readPodNamed(client, { namespace, name }, signal).catch((error: unknown) => {
+        this.#enqueue(lock, true);
+        throw error;
+      });
+      const report = podReportOf(object, false);
+      if (report === null) continue;
+      const [match, pod] = [matchOf(report, tenancy), { namespace, name, uid: report.uid }];
+      if (match === 'yes') memories.found(lock, stored, pod);
+      if (match === 'not yet') this.#dormant.add(describeLock(lock));
+      if (this.#knownOf(lock, holder) === null)
+        this.#remember(lock, { holder, requester: requesterIn(object, pod), podUid: pod.uid });
+      if (match !== 'no') return;
+    }
+  }
+
+  #failed(error: unknown): void {
+    const { logger } = this.#context;
+    const fields = { reason: messageOf(error) };
+    // Other components report an outage.
+    if (this.#hasWarned || !isKind(error, 'forbidden')) logger.debug(fields, 'holder not looked up');
+    else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');
+    this.#hasWarned ||= isKind(error, 'forbidden');
+  }
+}

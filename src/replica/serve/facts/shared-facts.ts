@@ -1,0 +1,404 @@
+/**
+ * Shares facts about locks between replicas, and across restarts, through ConfigMaps in lockwarden's namespace.
+ *
+ * Facts are written after the review is answered. A late or lost fact is simply unknown to other replicas, and
+ * missing knowledge never causes a refusal. Anyone who may write ConfigMaps in the namespace is trusted.
+ */
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { mergeFacts, noFacts, type LockFacts } from '../../../core/shared-facts.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import { isKind, isRefusal, KubeError, nullIf } from '../../../api-server/errors.ts';
+import { objectAt, textAt } from '../../../core/locks/json.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import { isOlder, watchedObject, type WatchedObject } from '../../../api-server/resource.ts';
+import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
+import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import { storedAssertionsMax, encodable } from '../../../stored/fact-entry.ts';
+import {
+  factsSelector,
+  marksOf,
+  readShard,
+  shardObject,
+  shardOf,
+  withFacts,
+  withoutObsolete,
+  type Lines,
+  type Marks,
+  type FactsOfLock,
+} from '../../../stored/fact-shard.ts';
+import type { Context } from '../context.ts';
+import { accessCheck, checkPart, retryMs, tryFactWrites } from './access-checks.ts';
+import { Turns } from './turns.ts';
+
+/**
+ * LIMIT: with 100,000 locks a ConfigMap has 400 KiB, which the API server stores and every replica reads. Forty of those a second would
+ * keep them all busy.
+ */
+const burstBytesPerMs = (2 * 1024 * 1024) / 1000;
+/**
+ * LIMIT: at this rate, one replica fills 182 MiB of etcd's 2 GiB quota, if etcd keeps ten minutes of history. The burst is enough for
+ * 10,000 changes of holder in a minute.
+ */
+const bytesPerMs = (256 * 1024) / 1000;
+const burstMs = 128_000;
+/**
+ * LIMIT: the queue of one ConfigMap. All queues together hold three times the 10,000 locks that may change holders in a minute. At a
+ * kilobyte for each lock, that is 32 MiB.
+ */
+const batchMax = 512;
+/** LIMIT: the time for the last writes, out of the thirty seconds that Kubernetes gives a pod to stop. */
+const flushMs = 1_500;
+/** LIMIT: some twenty times what a write takes. */
+const timeoutMs = 5_000;
+/** LIMIT: a full ConfigMap takes 30 ms to read. All 64 in one page would stop the replica for longer than a review may take. */
+const pageObjects = 4;
+
+const notWrittenYet = 'shared facts not written yet';
+const cannotWrite =
+  'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
+
+/** Queued facts about a lock. `since` is when the first of them was queued. */
+interface Queued extends FactsOfLock {
+  readonly since: MonotonicMs;
+}
+
+/** By lock. */
+type Batch = Map<string, Queued>;
+
+interface Shard {
+  /** The resource version; empty if the ConfigMap does not exist. */
+  version: string;
+  lines: Lines;
+  marks?: Marks;
+  broken: number;
+  /** The last version that the watch has shown. */
+  watchedVersion: string;
+  /** The last write that the watch has not shown yet, and when its facts were queued. */
+  written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
+}
+
+export class SharedFacts {
+  readonly #context: Context;
+  readonly #metrics: Context['metrics']['sharedFacts'];
+  readonly #namespace: string;
+  readonly #path: string;
+  readonly #shards = new Map<string, Shard>();
+  /** Queued facts by ConfigMap name, oldest first. */
+  readonly #queue = new Map<string, Batch>();
+  readonly #turns = new Turns();
+  readonly #watch: Watch;
+  readonly #loop: Loop;
+  readonly #accessCheck: Loop;
+  /** Aborted when `stop` has taken `flushMs`. */
+  readonly #flushTimeout = new AbortController();
+  #isStopped = false;
+  /** The ConfigMaps whose last write was refused. Their facts stay queued, and do not hold up the others. */
+  readonly #refused = new Set<string>();
+  /** The time at which one of them is tried again. */
+  #retryAt = -Infinity;
+  /** The write in flight, so that its watch event is not taken for new facts. */
+  #sending: { readonly name: string; readonly lines: Lines } | null = null;
+  /** The earliest time at which the byte rate limit allows the next write. */
+  #nextWriteAt = -Infinity;
+  #lastBytes = 0;
+  /** The last warning about writes, until one succeeds. */
+  #lastWarning: string | null = null;
+
+  constructor(context: Context) {
+    const { config, client, metrics, sleep } = context;
+    this.#context = context;
+    this.#metrics = metrics.sharedFacts;
+    this.#namespace = config.namespace;
+    this.#path = `/api/v1/namespaces/${config.namespace}/configmaps`;
+    this.#watch = new Watch(
+      client,
+      { path: this.#path, labelSelector: factsSelector, pageObjects },
+      this.#sink(),
+      context,
+    );
+    this.#loop = new Loop({
+      check: (signal) => this.#check(signal),
+      onError: (error) => this.#failed(error),
+      sleep,
+    });
+    this.#accessCheck = accessCheck(
+      context,
+      'FactWrites',
+      (signal) => this.#tryWrites(signal),
+      (error) => {
+        // Other components log an outage.
+        if (isRefusal(error)) this.#warn(error);
+      },
+    );
+  }
+
+  start(): void {
+    this.#watch.start();
+    this.#loop.start();
+    this.#accessCheck.start();
+  }
+
+  /** Writes the queued facts, for at most `flushMs`, and stops. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    const flushed = new AbortController();
+    const timer = this.#context.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
+    await Promise.all([this.#loop.stop(), this.#accessCheck.stop()]);
+    for (const [name, batch] of this.#queue) {
+      await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
+    }
+    this.#queue.clear();
+    flushed.abort();
+    await Promise.all([timer, this.#watch.stop()]);
+  }
+
+  /** Queues facts for the other replicas. Never waits, never throws. */
+  publish(lock: LockRef, all: LockFacts): void {
+    const { facts, dropped } = encodable(all);
+    this.#drop('size', dropped);
+    if (facts.asserted.length === 0 && facts.deleted === null) return;
+    const batch = this.#queue.get(shardOf(lock));
+    const isFull = batch !== undefined && batch.size >= batchMax && !batch.has(describeLock(lock));
+    if (this.#isStopped) this.#drop('stopped', 1);
+    else if (isFull) this.#drop(this.#refused.has(shardOf(lock)) ? 'unavailable' : 'queue', 1);
+    else {
+      this.#metrics.published.inc();
+      this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() });
+      this.#loop.wake();
+    }
+  }
+
+  #enqueue({ lock, facts, since }: Queued): void {
+    const name = shardOf(lock);
+    const batch = this.#queue.get(name) ?? new Map<string, Queued>();
+    const before = batch.get(describeLock(lock));
+    const all = mergeFacts(before?.facts ?? noFacts, facts, storedAssertionsMax);
+    batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
+    this.#queue.set(name, batch);
+  }
+
+  /** Writes the ConfigMap whose turn it is. */
+  async #check(signal: AbortSignal): Promise<number> {
+    const { clock, failures } = this.#context;
+    if (this.#queue.size === 0) {
+      failures.worked('FactWrites');
+      return Infinity;
+    }
+    const startedAt = clock.monotonicMs();
+    const retryInMs = this.#retryAt - startedAt;
+    const next = this.#turns.choose(
+      [...this.#queue].filter(([name]) => retryInMs <= 0 || !this.#refused.has(name)),
+    );
+    if (next === undefined) return retryInMs;
+    const [name, batch] = next;
+    // The batch is dequeued before the write, so that facts that arrive meanwhile start a new batch.
+    this.#queue.delete(name);
+    try {
+      await this.#write(name, batch);
+      this.#written(name);
+    } catch (error) {
+      this.#notWritten(name, batch, error);
+    }
+    const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs());
+    const waitMs = this.#nextWriteAt - clock.monotonicMs();
+    await this.#context.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
+    return 0;
+  }
+
+  async #tryWrites(signal: AbortSignal): Promise<void> {
+    // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
+    if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
+    await tryFactWrites(this.#context.client, this.#namespace, this.#shards, signal);
+    this.#worked(checkPart);
+  }
+
+  #written(name: string): void {
+    this.#refused.delete(name);
+    if (this.#refused.size === 0) this.#worked();
+  }
+
+  #worked(part?: string): void {
+    const { failures, logger } = this.#context;
+    failures.worked('FactWrites', part);
+    if (failures.current.some(({ task }) => task === 'FactWrites')) return;
+    if (this.#lastWarning === cannotWrite) logger.info({}, 'shared facts are written again');
+    this.#lastWarning = null;
+  }
+
+  /** Queues the batch again, unless no later attempt can succeed. Rethrows an error that calls for a back-off. */
+  #notWritten(name: string, batch: Batch, error: unknown): void {
+    const { clock, logger } = this.#context;
+    if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
+      this.#refused.delete(name);
+      this.#drop('refused', batch.size);
+      logger.warn(
+        { reason: error.message, namespace: this.#namespace },
+        'shared facts refused by the API server',
+      );
+      return;
+    }
+    for (const queued of batch.values()) this.#enqueue(queued);
+    if (!isRefusal(error)) throw error;
+    this.#refused.add(name);
+    this.#retryAt = clock.monotonicMs() + retryMs;
+    this.#failed(error);
+  }
+
+  async #write(name: string, batch: Batch): Promise<void> {
+    const known = this.#shards.get(name)?.version ?? '';
+    let isRaced = false;
+    await retryOnConflict(
+      async () => {
+        if (isRaced) await this.#read(name);
+        isRaced = true;
+        // etcd was restored from a backup. The batch is about writes that the restore undid.
+        if (isOlder(this.#shards.get(name)?.version ?? known, known)) return;
+        await this.#writeOnce(name, batch);
+      },
+      (error) =>
+        isKind(error, 'conflict') ||
+        isKind(error, 'already-exists') ||
+        (isKind(error, 'not-found') && this.#shards.has(name)),
+    );
+  }
+
+  async #writeOnce(name: string, batch: Batch): Promise<void> {
+    const { client, memories, clock } = this.#context;
+    const at = clock.monotonicMs();
+    const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
+    const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
+    const needed = withoutObsolete(known, (lock) => memories.isGone(lock), at, serverMs);
+    const { lines, dropped } = withFacts(needed, batch.values(), at);
+    const body = shardObject(name, this.#namespace, lines, version, marks);
+    const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
+    this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
+    this.#lastBytes = bytes;
+    const isNew = version === '';
+    const method = isNew ? 'POST' : 'PUT';
+    const path = isNew ? this.#path : `${this.#path}/${name}`;
+    const query = { fieldManager: 'lockwarden' };
+    const { signal } = this.#flushTimeout;
+    this.#sending = { name, lines };
+    try {
+      const { body: answer } = await client.request({ method, path, query, body, timeoutMs, signal });
+      const stored = watchedObject(answer);
+      if (stored === null)
+        throw new KubeError('malformed', 'the answer to a write of shared facts is no object');
+      this.#metrics.writes.inc();
+      this.#metrics.bytesWritten.inc(bytes);
+      this.#drop('room', dropped);
+      const shard = this.#receive(stored);
+      const since = [...(shard.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
+      shard.written = { version: stored.resourceVersion, since };
+      this.#measureWindow(shard);
+    } catch (error) {
+      this.#metrics.writeFailures.inc();
+      throw error;
+    } finally {
+      this.#sending = null;
+    }
+  }
+
+  async #read(name: string): Promise<void> {
+    const { signal } = this.#flushTimeout;
+    const request = { method: 'GET', path: `${this.#path}/${name}`, timeoutMs, signal } as const;
+    const response = await this.#context.client.request(request).catch(nullIf('not-found'));
+    if (response === null) this.#shards.delete(name);
+    const object = watchedObject(response?.body);
+    if (object === null) return;
+    if (isOlder(object.resourceVersion, this.#shards.get(name)?.version ?? '')) this.#shards.delete(name);
+    this.#receive(object);
+  }
+
+  #failed(error: unknown): void {
+    this.#context.failures.failed('FactWrites', error);
+    this.#warn(error);
+  }
+
+  #warn(error: unknown): void {
+    const { logger } = this.#context;
+    const fields =
+      error instanceof KubeError ? { reason: error.message, namespace: this.#namespace } : { err: error };
+    const warning = isRefusal(error) ? cannotWrite : notWrittenYet;
+    if (this.#lastWarning !== warning) logger.warn(fields, warning);
+    this.#lastWarning = warning;
+  }
+
+  #sink(): WatchSink {
+    const { logger, sync, failures } = this.#context;
+    let isLogged = false;
+    const receive = (object: WatchedObject): void => {
+      const shard = this.#receive(object);
+      shard.watchedVersion = object.resourceVersion;
+      this.#measureWindow(shard);
+    };
+    const drop = ({ name }: { readonly name: string }): void => {
+      this.#shards.delete(name);
+    };
+    return {
+      restored: () => {
+        // The queued facts are about writes that the restore undid.
+        this.#queue.clear();
+        this.#shards.clear();
+        this.#refused.clear();
+      },
+      listed: (objects) => objects.forEach(receive),
+      synced: () => sync.listed('SharedFacts'),
+      added: receive,
+      modified: receive,
+      deleted: drop,
+      deletedUnseen: drop,
+      connected: () => {
+        isLogged = false;
+        failures.worked('FactWatch');
+      },
+      disconnected: (error) => {
+        failures.failed('FactWatch', error);
+        if (!isLogged)
+          logger.warn(
+            { reason: error.message, namespace: this.#namespace },
+            'watch on shared facts interrupted',
+          );
+        isLogged = true;
+        // Readiness does not wait for facts that cannot be listed.
+        sync.listed('SharedFacts');
+      },
+    };
+  }
+
+  #receive({ name, object, resourceVersion }: WatchedObject): Shard {
+    const { clock, logger, memories } = this.#context;
+    const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
+    const shard = this.#shards.get(name) ?? none;
+    if (shard.version !== '' && !isOlder(shard.version, resourceVersion)) return shard;
+    const at = clock.monotonicMs();
+    const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
+    const { lines, changed, broken } = readShard(name, object, known, at);
+    if (broken > shard.broken)
+      logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
+    Object.assign(shard, { version: resourceVersion, lines, broken, marks: marksOf(object) });
+    this.#shards.set(name, shard);
+    this.#metrics.received.inc(changed.length);
+    for (const { lock, facts } of changed) memories.addSharedFacts(lock, facts, at);
+    return shard;
+  }
+
+  /** Measures the time until the local watch shows a fact. Other replicas see it then too, but their clocks cannot be compared. */
+  #measureWindow(shard: Shard): void {
+    const { clock } = this.#context;
+    // The event of a write often comes before the answer to it.
+    if (
+      shard.written === null ||
+      shard.watchedVersion === '' ||
+      isOlder(shard.watchedVersion, shard.written.version)
+    )
+      return;
+    for (const since of shard.written.since)
+      this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
+    shard.written = null;
+  }
+
+  #drop(cause: 'size' | 'queue' | 'room' | 'refused' | 'unavailable' | 'stopped', count: number): void {
+    if (count > 0) this.#metrics.dropped.inc({ cause }, count);
+  }
+}

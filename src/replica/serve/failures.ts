@@ -1,0 +1,86 @@
+/** Keeps the reason for each task that fails at this replica, until it works again. Commands, conditions and metrics repeat it. */
+import type { KubeClient } from '../../api-server/client.ts';
+import { isRefusal } from '../../api-server/errors.ts';
+import { observedClient } from '../../api-server/observed-client.ts';
+import type { MonotonicClock } from '../../api-server/ports.ts';
+import type { ServeConfig } from '../config.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { reasonMax, taskNames, type Failure, type Task } from '../../enforcement/judge/failures.ts';
+import type { Metrics } from '../metrics/metrics.ts';
+import { printable } from '../../text/print/text.ts';
+import { accessOf, outcomeOf } from '../../stored/own-objects.ts';
+
+/** LIMIT: a retry after a lost request or a broken connection succeeds within this time. */
+const lastingMs = 4_000;
+
+interface Entry {
+  readonly since: number;
+  readonly endsAt: number;
+  /** Null while the error may be a passing one. */
+  readonly failure: Failure | null;
+}
+
+export class Failures {
+  readonly #config: ServeConfig;
+  readonly #clock: MonotonicClock;
+  readonly #entries = new Map<string, Entry>();
+  #onChange = (): void => undefined;
+
+  constructor(config: ServeConfig, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
+    this.#config = config;
+    this.#clock = clock;
+    for (const task of taskNames)
+      metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
+  }
+
+  /** At most one for each task, in the order of `taskNames`. */
+  get current(): readonly Failure[] {
+    const now = this.#clock.monotonicMs();
+    const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
+    return taskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
+  }
+
+  /** Returns a client that records the outcome of each request for one of lockwarden's own objects, whichever component sends it. */
+  observe(client: KubeClient): KubeClient {
+    return observedClient(client, (request, error) => {
+      const access = accessOf(request, this.#config.namespace);
+      if (access === null || (access.task === 'StandIn' && !this.#config.standIn)) return;
+      const outcome = outcomeOf(request, error);
+      if (outcome === 'worked') this.worked(access.task, access.part);
+      if (outcome === 'failed') this.failed(access.task, error, access.part, access.lastsMs);
+    });
+  }
+
+  /** `listener` is called when a failure begins or ends. */
+  onChange(listener: () => void): void {
+    this.#onChange = listener;
+  }
+
+  /**
+   * A refusal counts at once, and any other error if it is repeated.
+   *
+   * @param part names one of several things that the task needs, so that the success of another does not hide its failure
+   * @param lastsMs the time after which the failure ends by itself, unless it is repeated
+   */
+  failed(task: Task, error: unknown, part = '', lastsMs = Infinity): void {
+    const key = `${task} ${part}`;
+    const now = this.#clock.monotonicMs();
+    if (now >= (this.#entries.get(key)?.endsAt ?? now)) this.#entries.delete(key);
+    const { since = now, failure: before = null } = this.#entries.get(key) ?? {};
+    const counts = before !== null || isRefusal(error) || now - since >= lastingMs;
+    const failure = {
+      replica: this.#config.replicaName,
+      task,
+      reason: printable(messageOf(error), reasonMax),
+    };
+    this.#entries.set(key, { since, endsAt: now + lastsMs, failure: counts ? failure : null });
+    if (counts && before === null) this.#onChange();
+  }
+
+  worked(task: Task, part = ''): void {
+    const key = `${task} ${part}`;
+    const before = this.#entries.get(key)?.failure ?? null;
+    this.#entries.delete(key);
+    if (before !== null) this.#onChange();
+  }
+}

@@ -1,0 +1,337 @@
+/**
+ * Keeps the evidence of lost locks that would be gone by the morning. If the tracker shows that renewals have stopped, it
+ * samples the API server and the other leaders, reads the holder's pod, and reports the incident once its cause is settled.
+ *
+ * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost, and
+ * pause while the API server is overloaded.
+ */
+import { Backoff } from '../../../api-server/backoff.ts';
+import { isTransient, KubeError } from '../../../api-server/errors.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import type { Logger, MonotonicClock } from '../../../api-server/ports.ts';
+import type { Decision } from '../../../core/decision.ts';
+import { describedLock, describeLock, type LockWrite } from '../../../core/lock.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { pairOf, samePair, type Stored } from '../../../core/stored.ts';
+import { causesOf, graceMs, isSettled, overdueMs } from '../../../reports/diagnosis/classify.ts';
+import type { Contact } from '../../../reports/diagnosis/contact.ts';
+import type { Fact, Loss } from '../../../reports/diagnosis/evidence.ts';
+import { foreignEndIn, lockOfRecord, refusalFacts, type Refusal } from '../../../reports/diagnosis/judged-writes.ts';
+import { podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
+import { afterLeaseMs, FactIndex, type Circumstances } from '../../../reports/diagnosis/circumstances.ts';
+import { lateAfterMs, vacancyOf } from '../../../reports/diagnosis/tenure.ts';
+import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
+import { Pacer } from '../../../api-server/pacer.ts';
+import type { BypassCheck } from '../bypasses/bypass-check.ts';
+import type { RenewalTracker } from '../renewal-tracker.ts';
+import type { LockChange, LossCase, TrackedLock, Trouble } from '../tracked-lock.ts';
+import { IncidentLookups, type LookupOptions } from './lookups.ts';
+import type { IncidentReporter } from './reporter.ts';
+import { peersLookedUp, Surroundings, type Peers } from './surroundings.ts';
+
+export interface IncidentRecorderOptions extends LookupOptions {
+  readonly clock: MonotonicClock;
+  readonly logger: Logger;
+  readonly ownNamespace: string;
+  readonly renewals: RenewalTracker;
+  readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
+  readonly bypasses: Pick<BypassCheck, 'recentOf' | 'wasReleasedByStranger'>;
+}
+
+/** Whether any renewal is late for an unknown reason, and if so, whether its holder may still be trying to renew. */
+type Lateness = 'none' | 'inLease' | 'afterLease';
+
+const tickMs = 1_000;
+/** LIMIT: longer than the usual renew deadlines. A lease may be hours. */
+const sampledMaxMs = 120_000;
+/** LIMIT: if another lock was written this recently, the API server works and need not be asked. */
+const quietMs = 1_000;
+/**
+ * LIMIT: a lookup for one lost lock takes at most seven requests. At this rate, the leaders of a lost node take seconds, and those of a
+ * zone minutes.
+ */
+const lookRate: RateLimit = { burst: 50, perSecond: 5 };
+const looksAtOnce = 8;
+/** LIMIT: a silent node counts as lost after 24 s, and is looked at every few seconds until then. */
+const [lookEveryMs, looksMax] = [3_000, 12];
+/** LIMIT: a watch that lags makes every lock look lost, and may do so for long. */
+const unconfirmedEveryMs = 60_000;
+/** LIMIT: about 1 KiB each, and as many as the locks of a large cluster. */
+const casesMax = 20_000;
+/** LIMIT: classifying these takes a few milliseconds, so that reviews do not wait. */
+const casesPerTick = 200;
+/** LIMIT: an uninstalled program leaves its lock behind, which looks like a pod that was not replaced. It must not alert for ever. */
+const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
+
+/** LIMIT: a pod that releases a lock after a short time, and keeps running, may have used it as a mutex. That must not alert. */
+const mutexMaxMs = 600_000;
+
+export class IncidentRecorder extends Loop {
+  readonly #options: IncidentRecorderOptions;
+  readonly #lookups: IncidentLookups;
+  readonly #surroundings: Surroundings;
+  /** The cases that are not reported yet, the longest waiting first. */
+  readonly #cases = new Set<LossCase>();
+  readonly #contact: Contact;
+  readonly #looks = new TokenBucket(lookRate);
+  readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
+  /** No lookup begins before this time, on the monotonic clock. */
+  #pausedUntil = -Infinity;
+
+  constructor(options: IncidentRecorderOptions) {
+    super({
+      check: (signal) => this.#tick(signal).then(() => tickMs),
+      onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
+      retryMs: tickMs,
+      sleep: options.sleep,
+    });
+    this.#options = options;
+    this.#contact = options.renewals.contact;
+    this.#lookups = new IncidentLookups(options);
+    this.#surroundings = new Surroundings(this.#lookups, this.#contact, options);
+  }
+
+  /** How many locks have lost their leader and have no new one. */
+  get leaderless(): number {
+    const nowMs = this.#options.nowMs();
+    let count = 0;
+    for (const { trouble } of this.#options.renewals.all())
+      if ((trouble?.vacancy?.countsUntilMs ?? 0) > nowMs) count += 1;
+    return count;
+  }
+
+  changed({ tracked, leads }: LockChange): void {
+    if (leads === null && tracked.tenure !== null) return;
+    const { vacancy = null, refusals = [], foreignEnd = null } = tracked.trouble ?? {};
+    if (vacancy !== null) this.#cases.delete(vacancy);
+    // A watch that lags may have yet to show the write that was reviewed.
+    const isAhead =
+      tracked.tenure !== null && (foreignEnd?.version ?? 0) >= (tracked.latest?.version ?? Infinity);
+    tracked.trouble = isAhead ? { refusals: [], foreignEnd, vacancy: null } : null;
+    if (leads === null) return;
+    const { loss, renewed } = leads;
+    if (loss === null || (!loss.isElection && loss.ending !== 'taken' && loss.ending !== 'expired')) return;
+    if (vacancy?.countsUntilMs == null)
+      this.#open(tracked, renewed, loss, [...(vacancy?.facts ?? []), ...refusals]);
+    else this.#options.reporter.recovered(withPod(loss));
+  }
+
+  /** Takes each violation that this replica has logged. */
+  refused(record: Refusal): void {
+    const tracked = this.#options.renewals.get(describedLock(lockOfRecord(record)));
+    const facts = refusalFacts(record);
+    if (tracked?.tenure == null || facts.length === 0) return;
+    const trouble = troubleOf(tracked);
+    trouble.refusals = [...trouble.refusals.slice(0, 2), ...facts];
+  }
+
+  /** Takes each decision of this replica. */
+  judged({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+    const by = first === undefined ? null : foreignEndIn({ ...first, dryRun });
+    if (by === null || before === null) return;
+    const tracked = this.#options.renewals.get(lock);
+    if (tracked?.tenure != null)
+      troubleOf(tracked).foreignEnd = { by, atMs: this.#options.nowMs(), version: before.version };
+  }
+
+  #open(tracked: TrackedLock, renewed: Stored, loss: Loss, facts: readonly Fact[]): LossCase | null {
+    if (this.#cases.size >= casesMax) {
+      if (loss.next !== null) this.#options.reporter.dropped();
+      return null;
+    }
+    const state = { dueMs: 0, looks: 0, doubts: 0, isConfirmed: false, countsUntilMs: null };
+    const opened = { tracked, renewed, loss: withPod(loss), facts, ...state };
+    this.#cases.add(opened);
+    return opened;
+  }
+
+  async #tick(signal: AbortSignal): Promise<void> {
+    const { nowMs } = this.#options;
+    await this.#checkServer(await this.#findVacancies(signal), signal);
+    if (this.#contact.isAway) return;
+    const startMs = nowMs();
+    const due = [...this.#cases].filter(({ dueMs }) => dueMs <= startMs);
+    const looks: Promise<void>[] = [];
+    const at = this.#options.clock.monotonicMs();
+    const looksNow = at < this.#pausedUntil ? 0 : looksAtOnce;
+    for (const each of due.slice(0, casesPerTick)) {
+      each.loss = this.#withReleaser(each.loss);
+      const { loss } = each;
+      const areBypassesKnown = this.#addBypasses(each);
+      const causes = causesOf(this.#circumstancesOf(each));
+      const isTaken = loss.next !== null;
+      // A release that no replica has judged may be a theft.
+      if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
+      else if (isTaken && causes[0] === 'Released') this.#report(each);
+      else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#look(each, signal));
+      else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
+      else if (this.#cases.delete(each)) this.#cases.add(each);
+    }
+    await Promise.all(looks);
+    if (looks.length > 0 && this.#pausedUntil <= at) this.#backoff.reset();
+  }
+
+  /** In a watch, a release by another pod of the holder's program looks like the holder's own. */
+  #withReleaser(loss: Loss): Loss {
+    const { lock, ending, holder, releasedMs } = loss;
+    if (ending !== 'released' || holder === null || releasedMs === null) return loss;
+    const isForeign = this.#options.bypasses.wasReleasedByStranger(lock, holder, releasedMs);
+    return isForeign ? { ...loss, ending: 'freed', releaser: 'stranger' } : loss;
+  }
+
+  /** Returns false while the replicas are still checking whether a write to the lock bypassed them. */
+  #addBypasses(open: LossCase): boolean {
+    const facts = this.#options.bypasses
+      .recentOf(open.loss.lock)
+      ?.map((each): Fact => ({ kind: 'bypass', ...each }));
+    if (facts !== undefined && facts.length > 0) open.facts = distinct([...open.facts, ...facts]);
+    return facts !== undefined;
+  }
+
+  /** Null if the API server fails the lookup. If that may be from overload, all lookups pause. */
+  async #orNull<Found>(lookup: Promise<Found>): Promise<Found | null> {
+    try {
+      return await lookup;
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      const at = this.#options.clock.monotonicMs();
+      if (isTransient(error) && at >= this.#pausedUntil)
+        this.#pausedUntil = at + this.#backoff.nextMs(error.retryAfterMs);
+      return null;
+    }
+  }
+
+  async #checkServer(late: Lateness, signal: AbortSignal): Promise<void> {
+    const { nowMs, ownNamespace } = this.#options;
+    const isQuiet =
+      (late !== 'none' || this.#contact.isAway) && nowMs() - (this.#contact.servedMs ?? 0) >= quietMs;
+    if (!isQuiet && late !== 'inLease') return;
+    const read = this.#lookups.isServed(ownNamespace, signal);
+    const isServed = await (late === 'inLease'
+      ? this.#surroundings.sample(this.#peers(nowMs()), read)
+      : read);
+    if (isQuiet && isServed === true) this.#contact.served(nowMs());
+    else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
+  }
+
+  #peers(nowMs: number): Peers {
+    const peers = { onTime: 0, late: 0, latePods: [] as Peers['latePods'][number][] };
+    for (const { lock: ref, tenure } of this.#options.renewals.all()) {
+      if (tenure === null) continue;
+      const silentMs = nowMs - tenure.renewedMs;
+      if (tenure.release !== null || tenure.gapsMs.length === 0 || silentMs > 2 * tenure.leaseMs) continue;
+      const isLate = silentMs > lateAfterMs(tenure);
+      peers[isLate ? 'late' : 'onTime'] += 1;
+      // Keep one pod more than is looked up, because the list includes the holder whose loss is being explained.
+      if (!isLate || peers.latePods.length > peersLookedUp) continue;
+      const lock = describeLock(ref);
+      peers.latePods.push({ lock, pod: tenure.pod ?? podOfHolder(lock, tenure.holder) });
+    }
+    return peers;
+  }
+
+  /** Opens a case for each lock that has run out or is free. */
+  async #findVacancies(signal: AbortSignal): Promise<Lateness> {
+    const nowMs = this.#options.nowMs();
+    const found = new Set<Lateness>();
+    await new Pacer(this.#options, signal).forEach(this.#options.renewals.silent(nowMs), (tracked) => {
+      found.add(this.#findVacancy(tracked, nowMs));
+    });
+    return found.has('inLease') ? 'inLease' : found.has('afterLease') ? 'afterLease' : 'none';
+  }
+
+  #findVacancy(tracked: TrackedLock, nowMs: number): Lateness {
+    const { lock, tenure, trouble, latest } = tracked;
+    // The lock may have changed during a pause of this pass.
+    if (tenure === null || latest === null || tenure.gapsMs.length === 0) return 'none';
+    if (trouble?.vacancy?.countsUntilMs != null) return 'none';
+    const loss = trouble?.vacancy == null ? vacancyOf(describeLock(lock), tenure, nowMs) : null;
+    const vacancy = loss && this.#open(tracked, tracked.renewed ?? latest, loss, []);
+    if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
+    if (vacancy?.loss.ending === 'released')
+      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
+    const silentMs = nowMs - tenure.renewedMs;
+    if (tenure.release !== null || silentMs <= lateAfterMs(tenure)) return 'none';
+    return silentMs <= Math.min(tenure.leaseMs, lateAfterMs(tenure) + sampledMaxMs)
+      ? 'inLease'
+      : 'afterLease';
+  }
+
+  async #look(open: LossCase, signal: AbortSignal): Promise<void> {
+    const { nowMs } = this.#options;
+    const { pod, next } = open.loss;
+    open.dueMs = nowMs() + lookEveryMs;
+    if (next === null && !(await this.#confirm(open, signal))) {
+      if (++open.doubts >= looksMax) open.dueMs = nowMs() + unconfirmedEveryMs;
+      return;
+    }
+    const version = String(open.renewed.version);
+    const none = { facts: [], place: null };
+    const found = pod === null ? none : await this.#orNull(this.#lookups.factsAbout(pod, version, signal));
+    open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
+    if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
+      const isOpen = ['Unknown', 'HolderStalled'].includes(
+        causesOf(this.#circumstancesOf(open))[0] ?? 'Unknown',
+      );
+      const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.place, isOpen, signal));
+      if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
+    }
+    if (!this.#cases.has(open)) return;
+    const around = this.#circumstancesOf(open);
+    if (next === null && (open.loss.vacantMs ?? 0) < overdueMs(around)) open.dueMs = overdueMs(around);
+    else if ((found !== null && isSettled(around, nowMs())) || ++open.looks >= looksMax) this.#report(open);
+  }
+
+  /** Whether the lock really has no leader. A watch that lags shows healthy leaders as silent. */
+  async #confirm(open: LossCase, signal: AbortSignal): Promise<boolean> {
+    const { lock, tenure, latest } = open.tracked;
+    if (tenure === null || latest === null) return false;
+    const askedMs = this.#options.nowMs();
+    const state = await this.#orNull(this.#lookups.stored(lock, signal));
+    if (recordOf(state) === null || !samePair(pairOf(state), latest)) return false;
+    const loss = vacancyOf(open.loss.lock, tenure, askedMs);
+    if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
+    open.loss = this.#withReleaser(withPod(loss));
+    open.isConfirmed = true;
+    return true;
+  }
+
+  #factsOf({ loss, facts, tracked }: LossCase): readonly Fact[] {
+    const refusals = loss.next === null ? (tracked.trouble?.refusals ?? []) : [];
+    return [
+      ...facts,
+      ...refusals,
+      ...this.#contact.facts(loss.atMs, loss.atMs + (loss.leaseMs ?? 0) + afterLeaseMs),
+    ];
+  }
+
+  #circumstancesOf(open: LossCase): Circumstances {
+    return new FactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
+  }
+
+  #report(open: LossCase): void {
+    const { loss, tracked, renewed } = open;
+    const cause = causesOf(this.#circumstancesOf(open)).at(-1) ?? 'Released';
+    const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
+    const heldForMs = loss.atMs - (recordOf(renewed.state)?.acquireTime?.at ?? 0);
+    const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
+    open.countsUntilMs = cause === 'Released' || mayBeMutex ? 0 : loss.atMs + forMs;
+    this.#cases.delete(open);
+    const lock = { ...tracked.lock, uid: renewed.state.uid };
+    this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));
+  }
+}
+
+function troubleOf(tracked: TrackedLock): Trouble {
+  return (tracked.trouble ??= { refusals: [], foreignEnd: null, vacancy: null });
+}
+
+function withPod(loss: Loss): Loss {
+  return { ...loss, pod: loss.pod ?? podOfHolder(loss.lock, loss.holder ?? '') };
+}
+
+/** Of facts that differ only in when they were seen, the last one stays. */
+function distinct(facts: readonly Fact[]): readonly Fact[] {
+  const keyOf = (fact: Fact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
+  return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];
+}

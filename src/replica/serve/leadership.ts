@@ -1,0 +1,132 @@
+/** Runs for election as long as the replica lives. Losing the Lease only stops the leader's tasks: followers answer reviews too. */
+import { randomUUID } from 'node:crypto';
+import { Backoff } from '../../api-server/backoff.ts';
+import type { KubeClient } from '../../api-server/client.ts';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import type { ElectionConfig } from '../config.ts';
+import { Elector, leaseLock, type Term } from '../../election/elector.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import { watchedLock } from '../../election/watched-lock.ts';
+import { electionName } from '../../stored/names.ts';
+import type { Context } from './context.ts';
+
+/** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
+const rejoinMs = 2_000;
+
+export class Leadership {
+  readonly #context: Context;
+  readonly #client: KubeClient;
+  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #resigning = new AbortController();
+  #tasks: readonly LeaderTask[] = [];
+  #elector: Elector | null = null;
+  #running = Promise.resolve();
+
+  /** `client` is for the election alone, so that no other traffic can starve renewals. It is closed at the end. */
+  constructor(context: Context, client: KubeClient, events: Pick<EventRecorder, 'record'>) {
+    this.#context = context;
+    this.#client = client;
+    this.#events = events;
+  }
+
+  get leads(): boolean {
+    return this.#elector?.isLeader ?? this.#context.isStandalone;
+  }
+
+  /** Runs `tasks` in each term. A standalone process has one term, which begins at once. */
+  start(tasks: readonly LeaderTask[]): void {
+    const { election } = this.#context.config;
+    const { signal } = this.#resigning;
+    this.#tasks = tasks;
+    this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
+  }
+
+  /** Makes the leader's tasks check their desired state now. */
+  wakeTasks(): void {
+    for (const task of this.#tasks) task.wake();
+  }
+
+  /** Ends the tasks and releases the Lease, so that another replica can take over at once. */
+  resign(): Promise<void> {
+    this.#resigning.abort();
+    return this.#running;
+  }
+
+  async #lead(term: Term): Promise<void> {
+    await Promise.all(this.#tasks.map((task) => task.run(term)));
+  }
+
+  async #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
+    const { config, logger, sleep } = this.#context;
+    const identity = `${config.replicaName}_${randomUUID()}`;
+    const backoff = new Backoff({ baseMs: rejoinMs });
+    const place = {
+      collection: `/apis/coordination.k8s.io/v1/namespaces/${config.namespace}/leases`,
+      name: electionName,
+    };
+    const observed = new ObservedObject(place, {
+      ...this.#context,
+      what: `lease/${electionName}`,
+      onChange: () => undefined,
+    });
+    observed.start();
+    while (!signal.aborted) {
+      try {
+        this.#elector = this.#createElector(election, identity, observed);
+        // A replica whose tasks keep failing waits longer each time, so that another one gets the Lease.
+        if ((await this.#elector.run(signal)) === 'lost') backoff.reset();
+      } catch (error) {
+        logger.error({ err: error }, 'election failed');
+      }
+      await sleep(backoff.nextMs(), signal);
+    }
+    this.#client.close();
+    await observed.stop();
+  }
+
+  #createElector(election: ElectionConfig, identity: string, observed: ObservedObject): Elector {
+    const { config, metrics, readiness, clock, sleep, logger } = this.#context;
+    const lease = { namespace: config.namespace, name: electionName };
+    const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
+    return new Elector({
+      ...election,
+      lock: watchedLock(leaseLock({ ...lease, api: this.#client, identity }), () => observed.object),
+      onStartedLeading: (term) => {
+        // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
+        term.signal.addEventListener('abort', forgetLeader);
+        readiness.setDetail('election', true, 'this replica leads');
+        return this.#lead(term);
+      },
+      onStoppedLeading: forgetLeader,
+      onNewLeader: (leader) => {
+        // After a lost term, the Lease may still name this replica.
+        if (leader !== identity)
+          readiness.setDetail('election', leader !== null, `${leader ?? 'nobody'} leads`);
+      },
+      onError: (error) => logger.error({ err: error }, 'election callback failed'),
+      metrics: {
+        leaderOn: (name) => metrics.election.leader.set({ name }, 1),
+        leaderOff: (name) => metrics.election.leader.set({ name }, 0),
+        slowpathExercised: (name) => metrics.election.slowpath.inc({ name }),
+      },
+      recordEvent: ({ type, reason, message, regarding: { apiVersion, kind, uid } }) => {
+        const regarding = { apiVersion, kind, ...lease, uid };
+        this.#events.record({ regarding, type, reason, action: 'Elect', note: message });
+      },
+      clock,
+      sleep,
+      log: logger,
+    });
+  }
+}
+
+function standaloneTerm(signal: AbortSignal): Term {
+  return {
+    signal,
+    fence: 0,
+    token: '0',
+    guard: () => signal.throwIfAborted(),
+    remainingMs: () => (signal.aborted ? 0 : Infinity),
+  };
+}

@@ -1,0 +1,181 @@
+/**
+ * Feeds stored locks into `LockMemories`: one watch for each kind of lock, and one for the Leases of nodes if a policy names them.
+ *
+ * ConfigMaps and Endpoints are watched as metadata only, and dropped as they are parsed unless they carry the lock annotation: their data
+ * never reaches this process.
+ */
+import { lockResources } from '../../api-server/lock-resources.ts';
+import type { Logger } from '../../api-server/ports.ts';
+import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../../api-server/resource.ts';
+import { Watch, type WatchSink } from '../../api-server/watch.ts';
+import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
+import { isNeighbour, neighbourAdvice } from '../../core/neighbours.ts';
+import { parseVersion } from '../../core/resource-version.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import { mayBeLeaseless } from '../../core/locks/leaseless.ts';
+import { readLock } from '../../core/locks/registry.ts';
+import { nodeNamespace } from '../../policy/built-in.ts';
+import type { Context } from './context.ts';
+
+/** The name of a watch in logs and metrics. */
+type WatchName = LockKind | 'NodeLease';
+
+const resources: Readonly<Record<WatchName, WatchedResource>> = {
+  ...lockResources,
+  Lease: { ...lockResources.Lease, fieldSelector: `metadata.namespace!=${nodeNamespace}` },
+  NodeLease: scopedToNamespace(lockResources.Lease, nodeNamespace),
+};
+
+/** LIMIT: ten names make the point, and `lockwarden locks` shows all. */
+const neighboursMax = 10;
+
+const limitAdvice =
+  'the quietest locks are forgotten, and judged only by their stamps: a higher memory limit makes room for more (docs/performance.md)';
+
+/** `state` is the object's last one if it `isDeleted`. */
+export type LockEventListener = (
+  lock: LockRef,
+  before: Stored | null,
+  state: LockState,
+  isDeleted: boolean,
+) => void;
+
+export class LockWatches {
+  readonly #context: Context;
+  readonly #watches = new Map<WatchName, Watch>();
+  /** Why watches have lost their connection. */
+  readonly #problems = new Map<WatchName, string>();
+  /** The locks of other programs in lockwarden's namespace that were logged. */
+  readonly #neighbours = new Set<string>();
+  #onEvent: LockEventListener = () => undefined;
+  #hasWarnedOfLimit = false;
+  #isStopped = false;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** `listener` gets each watch event before the memory does. It does not get the items of a list. */
+  onEvent(listener: LockEventListener): void {
+    this.#onEvent = listener;
+  }
+
+  start(): void {
+    for (const kind of lockKinds) {
+      this.#startWatch(kind);
+      this.#context.metrics.locks.tracked.follow(() => this.tracked(kind), { kind });
+    }
+  }
+
+  /** Starts watching the Leases of nodes, permanently, because a policy that names them may come and go. */
+  includeNodes(): void {
+    if (this.#watches.has('NodeLease') || this.#isStopped) return;
+    this.#context.sync.addOptional('NodeLease');
+    this.#startWatch('NodeLease');
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all([...this.#watches.values()].map((watch) => watch.stop()));
+  }
+
+  tracked(name: WatchName): number {
+    const nodes = name === 'Lease' ? this.tracked('NodeLease') : 0;
+    return (this.#watches.get(name)?.status().tracked ?? 0) + nodes;
+  }
+
+  #startWatch(name: WatchName): void {
+    const { client, clock, sleep, metrics } = this.#context;
+    const logger = withKind(this.#context.logger, name);
+    const watch = new Watch(client, resources[name], this.#sink(name, logger), { clock, sleep, logger });
+    metrics.watch.lastEvent.follow(() => watch.status().lastEventAt, { kind: name });
+    this.#watches.set(name, watch);
+    watch.start();
+  }
+
+  #sink(watchName: WatchName, logger: Logger): WatchSink {
+    const { memories, metrics, sync, clock, failures } = this.#context;
+    const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
+    const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
+      const lock = { kind, namespace, name };
+      const before = memories.memoryOf(lock).stored;
+      const state = readLock(kind, object, before?.state);
+      if (isEvent) this.#onEvent(lock, before, state, false);
+      memories.stored(lock, state, clock.monotonicMs(), isEvent);
+      if (kind === 'Lease' && recordOf(state)?.holder === null) this.#noteProgram(lock, object);
+      this.#warnOfNeighbour(lock);
+      this.#warnOfLimit();
+    };
+    let wasConnected = false;
+    return {
+      restored: (version) => memories.restored(watchName, parseVersion(version) ?? 0),
+      listed: (objects) => objects.forEach((object) => store(object, false)),
+      synced: () => {
+        memories.listed(watchName);
+        sync.listed(watchName);
+      },
+      added: (object) => store(object, true),
+      modified: (object) => store(object, true),
+      deleted: ({ namespace, name, object }) => {
+        const [lock, state] = [{ kind, namespace, name }, readLock(kind, object)];
+        this.#onEvent(lock, memories.memoryOf(lock).stored, state, true);
+        memories.deleted(lock, state, clock.monotonicMs());
+      },
+      deletedUnseen: ({ namespace, name }) =>
+        memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
+      connected: () => {
+        memories.watched(watchName, true);
+        failures.worked(`${kind}Watch`, watchName);
+        metrics.watch.connected.set({ kind: watchName }, 1);
+        if (wasConnected) metrics.watch.restarts.inc({ kind: watchName });
+        wasConnected = true;
+        if (this.#problems.delete(watchName)) this.#reportProblems();
+      },
+      disconnected: (error, retryInMs) => {
+        // Only a timeout means stale data. A watch whose connection was closed was up to date until a moment ago.
+        if (error.kind === 'timeout') memories.watched(watchName, false);
+        metrics.watch.connected.set({ kind: watchName }, 0);
+        failures.failed(`${kind}Watch`, error, watchName);
+        logger.warn({ reason: error.message, retryInMs }, 'watch on locks interrupted');
+        if (!wasConnected) return;
+        this.#problems.set(watchName, error.message);
+        this.#reportProblems();
+      },
+    };
+  }
+
+  #noteProgram(lock: LockRef, object: unknown): void {
+    const tracked = this.#context.memories.entryOf(lock)?.notes;
+    if (tracked != null) tracked.isLeaseless = mayBeLeaseless(lock.kind, object);
+  }
+
+  #warnOfNeighbour(lock: LockRef): void {
+    const { config, logger } = this.#context;
+    if (!isNeighbour(lock, config.namespace) || this.#neighbours.size >= neighboursMax) return;
+    const name = describeLock(lock);
+    if (this.#neighbours.has(name)) return;
+    this.#neighbours.add(name);
+    logger.warn({ lock: name, reason: neighbourAdvice }, 'lock in lockwarden’s namespace');
+  }
+
+  #warnOfLimit(): void {
+    const { memories, logger } = this.#context;
+    if (!memories.isFull || this.#hasWarnedOfLimit) return;
+    this.#hasWarnedOfLimit = true;
+    logger.warn({ locks: memories.size, reason: limitAdvice }, 'too many locks to remember');
+  }
+
+  #reportProblems(): void {
+    const problems = [...this.#problems].map(([name, why]) => `${name} not connected: ${why}`);
+    this.#context.readiness.setDetail('watch', problems.length === 0, problems.join('; ') || 'ok');
+  }
+}
+
+function withKind(logger: Logger, lockKind: WatchName): Logger {
+  return {
+    info: (fields, message) => logger.info({ ...fields, lockKind }, message),
+    warn: (fields, message) => logger.warn({ ...fields, lockKind }, message),
+    error: (fields, message) => logger.error({ ...fields, lockKind }, message),
+  };
+}

@@ -1,0 +1,63 @@
+/** Counts near misses, and names their locks in the log and in Events. */
+import { createHash } from 'node:crypto';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
+import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
+import { samePair } from '../../core/stored.ts';
+import { mayElect } from '../../reports/diagnosis/elections.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import {
+  describeNearMiss,
+  gapBetween,
+  isUnusual,
+  nearMissReason,
+  tookMostOfLease,
+  usualGapsMin,
+} from '../../reports/records/near-miss.ts';
+import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
+import type { Context } from './context.ts';
+import type { LockChange, LongGap } from './tracked-lock.ts';
+
+/** LIMIT: one pause of etcd hits every lock. Twenty names show that, and leave room for the Events of refusals. */
+const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
+
+export class NearMisses {
+  readonly #context: Context;
+  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #reports = new TokenBucket(reports);
+
+  constructor(context: Context, events: Pick<EventRecorder, 'record'>) {
+    this.#context = context;
+    this.#events = events;
+    for (const kind of lockKinds) context.metrics.locks.nearMisses.inc({ kind }, 0);
+  }
+
+  changed({ lock, before, after, tracked }: LockChange): void {
+    if (before !== null && after !== null && samePair(before, after)) return;
+    // Only a state from a watch event has `stampedAt`. Before a listed one, renewals may have been missed.
+    const gap = before !== null && after?.stampedAt != null ? gapBetween(before.state, after.state) : null;
+    const { suspect } = tracked;
+    tracked.suspect = null;
+    if (gap === null || after === null) return;
+    if (suspect !== null && isUnusual(suspect.gap, gap.gapMs)) {
+      const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
+      if (next.laterGapsMs.length < usualGapsMin) tracked.suspect = next;
+      else this.#report(lock, after.state.uid, next);
+    } else if (tookMostOfLease(gap) && mayElect(lock, this.#context.config.namespace))
+      tracked.suspect = { gap, version: after.version, laterGapsMs: [] };
+  }
+
+  #report(lock: LockRef, uid: string, { gap, version, laterGapsMs }: LongGap): void {
+    const { clock, logger, metrics } = this.#context;
+    metrics.locks.nearMisses.inc({ kind: lock.kind });
+    if (!this.#reports.take(clock.monotonicMs())) return;
+    logger.info({ lock: describeLock(lock), ...gap }, 'lock nearly lost');
+    this.#events.record({
+      regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
+      type: 'Warning',
+      reason: nearMissReason,
+      action: 'Renew',
+      note: describeNearMiss(gap, Math.max(...laterGapsMs)),
+      id: createHash('sha256').update(`${uid} ${version} near miss`).digest('hex').slice(0, 16),
+    });
+  }
+}

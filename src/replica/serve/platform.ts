@@ -1,0 +1,65 @@
+/** The facilities that a replica needs from the machine, besides its clock and its log. The simulation passes in its own. */
+import type { Registry } from 'prom-client';
+import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
+import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
+import { timerSleep, type Sleep } from '../../api-server/ports.ts';
+import { webCryptoIssuer, type Issuer } from '../../certificates/issuer.ts';
+import type { ServeConfig } from '../config.ts';
+import { createApp, type AppOptions } from '../webhook/app.ts';
+import { ClientCaFile, warnOfCallers } from '../webhook/client-ca.ts';
+import { createHealthServer, type HealthServer } from '../webhook/health.ts';
+import { HttpsListener } from '../webhook/https.ts';
+import { connectionLimits } from '../webhook/limits.ts';
+import type { Readiness } from '../webhook/readiness.ts';
+
+export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhold' | 'drain'>;
+
+export interface Platform {
+  /** Each client has connections of its own. */
+  readonly createClient: () => KubeClient;
+  readonly createWebhookListener: (app: AppOptions, readiness: Readiness) => WebhookListener;
+  readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;
+  readonly sleep: Sleep;
+  readonly issuer: Issuer;
+}
+
+/** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA cannot be used */
+export function nodePlatform({ kubeconfig: file, context, clientCaFile }: ServeConfig): Platform {
+  const clientCa = clientCaFile === null ? undefined : new ClientCaFile(clientCaFile);
+  const kubeconfig = loadKubeconfig({
+    file: file ?? undefined,
+    context: context ?? undefined,
+    isAttended: false,
+  });
+  return {
+    createClient: () => createKubeClient(kubeconfig),
+    createWebhookListener: (app, readiness) => createHttpsListener(app, readiness, clientCa),
+    createHealthServer,
+    sleep: timerSleep,
+    issuer: webCryptoIssuer,
+  };
+}
+
+export function createHttpsListener(
+  app: AppOptions,
+  readiness: Readiness,
+  clientCa?: ClientCaFile,
+): WebhookListener {
+  const options = { handler: createApp(app), limits: connectionLimits, metrics: app.metrics, readiness };
+  if (clientCa === undefined) return new HttpsListener(options);
+  const listener = new HttpsListener({
+    ...options,
+    clientCaPem: clientCa.pem,
+    onUnauthenticated: warnOfCallers(app.log, app.clock),
+  });
+  const following = clientCa.follow((pem) => listener.trustClients(pem), app.log, timerSleep);
+  return {
+    listen: (port, host) => {
+      following.start();
+      return listener.listen(port, host);
+    },
+    reload: (certificate) => listener.reload(certificate),
+    withhold: () => listener.withhold(),
+    drain: (times) => listener.drain(times).finally(() => following.stop()),
+  };
+}

@@ -1,0 +1,276 @@
+/**
+ * Keeps the policy store up to date: one watch for each kind of policy, and one on namespaces for their labels.
+ *
+ * The CRDs are optional: without them there are no policies. They may be installed or removed at any time.
+ */
+import { EventEmitter } from 'node:events';
+import type { KubeError } from '../../../api-server/errors.ts';
+import { listPages } from '../../../api-server/list.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { at, objectAt } from '../../../core/locks/json.ts';
+import {
+  labelsOf,
+  scopedToNamespace,
+  type VanishedObject,
+  type WatchedObject,
+} from '../../../api-server/resource.ts';
+import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import { apiGroup, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
+import { nodeNamespace } from '../../../policy/built-in.ts';
+import { namesLeasesOf } from '../../../policy/classes.ts';
+import { isUnread } from '../../../policy/group.ts';
+import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
+import { PolicyStore } from '../../../policy/store.ts';
+import { generationAt, policyObjectOf } from '../../../policy/stored-object.ts';
+import type { Context } from '../context.ts';
+import type { LockWatches } from '../lock-watch.ts';
+
+export interface WatchedPolicy {
+  /** Only the generation and the status are kept: a tenant can put hundreds of kilobytes into the rest. */
+  latest: WatchedObject;
+  /** The generation that this replica last wrote to `status.lastValid`. */
+  offeredGeneration?: number;
+  /** Refusals by this replica that are not yet written to the status. */
+  unwrittenRejections: number;
+  /** A write of the status that got no answer: how many refusals it added, and their total. */
+  unconfirmed?: { readonly added: number; readonly total: number } | undefined;
+}
+
+/** LIMIT: a policy must take effect within two seconds, and a list of five thousand should count as one change. */
+const debounceMs = 100;
+/** LIMIT: API servers compile what the leader writes after a change. After thirty changes in a row, there is one a second. */
+const sustainedMs = 1_000;
+const burstMs = 30 * sustainedMs;
+/** LIMIT: the first policy should take effect soon after the CRDs are installed. */
+const backoff = { capMs: 5_000 };
+/** LIMIT: a starting API server does not serve custom resources at once. Three 404 responses span about ten seconds. */
+const notFoundMax = 3;
+/**
+ * LIMIT: a missed change of a policy is noticed within 15 s, as one of a Lease is. A missed first policy, or a label of a namespace, takes
+ * longer, because every installation pays for these lists. None reads more than 50 objects a second.
+ */
+const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
+const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
+
+/** Emits `change` if the store has changed, and `update` after any watch event, even one about a status. Both are debounced. */
+export class Policies extends EventEmitter<{ change: []; update: [] }> {
+  readonly store: PolicyStore;
+  /** By `describePolicy`. */
+  readonly watched = new Map<string, WatchedPolicy>();
+  readonly #context: Context;
+  readonly #locks: LockWatches;
+  readonly #watches: Watch[];
+  #emittedVersion = 0;
+  #isDebouncing = false;
+  /** When the changes so far would have been emitted at the sustained rate. */
+  #caughtUpAt = 0;
+  readonly #stopping = new AbortController();
+  readonly #rereading: Loop;
+
+  constructor(context: Context, locks: LockWatches) {
+    super();
+    const { config, client, clock, logger, metrics, sleep } = context;
+    const options = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
+    this.store = new PolicyStore(config.namespace, config.enforcement);
+    this.#context = context;
+    this.#locks = locks;
+    this.#watches = [lockPolicy, clusterLockPolicy].map(({ kind, plural }) => {
+      const watch = new Watch(client, resourceOf(plural), this.#policySink(kind), options);
+      metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
+      return watch;
+    });
+    const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
+    const forNamespaces = { ...options, compareEveryMs: compareNamespacesMs };
+    this.#watches.push(new Watch(client, namespaces, this.#namespaceSink(), forNamespaces));
+    this.#rereading = new Loop({
+      check: (signal) => this.#reread(signal),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'lock policy not read'),
+      sleep,
+    });
+  }
+
+  start(): void {
+    for (const watch of this.#watches) watch.start();
+    this.#rereading.start();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await Promise.all([...this.#watches, this.#rereading].map((each) => each.stop()));
+  }
+
+  /** `policy` is the name that a decision gives. */
+  countRejection(policy: string): void {
+    const watched = this.watched.get(policy);
+    if (watched !== undefined) watched.unwrittenRejections += 1;
+  }
+
+  #policySink(kind: PolicyRef['kind']): WatchSink {
+    const { logger } = this.#context;
+    const put = (object: WatchedObject): void =>
+      this.#put({ kind, namespace: object.namespace, name: object.name }, object);
+    const remove = ({ namespace, name }: VanishedObject): void => {
+      const ref = { kind, namespace, name };
+      this.store.delete(ref);
+      this.#forget(ref);
+      logger.info({ policy: describePolicy(ref) }, 'lock policy deleted');
+    };
+    let notFound = 0;
+    return {
+      ...this.#sink(kind, put, remove),
+      connected: () => {
+        notFound = 0;
+        this.#context.failures.worked('PolicyWatch', kind);
+      },
+      disconnected: (error, retryInMs) => {
+        if (error.kind !== 'not-found') {
+          this.#interrupted(kind, error, retryInMs);
+          return;
+        }
+        this.#context.failures.worked('PolicyWatch', kind);
+        notFound += 1;
+        if (notFound === 1) this.#synced(kind);
+        if (notFound !== notFoundMax) return;
+        const deleted = this.store.deleteAll(kind);
+        for (const ref of deleted) this.#forget(ref);
+        if (deleted.length > 0) logger.warn({ kind }, 'lock policies are gone with their CRD');
+      },
+    };
+  }
+
+  #namespaceSink(): WatchSink {
+    const put = ({ name, object }: WatchedObject): void => {
+      this.store.putNamespace(name, labelsOf(object));
+      this.#emitSoon();
+    };
+    const remove = ({ name }: VanishedObject): void => {
+      this.store.deleteNamespace(name);
+      this.#context.memories.namespaceDeleted(name);
+      this.#emitSoon();
+    };
+    return this.#sink('Namespace', put, remove);
+  }
+
+  #sink(kind: string, put: WatchSink['added'], remove: WatchSink['deletedUnseen']): WatchSink {
+    return {
+      listed: (objects) => objects.forEach(put),
+      synced: () => this.#synced(kind),
+      added: put,
+      modified: put,
+      deleted: remove,
+      deletedUnseen: remove,
+      connected: () => this.#context.failures.worked('PolicyWatch', kind),
+      disconnected: (error, retryInMs) => this.#interrupted(kind, error, retryInMs),
+    };
+  }
+
+  #put(ref: PolicyRef, whole: WatchedObject): void {
+    const policy = describePolicy(ref);
+    const known = this.watched.get(policy);
+    const latest = withoutContent(whole);
+    const isReplaced = known !== undefined && known.latest.uid !== latest.uid;
+    // A new policy of the same name inherits no valid version from the deleted one.
+    if (isReplaced) this.store.delete(ref);
+    if (known === undefined || isReplaced) this.watched.set(policy, { latest, unwrittenRejections: 0 });
+    else known.latest = latest;
+    this.#emitSoon();
+    // Changes of the labels or the status keep the generation. They matter only if the status names a valid version that is not known here.
+    const stored = this.store.get(ref);
+    const hasNews =
+      stored?.generation !== generationAt(latest.object, 'metadata') ||
+      (stored.faults.length > 0 &&
+        generationAt(latest.object, 'status', 'lastValid') > (stored.inForce?.generation ?? 0));
+    if (hasNews) this.#store(ref, whole);
+  }
+
+  #store(ref: PolicyRef, { object }: WatchedObject): void {
+    const { logger } = this.#context;
+    const { ok, generation, faults, overLimit } = this.store.put(policyObjectOf(ref, object));
+    const fields = { policy: describePolicy(ref), generation };
+    if (ok) logger.info(fields, 'lock policy in force');
+    else if (overLimit !== undefined)
+      logger.warn({ ...fields, reason: overLimit }, 'lock policy over the limit');
+    else {
+      const clauses = faults.map(({ field, why }) => `${field}: ${why}`);
+      logger.warn({ ...fields, faults: clauses }, 'lock policy invalid, its last good state stays in force');
+    }
+  }
+
+  /** Reads the policies that fit the limits of their namespace again. Their content was not kept. */
+  async #reread(signal: AbortSignal): Promise<number> {
+    for (const stored of [...this.store.policies].filter(isUnread)) {
+      const { ref } = stored;
+      const collection = scopedToNamespace(resourceOf(lockPolicy.plural), ref.namespace);
+      const take = (found: WatchedObject): void => {
+        // If the policy has changed meanwhile, the watch delivers it.
+        const isSame =
+          this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
+          generationAt(found.object, 'metadata') === stored.generation;
+        if (isSame && isUnread(stored)) this.#store(ref, found);
+        this.#emitSoon();
+      };
+      const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
+      await listPages(this.#context.client, resource, (page) => page.forEach(take), signal);
+    }
+    return Infinity;
+  }
+
+  #forget(ref: PolicyRef): void {
+    this.watched.delete(describePolicy(ref));
+    this.#emitSoon();
+  }
+
+  #synced(kind: string): void {
+    // This comes first, so that the initial sync also waits for the Leases of nodes.
+    if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
+    this.#context.sync.listed(kind);
+    this.#emitSoon();
+  }
+
+  #interrupted(kind: string, error: KubeError, retryInMs: number): void {
+    this.#context.failures.failed('PolicyWatch', error, kind);
+    this.#context.logger.warn({ kind, reason: error.message, retryInMs }, 'watch on policies interrupted');
+  }
+
+  #emitSoon(): void {
+    if (this.#isDebouncing) return;
+    this.#isDebouncing = true;
+    const { clock, sleep } = this.#context;
+    const { signal } = this.#stopping;
+    const isHurried = this.#caughtUpAt - clock.monotonicMs() > burstMs;
+    void sleep(isHurried ? sustainedMs : debounceMs, signal).then(() => {
+      this.#isDebouncing = false;
+      if (!signal.aborted) this.#emit();
+    });
+  }
+
+  #emit(): void {
+    if (this.store.version !== this.#emittedVersion) {
+      this.#emittedVersion = this.store.version;
+      this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#context.clock.monotonicMs()) + sustainedMs;
+      if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
+      this.#rereading.wake();
+      this.emit('change');
+    }
+    this.emit('update');
+  }
+}
+
+function resourceOf(plural: string): { readonly path: string } {
+  return { path: `/apis/${apiGroup}/v1alpha1/${plural}` };
+}
+
+/** LIMIT: more than the longest status that lockwarden writes. Longer conditions count as missing, and are written anew. */
+const statusLengthMax = 65_536;
+
+function withoutContent(watched: WatchedObject): WatchedObject {
+  const { object } = watched;
+  const generation = generationAt(object, 'status', 'lastValid');
+  const lastValid =
+    at(object, 'status', 'lastValid') === undefined ? {} : { lastValid: { generation, spec: '' } };
+  const status = { ...objectAt(object, 'status'), ...lastValid };
+  const kept = JSON.stringify(status).length > statusLengthMax ? { ...status, conditions: [] } : status;
+  return { ...watched, object: { metadata: { generation: generationAt(object, 'metadata') }, status: kept } };
+}

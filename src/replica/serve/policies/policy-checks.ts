@@ -1,0 +1,127 @@
+/** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import type { LockFence } from '../../../enforcement/fence/api.ts';
+import { fenceHolderOf, type FenceHolder } from '../../../enforcement/fence/gaps.ts';
+import { PolicyReviewer } from '../../../enforcement/judge/policy-review.ts';
+import { combinationsInStore } from '../../../policy/lint/combinations.ts';
+import { reelectionOf, mayLockOut, missingAccounts, type Reelection } from '../../../policy/lint/lock-out.ts';
+import { describeRemark, isError, isSurprising, policyRemarks } from '../../../policy/lint/policy-remarks.ts';
+import type { Effective } from '../../../policy/effective.ts';
+import type { Policy } from '../../../policy/policy.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import type { Context } from '../context.ts';
+import type { Holders } from '../facts/holders.ts';
+import type { ServiceAccounts } from './service-accounts.ts';
+
+interface Evaluation {
+  readonly effective: Effective;
+  /** The other inputs of the result. */
+  readonly inputs: string;
+  readonly reelection: Reelection;
+}
+
+/** LIMIT: sorting this many locks by namespace takes a millisecond. More are sorted once in ten seconds, and not for each review. */
+const sortedAnewMax = 2_000;
+const sortedForMs = 10_000;
+/** LIMIT: a tenant's expressions may take milliseconds for each lock. Its other locks have their turn in the next pass. */
+const namespaceMsMax = 100;
+
+export class PolicyChecks {
+  readonly #holders: Holders;
+  readonly reviewer: PolicyReviewer;
+  readonly #context: Context;
+  readonly #accounts: ServiceAccounts;
+  readonly #mistakes = new WeakMap<Policy, readonly string[]>();
+  readonly #store: PolicyStore;
+  /** `among` is the store's list for the policy's namespace, which is replaced by any change that matters. */
+  readonly #warnings = new WeakMap<
+    Policy,
+    { readonly among: readonly Policy[]; readonly warnings: readonly string[] }
+  >();
+  #sorted: { readonly at: number; readonly locks: ReadonlyMap<string, readonly LockRef[]> } | null = null;
+  /** The results of the latest pass, by lock. */
+  #evaluations = new Map<string, Evaluation>();
+
+  constructor(context: Context, store: PolicyStore, holders: Holders, accounts: ServiceAccounts) {
+    this.#context = context;
+    this.#store = store;
+    this.#holders = holders;
+    this.#accounts = accounts;
+    this.reviewer = new PolicyReviewer({
+      store,
+      ownNamespace: context.config.namespace,
+      monotonicMs: () => context.clock.monotonicMs(),
+      locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.#locksIn(namespace)),
+      holdingOf: (lock) => this.#holders.holdingOf(lock),
+      hasAccount: (account) => this.#accounts.has(account),
+    });
+  }
+
+  /** The `lint` errors. */
+  mistakesIn(policy: Policy): readonly string[] {
+    const mistakes =
+      this.#mistakes.get(policy) ??
+      policyRemarks(policy, this.#context.config.namespace).flat().filter(isError).map(describeRemark);
+    this.#mistakes.set(policy, mistakes);
+    return mistakes;
+  }
+
+  /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
+  warningsAbout(policy: Policy): readonly string[] {
+    const among = this.#store.policiesFor(policy.ref.namespace);
+    const known = this.#warnings.get(policy);
+    if (known?.among === among) return known.warnings;
+    const { namespace } = this.#context.config;
+    const own = policyRemarks(policy, namespace).flat().filter(isSurprising);
+    const warnings = [...combinationsInStore(policy, this.#store, namespace), own].flat().map(describeRemark);
+    this.#warnings.set(policy, { among, warnings });
+    return warnings;
+  }
+
+  missingAccountsOf(policy: Policy): readonly string[] {
+    return missingAccounts(policy, (account) => this.#accounts.has(account));
+  }
+
+  /** Begins a pass over all locks. The function returns null for a lock that is free or open to everybody. */
+  beginPass(): (lock: LockRef, effective: Effective) => Reelection | null {
+    const { clock } = this.#context;
+    const earlier = this.#evaluations;
+    const spentMs = new Map<string, number>();
+    this.#evaluations = new Map();
+    return (lock, effective) => {
+      const holding = mayLockOut(effective.settings) ? this.#holders.holdingOf(lock) : null;
+      if (holding === null) return null;
+      const { record, requester } = holding;
+      const inputs = [
+        record.holder?.slice(0, 256),
+        record.leaseDurationMs,
+        record.transitions,
+        requester?.username,
+      ].join();
+      let evaluation = earlier.get(describeLock(lock));
+      if (evaluation?.effective !== effective || evaluation.inputs !== inputs) {
+        const spent = spentMs.get(lock.namespace) ?? 0;
+        if (spent > namespaceMsMax) return { kind: 'unknown' };
+        const startedAt = clock.monotonicMs();
+        evaluation = { effective, inputs, reelection: reelectionOf(lock, holding, effective) };
+        spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
+      }
+      this.#evaluations.set(describeLock(lock), evaluation);
+      return evaluation.reelection;
+    };
+  }
+
+  /** Null if nobody holds the fence's lock. */
+  holderOf({ namespace, lock }: LockFence): FenceHolder | null {
+    const holding = this.#holders.holdingOf({ kind: 'Lease', namespace, name: lock });
+    return holding && fenceHolderOf(holding);
+  }
+
+  #locksIn(namespace: string): readonly LockRef[] {
+    const { memories, clock } = this.#context;
+    const at = clock.monotonicMs();
+    if (this.#sorted === null || memories.size <= sortedAnewMax || at - this.#sorted.at > sortedForMs)
+      this.#sorted = { at, locks: Map.groupBy(memories.locks(), (lock) => lock.namespace) };
+    return this.#sorted.locks.get(namespace) ?? [];
+  }
+}

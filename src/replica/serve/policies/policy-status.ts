@@ -1,0 +1,315 @@
+/**
+ * Writes the status of policies: their conditions, how many locks they cover, and how many writes they refused. This runs outside the
+ * admission path, and a late status does no harm.
+ *
+ * The leader writes the whole status. Only the refusing replica knows about a refusal, so each replica adds its own to the stored count.
+ * Every write is a compare-and-swap, so no refusal is counted twice. Some may be lost while writes get no answer.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { Backoff } from '../../../api-server/backoff.ts';
+import { isKind, isTransient, isUnanswered } from '../../../api-server/errors.ts';
+import { retryAfterOf } from '../../../api-server/loop.ts';
+import { describeGap, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
+import { describeCounts, noLocks, protectionOrder, type Guard } from '../../../enforcement/judge/protection.ts';
+import { objectAt } from '../../../core/locks/json.ts';
+import { secondTime } from '../../../core/locks/recorded-time.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import type { Failover } from '../../../enforcement/failover/failover.ts';
+import { restricts, type Reelection } from '../../../policy/lint/lock-out.ts';
+import { clusterLockPolicy, type PolicyStatus } from '../../../policy/api.ts';
+import type { Conflict, Effective } from '../../../policy/effective.ts';
+import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
+import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../../policy/status.ts';
+import type { StoredPolicy } from '../../../policy/store.ts';
+import { generationAt } from '../../../policy/stored-object.ts';
+import type { Context } from '../context.ts';
+import type { Leadership } from '../leadership.ts';
+import { Pacer } from '../../../api-server/pacer.ts';
+import type { PolicyChecks } from './policy-checks.ts';
+import type { Policies, WatchedPolicy } from './policies.ts';
+import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
+import type { ProtectionReport } from '../canary/protection-report.ts';
+
+interface Sources {
+  readonly policies: Policies;
+  readonly leadership: Pick<Leadership, 'leads'>;
+  readonly failover: Pick<Failover, 'outlook' | 'lacksRight'>;
+  readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
+  readonly protection: Pick<ProtectionReport, 'guard' | 'of'>;
+  readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
+}
+
+/** Totals over the locks that a policy covers. */
+class LockTally {
+  locksMatched = 0;
+  readonly protection = noLocks();
+  readonly conflicts = new Map<string, Conflict>();
+  readonly whileDown: Record<string, number> = {};
+  /** For each cause, the first lock that has such a gap, now and while lockwarden is down. */
+  readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
+  readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
+  readonly ifHoldersDied = new Map<string, HolderOutlooks>();
+  readonly releaseDeniedIn = new Set<string>();
+  readonly refusedHolders: string[] = [];
+  unknownHolders = 0;
+}
+
+/** LIMIT: passes take a twentieth of the leader's time, however often a tenant touches its policies. */
+const restFactor = 19;
+/** LIMIT: a status is at most this late. */
+const restMsMax = 60_000;
+
+/** LIMIT: never sooner than the next regular pass. */
+const afterOverload = { baseMs: 10_000, capMs: 30_000 };
+
+export class PolicyStatusWriter {
+  readonly #context: Context;
+  readonly #sources: Sources;
+  #running: Promise<void> | null = null;
+  readonly #stopping = new AbortController();
+  readonly #backoff = new Backoff(afterOverload);
+  #restsUntil = 0;
+
+  constructor(context: Context, sources: Sources) {
+    this.#context = context;
+    this.#sources = sources;
+  }
+
+  /** Writes what has changed; one run at a time. Never rejects. */
+  refresh(): Promise<void> {
+    this.#running ??= this.#writeAll().finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #writeAll(): Promise<void> {
+    const { policies, leadership } = this.#sources;
+    const { clock, sleep, failures } = this.#context;
+    const { signal } = this.#stopping;
+    if (policies.watched.size === 0) {
+      failures.worked('PolicyStatus');
+      return;
+    }
+    const restMs = this.#restsUntil - clock.monotonicMs();
+    if (restMs > 0) await sleep(restMs, signal);
+    const pacer = new Pacer(this.#context, signal);
+    const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
+    let hasFailed = false;
+    for (const policy of [...policies.store.policies]) {
+      // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
+      if (signal.aborted || (coverages !== null && !leadership.leads)) return;
+      const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
+      const error = await this.#write(policy, coverage, pacer);
+      if (error !== null) failures.failed('PolicyStatus', error);
+      hasFailed ||= error !== null;
+      if (isTransient(error)) {
+        this.#restsUntil = clock.monotonicMs() + this.#backoff.nextMs(retryAfterOf(error));
+        return;
+      }
+      if (pacer.isSliceOver) await pacer.pause();
+    }
+    if (!hasFailed) failures.worked('PolicyStatus');
+    this.#backoff.reset();
+    this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
+  }
+
+  async #countLocks(pacer: Pacer): Promise<ReadonlyMap<string, LockTally>> {
+    const coverages = new Map<string, LockTally>();
+    const { guard } = this.#sources.protection;
+    const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
+    const locks = this.#context.memories.locks();
+    await pacer.forEach(locks, (lock) => this.#countLock(lock, guard, coverages, reelectionOf));
+    return coverages;
+  }
+
+  #countLock(
+    lock: LockRef,
+    guard: Guard,
+    coverages: Map<string, LockTally>,
+    reelectionOf: (lock: LockRef, effective: Effective) => Reelection | null,
+  ): void {
+    const { policies, failover, protection } = this.#sources;
+    const effective = policies.store.effectiveFor(lock);
+    if (effective === null || effective.policies.length === 0) return;
+    const reelection = reelectionOf(lock, effective);
+    const { now, whileDown } = protection.of(lock, guard);
+    const outlook = failover.outlook(lock);
+    for (const ref of effective.policies) {
+      const coverage = coverages.get(describePolicy(ref)) ?? new LockTally();
+      coverages.set(describePolicy(ref), coverage);
+      coverage.locksMatched += 1;
+      coverage.protection[now.state] += 1;
+      coverage.whileDown[whileDown.by] = (coverage.whileDown[whileDown.by] ?? 0) + 1;
+      for (const gap of now.gaps) keepExample(coverage.gaps, lock, gap);
+      if (whileDown.gap !== null) keepExample(coverage.gapsWhileDown, lock, whileDown.gap);
+      if (outlook !== null) {
+        if (effective.deadHolder.action !== 'Wait' && failover.lacksRight(lock))
+          coverage.releaseDeniedIn.add(lock.namespace);
+        const key = `${outlook.action} ${outlook.why}`;
+        coverage.ifHoldersDied.set(key, {
+          ...outlook,
+          locks: (coverage.ifHoldersDied.get(key)?.locks ?? 0) + 1,
+        });
+      }
+      if (reelection?.kind === 'unknown') coverage.unknownHolders += 1;
+      if (reelection?.kind === 'refused' && isConcerned(ref, reelection.policy, effective))
+        coverage.refusedHolders.push(reelection.why);
+      for (const conflict of effective.conflicts)
+        if (conflict.between.includes(ref)) coverage.conflicts.set(conflict.field, conflict);
+    }
+  }
+
+  /** Resolves to the error of a write that failed, or null. `coverage` is null on a follower, which writes only the count of refusals. */
+  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<unknown> {
+    const { client, logger } = this.#context;
+    const name = describePolicy(policy.ref);
+    const watched = this.#sources.policies.watched.get(name);
+    if (watched === undefined) return null;
+    confirmRejections(watched);
+    const { latest, unwrittenRejections } = watched;
+    const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
+    if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return null;
+    const { lastValid: saved, ...before } =
+      clusterLockPolicy.status.safeParse(objectAt(latest.object, 'status')).data ?? {};
+    const rejections = (before.rejections ?? 0) + unwrittenRejections;
+    const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
+    if (!isUnsaved && isStored(counted, before)) return null;
+    // A merge patch keeps what it does not name.
+    const cleared = coverage !== null && before.releaseDeniedIn !== undefined && { releaseDeniedIn: null };
+    const valid = policy.inForce;
+    const lastValid =
+      valid !== null && (isUnsaved || (saved === undefined && coverage !== null))
+        ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
+        : undefined;
+    try {
+      const request = client.request({
+        method: 'PATCH',
+        path: statusPath(policy),
+        contentType: 'application/merge-patch+json',
+        body: {
+          metadata: { resourceVersion: latest.resourceVersion },
+          status: { ...cleared, ...counted, ...(lastValid && { lastValid }) },
+        },
+      });
+      await pacer.waitFor(request);
+      if (lastValid !== undefined) watched.offeredGeneration = lastValid.generation;
+      // Refusals that came during the write remain for the next one.
+      watched.unwrittenRejections -= unwrittenRejections;
+      watched.unconfirmed = undefined;
+      return null;
+    } catch (error) {
+      // If several writes in a row get no answer, keep the total of the first. Any of them that was stored has reached it.
+      if (isUnanswered(error) && unwrittenRejections > 0)
+        watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
+      // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
+      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return null;
+      logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
+      return error;
+    }
+  }
+
+  #status(policy: StoredPolicy, coverage: LockTally, rejections: number, before: PolicyStatus): PolicyStatus {
+    const { locksMatched, whileDown } = coverage;
+    const ifHoldersDied = [...coverage.ifHoldersDied.values()];
+    const conflicts = [...coverage.conflicts.values()];
+    const isTooLarge =
+      this.#sources.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
+    const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
+    const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
+    const protection = {
+      states,
+      counts: describeCounts(coverage.protection),
+      gaps: describeExamples(coverage.gaps),
+    };
+    const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
+    const isSuspended = this.#context.controls.suspension !== null;
+    return statusOf(
+      {
+        ...facts,
+        ...this.#checked(policy, coverage),
+        protection,
+        gapsWhileDown,
+        isSuspended,
+        releaseDeniedIn: [...coverage.releaseDeniedIn],
+      },
+      before,
+      secondTime(this.#context.serverTime.estimateMs),
+    );
+  }
+
+  #checked(
+    { inForce }: StoredPolicy,
+    coverage: LockTally,
+  ): Pick<StatusFacts, 'reelections' | 'mistakes' | 'warnings'> {
+    const { checks } = this.#sources;
+    if (inForce === null || checks === undefined) return {};
+    const { refusedHolders: refused, unknownHolders: unknown } = coverage;
+    const reelections = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };
+    return {
+      reelections: restricts(inForce) ? reelections : undefined,
+      mistakes: checks.mistakesIn(inForce),
+      warnings: checks.warningsAbout(inForce),
+    };
+  }
+}
+
+/**
+ * If a floor overrules a team's policy and locks a holder out, the team's policy reports that too, because the team may not see the
+ * floor.
+ */
+function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: Effective): boolean {
+  return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
+}
+
+/** The CRD of an earlier release drops `releaseDeniedIn`, so its absence alone causes no write. */
+function isStored({ releaseDeniedIn, ...status }: PolicyStatus, before: PolicyStatus): boolean {
+  return isDeepStrictEqual(
+    before.releaseDeniedIn === undefined ? status : { ...status, releaseDeniedIn },
+    before,
+  );
+}
+
+/**
+ * An unanswered write of the status was stored if the watch shows its total. Its refusals must not be added again, or the count would
+ * grow with each timeout.
+ */
+function confirmRejections(watched: WatchedPolicy): void {
+  const { latest, unconfirmed } = watched;
+  const stored = objectAt(latest.object, 'status')['rejections'];
+  if (unconfirmed === undefined || typeof stored !== 'number' || stored < unconfirmed.total) return;
+  watched.unwrittenRejections -= unconfirmed.added;
+  watched.unconfirmed = undefined;
+}
+
+/** Whether `status.lastValid` needs to be written. A follower does so only if it is alone in having seen the last valid version. */
+function hasUnsavedVersion(
+  { inForce, faults }: StoredPolicy,
+  watched: WatchedPolicy,
+  leads: boolean,
+): boolean {
+  // The CRD of an earlier release drops the field, so each generation is offered only once.
+  if (inForce === null || inForce.generation === watched.offeredGeneration) return false;
+  const saved = generationAt(watched.latest.object, 'status', 'lastValid');
+  return faults.length > 0 ? inForce.generation > saved : leads && inForce.generation !== saved;
+}
+
+/** Keeps the lock that sorts first, so that a status does not change with the order of renewals. */
+function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: ProtectionGap): void {
+  const name = describeLock(lock);
+  if (name <= (examples.get(gap.cause)?.[0] ?? name)) examples.set(gap.cause, [name, gap]);
+}
+
+function describeExamples(examples: LockTally['gaps']): readonly string[] {
+  const clauses = [...examples.values()].map(([lock, gap]) => {
+    const { thief, why, remedy } = describeGap(gap);
+    return `${lock}: ${thief}, because ${why} (${remedy})`;
+  });
+  return clauses.sort();
+}

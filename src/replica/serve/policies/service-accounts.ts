@@ -1,0 +1,52 @@
+/** Watches the names of all ServiceAccounts, to find typing errors in policies. Readiness does not wait for it. */
+import type { VanishedObject } from '../../../api-server/resource.ts';
+import { Watch } from '../../../api-server/watch.ts';
+import type { Context } from '../context.ts';
+
+/** LIMIT: an installation whose rights were not upgraded gets one refused request in this time. */
+const backoff = { capMs: 60_000 };
+
+export class ServiceAccounts {
+  readonly #names = new Set<string>();
+  readonly #watch: Watch;
+  #isListed = false;
+  #isConnected = true;
+
+  constructor({ client, clock, logger, sleep }: Context) {
+    const add = ({ namespace, name }: VanishedObject): void => void this.#names.add(`${namespace}/${name}`);
+    const remove = ({ namespace, name }: VanishedObject): void =>
+      void this.#names.delete(`${namespace}/${name}`);
+    this.#watch = new Watch(
+      client,
+      { path: '/api/v1/serviceaccounts', metadataOnly: true },
+      {
+        listed: (objects) => objects.forEach(add),
+        synced: () => (this.#isListed = true),
+        added: add,
+        modified: add,
+        deleted: remove,
+        deletedUnseen: remove,
+        connected: () => (this.#isConnected = true),
+        disconnected: ({ message: reason }, retryInMs) => {
+          if (this.#isConnected) logger.warn({ reason, retryInMs }, 'watch on ServiceAccounts interrupted');
+          this.#isConnected = false;
+        },
+      },
+      { clock, logger, sleep, backoff },
+    );
+  }
+
+  start(): void {
+    this.#watch.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#watch.stop();
+  }
+
+  /** Whether `namespace/name` exists; null: not known. */
+  has(account: string): boolean | null {
+    if (this.#names.has(account)) return true;
+    return this.#isListed && this.#isConnected ? false : null;
+  }
+}

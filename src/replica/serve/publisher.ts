@@ -1,0 +1,36 @@
+/** A loop that keeps this replica's key in a shared ConfigMap. Each replica patches only its own key, so no two writes compete. */
+import { Loop, type LoopOptions } from '../../api-server/loop.ts';
+import { patchConfigMap, type ConfigMapRef } from '../../api-server/patch-config-map.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import type { Context } from './context.ts';
+
+interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
+  /** Finds the keys that nobody needs any more. A replica that is killed cannot remove its own. */
+  readonly outdatedIn: (configMap: JsonObject) => readonly string[];
+}
+
+export class Publisher extends Loop {
+  protected readonly context: Context;
+  readonly #topic: Topic;
+
+  constructor(context: Context, topic: Topic) {
+    super({ ...topic, sleep: context.sleep });
+    this.context = context;
+    this.#topic = topic;
+  }
+
+  /** Stores `value` as JSON, or removes the key if it is null. Resolves to the ConfigMap right after that write. @throws KubeError */
+  protected async write(value: object | null, signal: AbortSignal): Promise<JsonObject> {
+    const { client, config, logger } = this.context;
+    const patch = (data: Record<string, string | null>) =>
+      patchConfigMap(client, { ...this.#topic, namespace: config.namespace }, data, signal);
+    const stored = await patch({ [config.replicaName]: value && JSON.stringify(value) });
+    const outdated = this.#topic.outdatedIn(stored).filter((key) => key !== config.replicaName);
+    if (outdated.length > 0)
+      await patch(Object.fromEntries(outdated.map((key) => [key, null]))).catch((error: unknown) =>
+        logger.warn({ configMap: this.#topic.name, reason: messageOf(error) }, 'roster not tidied'),
+      );
+    return stored;
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Follows the renewals of all locks, so that no other component has to. Other components ask the tracker which locks are late.
+ *
+ * Its listeners hear of every write except a plain renewal that is on time. They hear of such a renewal too while failover, an incident or
+ * a near miss keeps state for the lock, because the renewal may settle that case.
+ */
+import { isOfOnePod } from '../../core/identity.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { promisedAt, recordOf } from '../../core/stamps.ts';
+import { samePair, type Stored } from '../../core/stored.ts';
+import { stampResolutionMs } from '../../core/time.ts';
+import { Contact } from '../../reports/diagnosis/contact.ts';
+import { mayElect } from '../../reports/diagnosis/elections.ts';
+import { afterWrite, type TenureWrite, type WatchedTenure } from '../../reports/diagnosis/tenure.ts';
+import { tenureWriteOf } from '../../reports/diagnosis/watched-write.ts';
+import { paceAfter, type CoveredLocks } from '../../enforcement/failover/holding.ts';
+import type { LockMemories } from '../../enforcement/judge/lock-memories.ts';
+import { isPlainRenewal } from '../../core/locks/renewal.ts';
+import { TrackedLock, type ForeignEnd, type LockChange } from './tracked-lock.ts';
+
+export interface RenewalTrackerOptions {
+  readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
+  readonly ownNamespace: string;
+  /** The API server's time, in Unix milliseconds. */
+  readonly nowMs: () => number;
+  /** Whether a policy wants the lock to be released early if its holder dies. */
+  readonly isCovered: (lock: LockRef) => boolean;
+}
+
+export class RenewalTracker implements CoveredLocks {
+  /** Each stored write shows that the API server works. */
+  readonly contact = new Contact({ isAudited: false, periodsMax: 256 });
+  readonly covered = new Set<TrackedLock>();
+  lastLeaseWriteAt = -Infinity;
+  readonly #options: RenewalTrackerOptions;
+  readonly #listeners: ((change: LockChange) => void)[] = [];
+  /** The result of the last scan. No other lock can fall silent before `#scanAtMs`. */
+  #silent: TrackedLock[] = [];
+  #scanAtMs = Infinity;
+
+  constructor(options: RenewalTrackerOptions) {
+    this.#options = options;
+  }
+
+  onChange(listener: (change: LockChange) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  get(lock: LockRef): TrackedLock | undefined {
+    return this.#options.memories.entryOf(lock)?.notes ?? undefined;
+  }
+
+  *all(): Iterable<TrackedLock> {
+    for (const { notes } of this.#options.memories.entries()) if (notes !== null) yield notes;
+  }
+
+  /**
+   * Returns the elections that were not renewed for a third of their lease. No renewal counts as late before that. It also ends the tenure
+   * of each deleted lock whose lease is over.
+   */
+  silent(nowMs: number): readonly TrackedLock[] {
+    if (nowMs >= this.#scanAtMs) this.#scan(nowMs);
+    return this.#silent.filter((tracked) => {
+      const { tenure } = tracked;
+      if (tenure?.release?.by !== 'deleter') return nowMs >= silentAtMs(tenure);
+      if (nowMs - tenure.renewedMs > tenure.leaseMs) tracked.tenure = null;
+      return false;
+    });
+  }
+
+  #scan(nowMs: number): void {
+    this.#silent = [];
+    this.#scanAtMs = Infinity;
+    for (const tracked of this.all()) {
+      const atMs = silentAtMs(tracked.tenure);
+      if (atMs <= nowMs) this.#silent.push(tracked);
+      else this.#scanAtMs = Math.min(this.#scanAtMs, atMs);
+    }
+  }
+
+  /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
+  shown(lock: LockRef, before: Stored | null, after: Stored | null): void {
+    const entry = this.#options.memories.entryOf(lock);
+    const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
+    if (tracked == null) return;
+    tracked.renewed ??= before;
+    const wasCovered = tracked.pace !== null;
+    if (lock.kind === 'Lease') this.#followPace(tracked, before, after);
+    const leads =
+      after === null ? this.#deleted(tracked, before) : this.#followTenure(tracked, before, after);
+    this.#scanAtMs = Math.min(this.#scanAtMs, silentAtMs(tracked.tenure));
+    const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
+    if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
+    for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
+  }
+
+  #followPace(tracked: TrackedLock, before: Stored | null, after: Stored | null): void {
+    if (before !== null && after !== null) {
+      if (samePair(before, after)) return;
+      this.lastLeaseWriteAt = after.since.max;
+    }
+    const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
+    if (isCovered) this.covered.add(tracked);
+    else if (tracked.pace !== null) this.covered.delete(tracked);
+    tracked.pace = isCovered ? paceAfter(tracked.pace, before, after) : null;
+  }
+
+  #followTenure(tracked: TrackedLock, before: Stored | null, after: Stored): LockChange['leads'] {
+    const { lock, tenure: known } = tracked;
+    const renewed = tracked.renewed ?? after;
+    const write = tenureWriteOf(before, after, this.#options.nowMs);
+    if (write === null) return null;
+    if (after.stampedAt !== null) this.contact.served(write.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
+    if (known === null && !mayElect(lock, this.#options.ownNamespace)) return null;
+    const { tenure, loss } = afterWrite(describeLock(lock), known, withTrouble(write, tracked, before));
+    // Note the pod during the first renewals, because the memory forgets it once another pod takes the lock.
+    tracked.tenure = tenure?.pod === null && tenure.gapsMs.length < 3 ? this.#withPod(lock, tenure) : tenure;
+    if (tenure?.release !== null) return null;
+    tracked.renewed = null;
+    return { loss, renewed };
+  }
+
+  #withPod(lock: LockRef, tenure: WatchedTenure): WatchedTenure {
+    const pod = tenure.release === null ? this.#options.memories.holderPod(lock) : null;
+    // A pod may also write a lock for somebody else.
+    return pod !== null && isOfOnePod(tenure.holder, pod)
+      ? { ...tenure, pod: `${pod.namespace}/${pod.name}` }
+      : tenure;
+  }
+
+  /** A deletion may be a release, a theft or a cleanup. Only its review can tell, and only the next holder makes it an incident. */
+  #deleted(tracked: TrackedLock, before: Stored | null): null {
+    const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
+    if (by === 'deleter' && tracked.tenure !== null && tracked.trouble?.vacancy === null)
+      tracked.tenure = { ...tracked.tenure, release: { atMs, isNext: true, by } };
+    else tracked.tenure = null;
+    return null;
+  }
+}
+
+/** A lock that was never renewed elects nobody, so it is never silent. It is looked at only if it was deleted. */
+function silentAtMs(tenure: WatchedTenure | null): number {
+  if (tenure === null || (tenure.gapsMs.length === 0 && tenure.release?.by !== 'deleter')) return Infinity;
+  return tenure.renewedMs + tenure.leaseMs / 3;
+}
+
+function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): boolean {
+  return (holding ?? declaration ?? trouble ?? suspect) !== null;
+}
+
+/** Whether the stamps prove a plain renewal in the first half of the lease. A list proves nothing, because it may skip writes. */
+function isOnTime(before: Stored, after: Stored): boolean {
+  const gapMs = (after.stampedAt ?? Infinity) - (promisedAt(before.state) ?? -Infinity) + stampResolutionMs;
+  const leaseMs = recordOf(before.state)?.leaseDurationMs ?? 0;
+  return gapMs <= leaseMs / 2 && isPlainRenewal(before.state, after.state);
+}
+
+function foreignEndAfter(before: Stored | null, { trouble }: TrackedLock): ForeignEnd | null {
+  const foreignEnd = trouble?.foreignEnd ?? null;
+  return foreignEnd?.version === before?.state.version ? foreignEnd : null;
+}
+
+/** Adds facts that the watch does not show. */
+function withTrouble(write: TenureWrite, tracked: TrackedLock, before: Stored | null): TenureWrite {
+  if (tracked.trouble === null) return write;
+  const isForeign = foreignEndAfter(before, tracked)?.by === 'stranger';
+  return {
+    ...write,
+    isNext: write.isNext || tracked.trouble.vacancy?.isConfirmed === true,
+    // The watch cannot tell the pods of one program apart.
+    by: isForeign && write.by === 'holder' ? 'stranger' : write.by,
+  };
+}

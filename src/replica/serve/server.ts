@@ -1,0 +1,236 @@
+/** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and uses only those above it. */
+import { every, untilAborted } from '../../api-server/ports.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ServeConfig } from '../config.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { Report } from '../../enforcement/judge/handler.ts';
+import type { Shown } from '../../enforcement/judge/lock-table.ts';
+import { pulseMs } from '../../enforcement/judge/pauses.ts';
+import type { Protection } from '../../enforcement/judge/protection.ts';
+import { Metrics } from '../metrics/metrics.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import { RecentRejections } from '../../reports/records/recent-rejections.ts';
+import { startMessage } from '../../reports/records/record.ts';
+import { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
+import { StandInKeeper } from '../../enforcement/stand-in/keeper.ts';
+import type { Readiness } from '../webhook/readiness.ts';
+import * as adapters from './adapters.ts';
+import { BypassCheck } from './bypasses/bypass-check.ts';
+import { bypassReporter } from './bypasses/reporter.ts';
+import { Prober } from './canary/prober.ts';
+import { ProtectionReport } from './canary/protection-report.ts';
+import { ReplicaCertificates } from './certificates/replica-certificates.ts';
+import { Roster } from './certificates/roster.ts';
+import { Components } from './components.ts';
+import { connect } from './connect.ts';
+import { createContext, type Context } from './context.ts';
+import { podAccessCheck } from './facts/access-checks.ts';
+import { Holders } from './facts/holders.ts';
+import { SharedFacts } from './facts/shared-facts.ts';
+import { IncidentRecorder } from './incidents/recorder.ts';
+import { IncidentReporter } from './incidents/reporter.ts';
+import { Leadership } from './leadership.ts';
+import { LockStatistics } from './lock-statistics.ts';
+import { LockWatches } from './lock-watch.ts';
+import { Lockouts } from './lockouts.ts';
+import { NearMisses } from './near-misses.ts';
+import { nodePlatform, type Platform } from './platform.ts';
+import { Policies } from './policies/policies.ts';
+import { PolicyChecks } from './policies/policy-checks.ts';
+import { PolicyStatusWriter } from './policies/policy-status.ts';
+import { ServiceAccounts } from './policies/service-accounts.ts';
+import { shutdownDeadline, withdraw } from './shutdown.ts';
+import { SummaryWriter } from './summary/writer.ts';
+import { SuspensionWatch } from './suspension-watch.ts';
+import { TurnOffWatch } from './turn-off-watch.ts';
+import { createWebhookServer } from './webhook-server.ts';
+import { WebhookWriter } from './webhook-writer.ts';
+
+export interface ServerOptions {
+  readonly log: Log;
+  readonly clock: Clock;
+  readonly metrics?: Metrics;
+  /** Default: this machine, and the cluster of the kubeconfig. */
+  readonly platform?: Platform;
+}
+
+/** LIMIT: gauges are scraped every fifteen seconds or so. */
+const tickMs = 5_000;
+
+/** The replica's knowledge of locks and policies. */
+function addState(context: Context, { add }: Components) {
+  const { memories, serverTime, metrics, clock, sleep } = context;
+  const sweep = every(tickMs, sleep, () => {
+    memories.sweep(clock.monotonicMs());
+    const { bounds } = serverTime;
+    if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
+  });
+  const pulse = every(pulseMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
+  for (const each of [context.sync, sweep, pulse]) add('background', each);
+  // Two recorders, so that a flood of refusals cannot displace lockwarden's own Events, such as elections.
+  const events = add('background', adapters.createEventRecorder(context));
+  const lockEvents = add('background', adapters.createEventRecorder(context));
+  const locks = add('background', new LockWatches(context));
+  const policies = add('background', new Policies(context, locks));
+  const facts = add('background', new SharedFacts(context));
+  memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
+  const holders = add('background', new Holders(context));
+  const onDecision: Report[] = [(write, decision) => holders.judged(write, decision)];
+  add('background', podAccessCheck(context));
+  const accounts = add('background', new ServiceAccounts(context));
+  const checks = new PolicyChecks(context, policies.store, holders, accounts);
+  return { events, lockEvents, locks, policies, store: policies.store, holders, checks, onDecision };
+}
+
+/** The three ports, and the first contact with the API server. */
+function addPorts(context: Context, { add }: Components, platform: Platform, above: WithState) {
+  const { config, client, logger } = context;
+  const { store, checks, onDecision } = above;
+  const report: Report = (...review) => onDecision.forEach((listener) => listener(...review));
+  const health = platform.createHealthServer(context.readiness, context.metrics.registry);
+  const webhook = createWebhookServer(context, store, { report }, platform.createWebhookListener, checks);
+  const recent = new RecentRejections();
+  const readApi = config.readPort === null ? null : adapters.createReadApi(context, store, recent);
+  const listen = async (): Promise<void> => {
+    logger.info({ healthPort: await health.listen(config.healthPort, config.bindAddress) }, startMessage);
+    context.identity.port = await webhook.listen(config.port, config.bindAddress);
+    logger.info({ port: context.identity.port, server: client.server }, 'webhook listening');
+    const readPort = await readApi?.listen(config.readPort ?? 0, config.bindAddress);
+    if (readPort !== undefined) logger.info({ readPort }, 'read API listening');
+  };
+  add('process', { start: listen, stop: () => health.close() });
+  add('process', { start: (stopping) => connect(context, stopping), stop: () => client.close() });
+  add('service', { stop: () => readApi?.close() });
+  return { ...above, webhook, recent, servers: readApi === null ? [webhook] : [webhook, readApi] };
+}
+
+/** The election, the leader's tasks, and the proof that API servers call lockwarden. */
+function addTasks(context: Context, components: Components, platform: Platform, above: WithPorts) {
+  const { add, lead, leaderTasks } = components;
+  const { config, sync, logger } = context;
+  const { events, lockEvents, policies, store, checks, webhook } = above;
+  const leadership = new Leadership(context, context.failures.observe(platform.createClient()), events);
+  policies.on('change', () => leadership.wakeTasks());
+  void sync.done.then(() => leadership.wakeTasks());
+  const roster = add('background', new Roster(context, leadership));
+  const issuing = { ...above, leadership, roster, issuer: platform.issuer };
+  const certificates = lead(add('background', new ReplicaCertificates(context, issuing)));
+  const webhookWriter = lead(add('background', new WebhookWriter(context, store, certificates)));
+  const standInKeeper = lead(new StandInKeeper(context, store));
+  if (config.fences) lead(adapters.createFenceKeeper(context, store, checks));
+  const { renewals, failover } = adapters.createFailover(context, store, lockEvents);
+  lead(failover);
+
+  const heartbeat = config.standIn ? new Heartbeat(context) : null;
+  const duties = { context, leadership, roster, webhookWriter, standInKeeper, webhook };
+  let started: Heartbeat | null = null;
+  add('service', { start: () => (started = heartbeat)?.start() });
+  add('service', { start: () => leadership.start(leaderTasks) });
+  add('service', { stop: (hurry) => withdraw({ ...duties, heartbeat: started }, hurry) });
+
+  const canary = add('checks', new Prober(context, webhookWriter, heartbeat));
+  const guards = { ...above, ...duties, failover, heartbeat, canary };
+  const protection = lead(new ProtectionReport(context, guards));
+  renewals.onChange(({ before, after }) => protection.shown(before, after));
+  const statuses = add('background', new PolicyStatusWriter(context, { ...guards, protection }));
+  const refreshStatuses = (): void => void statuses.refresh();
+  add('background', every(tickMs, context.sleep, refreshStatuses));
+  policies.on('update', refreshStatuses);
+
+  // An administrator has two ways to stop lockwarden.
+  const onChange = (): void => {
+    leadership.wakeTasks();
+    refreshStatuses();
+  };
+  add('background', new SuspensionWatch(context, events, onChange));
+  add('checks', new TurnOffWatch(context, { webhookWriter, heartbeat, onChange }));
+
+  add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
+  add('checks', { start: () => logger.info({}, 'lockwarden registered') });
+  add('checks', { start: () => void sync.done.then(() => standInKeeper.enable()) });
+  return { ...guards, renewals, protection };
+}
+
+/** The reports about locks. None of them can change a verdict. */
+function addReports(context: Context, { add }: Components, above: WithTasks): void {
+  const { lockEvents: events, locks, renewals, recent, onDecision } = above;
+  const summary = add('background', new SummaryWriter(context, above));
+  const decisions = add('reporting', adapters.createReporter(context, { ...above, events, summary }));
+  onDecision.push((write, decision, reviewUid) => decisions.report(write, decision, reviewUid));
+
+  const statistics = new LockStatistics(context);
+  context.memories.onShown((lock, before, after) => statistics.measureLag(lock, before, after));
+  renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
+  const nearMisses = new NearMisses(context, events);
+  renewals.onChange((change) => nearMisses.changed(change));
+  const lockouts = add('background', new Lockouts(context));
+  onDecision.push((write, decision) => lockouts.decided(write, decision));
+
+  const report = bypassReporter(context, events, summary);
+  const bypasses = add('background', new BypassCheck(context, { ...above, report }));
+  locks.onEvent((lock, before, stored, isDeleted) => bypasses.event(lock, before, stored, isDeleted));
+  onDecision.push((write, decision) => bypasses.decided(write, decision));
+
+  const reporter = new IncidentReporter(context, events, (observed) => summary.observed(observed));
+  const incidents = add('background', new IncidentRecorder({ ...context, renewals, bypasses, reporter }));
+  renewals.onChange((change) => incidents.changed(change));
+  recent.subscribe(({ record }) => incidents.refused(record));
+  onDecision.push((write, decision) => incidents.judged(write, decision));
+  context.metrics.incidents.leaderless.follow(() => incidents.leaderless);
+}
+
+type WithState = ReturnType<typeof addState>;
+type WithPorts = ReturnType<typeof addPorts>;
+type WithTasks = ReturnType<typeof addTasks>;
+
+/** Guards one cluster. `start` and `stop` may be called in any order, `stop` more than once. */
+export class Server {
+  readonly readiness: Readiness;
+  readonly #context: Context;
+  readonly #protection: ProtectionReport;
+  readonly #components = new Components();
+  readonly #stopping = new AbortController();
+  readonly #hurrying = new AbortController();
+  #stopped: Promise<void> | null = null;
+
+  /** @throws LockwardenError when the kubeconfig cannot be used */
+  constructor(config: ServeConfig, options: ServerOptions) {
+    const { log: logger, clock, metrics = new Metrics(clock), platform = nodePlatform(config) } = options;
+    const client = platform.createClient();
+    const plain = createContext(config, { client, clock, logger, metrics }, platform.sleep);
+    const context = { ...plain, client: plain.failures.observe(client) };
+    const state = addState(context, this.#components);
+    const ports = addPorts(context, this.#components, platform, state);
+    const tasks = addTasks(context, this.#components, platform, ports);
+    addReports(context, this.#components, tasks);
+    [this.#context, this.#protection, this.readiness] = [context, tasks.protection, context.readiness];
+  }
+
+  /**
+   * Resolves once the webhook is registered, or the server is stopped. Failed requests to the API server are retried without limit.
+   *
+   * @throws LockwardenError when a port cannot be listened on, or another lockwarden guards the cluster
+   */
+  start(): Promise<void> {
+    return this.#components.start(this.#stopping.signal);
+  }
+
+  /** The present protection of a lock, as this replica sees it. */
+  protectionOf(lock: LockRef): Protection {
+    return this.#protection.of(lock).now;
+  }
+
+  /** The state of a lock that this replica's watch has shown last; null if it knows no such lock. */
+  shown(lock: LockRef): Shown | null {
+    const { memories, clock } = this.#context;
+    return memories.shown(lock, clock.monotonicMs());
+  }
+
+  /** Resigns, unregisters a standalone process, and drains the connections. A second call cuts the shutdown short. */
+  stop(): Promise<void> {
+    if (this.#stopped !== null) this.#hurrying.abort();
+    this.#stopping.abort();
+    const hurry = this.#hurrying.signal;
+    return (this.#stopped ??= this.#components.stop(hurry, shutdownDeadline(this.#context, hurry)));
+  }
+}

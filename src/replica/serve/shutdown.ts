@@ -1,0 +1,79 @@
+/** Takes a replica out of service: it answers the remaining calls, resigns, and wakes the stand-in if it is the last one. */
+import { abortAfter, untilAborted } from '../../api-server/ports.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { HttpsListener } from '../webhook/https.ts';
+import type { Context } from './context.ts';
+
+export interface Duties {
+  readonly context: Context;
+  /** Null if the stand-in is off, or the start did not get far enough to announce this replica. */
+  readonly heartbeat: { stop(): Promise<void>; release(signal: AbortSignal): Promise<void> } | null;
+  readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
+  readonly leadership: { resign(): Promise<void> };
+  readonly webhookWriter: { remove(signal: AbortSignal): Promise<void> };
+  readonly standInKeeper: { remove(signal: AbortSignal): Promise<void> };
+  readonly webhook: Pick<HttpsListener, 'drain'>;
+}
+
+/** LIMIT: on a busy node, kube-proxy may send new connections to a pod for more than five seconds after it has become unready. */
+const serviceSettleMs = 15_000;
+/** LIMIT: a load balancer behind `--webhook-url` asks the replica itself whether it is ready. */
+const urlSettleMs = 5_000;
+/** LIMIT: no new calls arrive once the registration is removed. */
+const standaloneSettleMs = 200;
+/** LIMIT: a normal stop takes a tenth of this. Anything slower is waiting for an unresponsive API server. */
+const hurryMs = 1_000;
+/** LIMIT: a call takes at most two seconds, and a replica keeps answering for longer than this after SIGTERM. */
+const wakeStandInTimeoutMs = 1_000;
+
+/** Resolves `hurryMs` after `hurry` aborts, or after the grace period of a replica. */
+export async function shutdownDeadline(context: Context, hurry: AbortSignal): Promise<void> {
+  await (context.isStandalone ? untilAborted(hurry) : context.sleep(context.config.shutdownGraceMs, hurry));
+  await context.sleep(hurryMs, new AbortController().signal);
+}
+
+/** This may take long if the API server hangs. */
+export async function withdraw(duties: Duties, hurry: AbortSignal): Promise<void> {
+  const { context, leadership } = duties;
+  // A second drain closes all connections.
+  void untilAborted(hurry).then(() => drain(duties));
+  // The stand-in must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
+  if (context.isStandalone) {
+    await wakeStandIn(duties, hurry);
+    // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
+    const resigned = leadership.resign();
+    await unregister(duties, hurry);
+    await drain(duties);
+    await Promise.race([resigned, untilAborted(hurry)]);
+  } else {
+    await Promise.all([wakeStandIn(duties, hurry), drain(duties), leadership.resign()]);
+  }
+}
+
+function drain({ context, webhook }: Duties): Promise<void> {
+  const { shutdownGraceMs: graceMs, webhookUrl } = context.config;
+  const replicaSettleMs = webhookUrl === null ? serviceSettleMs : urlSettleMs;
+  const settleMaxMs = context.isStandalone ? standaloneSettleMs : replicaSettleMs;
+  return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
+}
+
+/** Wakes the stand-in if this is the last replica. */
+async function wakeStandIn({ context, heartbeat, roster }: Duties, hurry: AbortSignal): Promise<void> {
+  if (heartbeat === null) return;
+  const signal = abortAfter(wakeStandInTimeoutMs, context.sleep, hurry);
+  await heartbeat.stop();
+  if (await roster.leave(signal)) await heartbeat.release(signal);
+}
+
+async function unregister(duties: Duties, hurry: AbortSignal): Promise<void> {
+  const { logger } = duties.context;
+  await duties.webhookWriter.remove(hurry).catch((error: unknown) => {
+    const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
+    logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
+  });
+  await duties.standInKeeper.remove(hurry).catch((error: unknown) => {
+    const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
+    const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
+    logger.error({ reason: messageOf(error), remedy }, 'switch not removed');
+  });
+}

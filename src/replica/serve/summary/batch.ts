@@ -1,0 +1,60 @@
+/** Adds what one replica has seen since its last save to the summary. Pure. */
+import { joined, within, type Period } from '../../../reports/records/coverage.ts';
+import { saveEveryMs, type Run, type Summary } from '../../../stored/summary.ts';
+import { mergeRows, type Rows } from './rows.ts';
+
+export interface Batch extends Rows {
+  readonly run: Run;
+  readonly watched: readonly Period[];
+  /** The first and the last report of each other replica in the roster. */
+  readonly peers: ReadonlyMap<string, Period>;
+}
+
+/** LIMIT: a week of evidence, and room for a decision that is put off. */
+const keptMs = 30 * 86_400_000;
+/** LIMIT: a hundred rollouts of two replicas, in 40 KiB with the usual names. */
+const runsMax = 200;
+/** LIMIT: 25 KiB. Only an outage of all replicas begins a new period. */
+const periodsMax = 500;
+/** LIMIT: a replica saves for the last time and leaves the roster at about the same moment. */
+const leavingMs = 10_000;
+
+/** Null if the summary already has the batch, because only the answer to an earlier write was lost. */
+export function withBatch(summary: Summary, batch: Batch): Summary | null {
+  const known = summary.runs.find(({ id }) => id === batch.run.id);
+  if (known !== undefined && known.batch >= batch.run.batch) return null;
+  const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
+  // Others may have noticed this process before its first save.
+  const isOwn = (run: Run): boolean =>
+    run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
+  const runs = [...batch.peers]
+    .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
+    .toSorted((a, b) => b.aliveMs - a.aliveMs);
+
+  // A process that no longer fits into the list may have lost records, so the time up to its end no longer counts as watched.
+  const oldestMs = own.savedMs - keptMs;
+  const forgotten = runs[runsMax];
+  const fromMs = Math.max(oldestMs, forgotten === undefined ? 0 : forgotten.aliveMs + 2 * saveEveryMs);
+  const watched = within({ fromMs, toMs: Infinity }, joined([...summary.watched, ...batch.watched]));
+  return {
+    ...summary,
+    ...mergeRows([summary, batch], oldestMs),
+    watched: watched.slice(-periodsMax),
+    runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * saveEveryMs >= oldestMs),
+  };
+}
+
+/** Notes that a replica ran. A replica of an earlier release answers calls but saves nothing, so its records are lost with its log. */
+function withPeer(runs: readonly Run[], [replica, { fromMs, toMs }]: [string, Period]): readonly Run[] {
+  const last = runs
+    .filter((run) => run.replica === replica && run.fromMs <= toMs + leavingMs)
+    .sort((a, b) => a.fromMs - b.fromMs)
+    .at(-1);
+  if (last?.hasEnded === false)
+    return runs.map((run) => (run === last ? { ...run, aliveMs: Math.max(run.aliveMs, toMs) } : run));
+  if (last !== undefined && toMs <= last.savedMs + leavingMs) return runs;
+  const startMs = Math.max(fromMs, last?.savedMs ?? 0);
+  const times = { fromMs: startMs, savedMs: startMs, aliveMs: toMs };
+  const state = { hasEnded: false, isWatching: false, isLogging: true };
+  return [...runs, { id: '', replica, batch: 0, ...times, ...state }];
+}

@@ -1,0 +1,114 @@
+/** Merges the rows of summaries, and keeps them within their limits. Pure. */
+import { describedLock } from '../../../core/lock.ts';
+import { extentOf, joined, type Period } from '../../../reports/records/coverage.ts';
+import { timesOf, violationKey, type Summary, type Tally } from '../../../stored/summary.ts';
+import { fairShare } from './fair-share.ts';
+import { addTallies } from './tally.ts';
+
+export type Rows = Pick<Summary, 'violations' | 'changes' | 'incidents' | 'dropped'>;
+type Incident = Rows['incidents'][number];
+type Dropped = Rows['dropped'][number];
+
+/** LIMIT: a ConfigMap holds 1 MiB. These are about 400 violations, 150 incidents and 300 namespaces, and the rest takes below 200 KiB. */
+const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
+/** LIMIT: enough to show a pattern. Orderly handovers count separately, so that rollouts do not displace a crash. */
+const incidentsPerLock = 10;
+/** LIMIT: replicas date the same last renewal within the precision of a stamp. */
+const sameIncidentMs = 1_000;
+/** LIMIT: 30 KiB. If more namespaces have lost rows, the loss counts for all. */
+const droppedMax = 200;
+/** LIMIT: 4 KiB. Older periods with bypasses become one. */
+const bypassPeriodsMax = 50;
+
+/** Rows that ended before `horizonMs` are forgotten. Any other row that is left out is noted in `dropped`. */
+export function mergeRows(parts: readonly Rows[], horizonMs = 0): Rows {
+  const all = <Key extends keyof Rows>(key: Key) => parts.flatMap<Rows[Key][number]>((part) => part[key]);
+  const violations = fairShare(
+    addUp(all('violations'), ({ record }) => violationKey(record), horizonMs),
+    bytesMax.violations,
+    ({ record, tally }) => ({ namespace: record.namespace, lock: record.name, lastMs: timesOf(tally).toMs }),
+  );
+  // A missing row only lowers a count that is reported as a lower bound.
+  const changes = fairShare(
+    addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
+    bytesMax.changes,
+    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: timesOf(tally).toMs }),
+  );
+  const incidents = lastIncidents(all('incidents').filter(({ atMs }) => atMs >= horizonMs));
+  const dropped = [
+    ...all('dropped').filter(({ toMs }) => toMs >= horizonMs),
+    ...violations.dropped.map(({ record, tally }) => lossOf('violations', record.namespace, timesOf(tally))),
+    ...incidents.dropped.map(({ lock, atMs }) =>
+      lossOf('incidents', describedLock(lock).namespace, { fromMs: atMs, toMs: atMs }),
+    ),
+  ];
+  return {
+    violations: violations.kept,
+    changes: changes.kept,
+    incidents: incidents.kept,
+    dropped: joinDropped(dropped),
+  };
+}
+
+function addUp<Row extends { tally: Tally }>(
+  rows: readonly Row[],
+  keyOf: (row: Row) => string,
+  horizonMs: number,
+): readonly Row[] {
+  return [...Map.groupBy(rows, keyOf).values()]
+    .map((group) => group.reduce((first, next) => ({ ...first, tally: addTallies(first.tally, next.tally) })))
+    .map((row) => ({ ...row, tally: row.tally.filter(([, toMs]) => toMs >= horizonMs) }))
+    .filter(({ tally }) => tally.length > 0);
+}
+
+function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped', Incident[]> {
+  const groups = Map.groupBy(incidents, ({ lock, isOrderly }) => `${lock} ${isOrderly}`);
+  const ofLocks = [...groups.values()].map(withoutRepeats);
+  const { kept, dropped } = fairShare(
+    ofLocks.flatMap((each) => each.slice(-incidentsPerLock)),
+    bytesMax.incidents,
+    ({ lock, atMs }) => ({ namespace: describedLock(lock).namespace, lock, lastMs: atMs }),
+  );
+  return { kept, dropped: [...dropped, ...ofLocks.flatMap((each) => each.slice(0, -incidentsPerLock))] };
+}
+
+/** Each replica reports an incident, and reports it again without its facts when the lock has a leader again. Oldest first. */
+function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
+  const distinct: Incident[] = [];
+  for (const incident of incidents.toSorted((a, b) => a.atMs - b.atMs)) {
+    const known = distinct.at(-1);
+    if (known?.holder !== incident.holder || incident.atMs - known.atMs > sameIncidentMs) {
+      distinct.push(incident);
+      continue;
+    }
+    const latest = known.isOver ? known : incident;
+    const { facts } = (incident.observed.facts.length > known.observed.facts.length ? incident : known)
+      .observed;
+    distinct.splice(-1, 1, { ...latest, observed: { ...latest.observed, facts } });
+  }
+  return distinct;
+}
+
+/** The period is never empty, so that the loss of a single write is a gap too. */
+function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: Period): Dropped {
+  return { of, namespace, fromMs, toMs: toMs + 1 };
+}
+
+function joinDropped(dropped: readonly Dropped[]): Dropped[] {
+  const groups = Map.groupBy(dropped, ({ of, namespace }) => `${of} ${namespace}`);
+  if (groups.size > droppedMax && dropped.some(({ namespace }) => namespace !== ''))
+    return joinDropped(dropped.map((each) => ({ ...each, namespace: '' })));
+  return [...groups.values()].flatMap((group) =>
+    group[0]?.of === 'bypasses'
+      ? joinBypasses(group)
+      : group.reduce((a, b) => ({ ...a, ...extentOf([a, b]) })),
+  );
+}
+
+/** The time between two bypasses was seen, so their periods stay apart. */
+function joinBypasses(bypasses: readonly Period[]): Dropped[] {
+  const periods = joined(bypasses);
+  const older = extentOf(periods.slice(0, -bypassPeriodsMax));
+  const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
+  return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
+}

@@ -1,0 +1,176 @@
+/**
+ * Saves what this replica has seen in the summary: soon after news, every few minutes otherwise, and when it stops. Each write replaces
+ * the version that it was derived from, so replicas need no leader for this, and none of them loses another's rows.
+ */
+import { isKind, nullIf } from '../../../api-server/errors.ts';
+import { Loop } from '../../../api-server/loop.ts';
+import { abortAfter, repeat } from '../../../api-server/ports.ts';
+import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import type { Observed } from '../../../reports/diagnosis/incident-record.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { objectAt } from '../../../core/locks/json.ts';
+import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
+import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
+import type { Replica } from '../../../stored/presence.ts';
+import {
+  emptySummary,
+  parseSummary,
+  saveEveryMs,
+  summaryKey,
+  summaryName,
+  summaryPlace,
+} from '../../../stored/summary.ts';
+import type { Context } from '../context.ts';
+import { withBatch, type Batch } from './batch.ts';
+import { Unsaved } from './unsaved.ts';
+
+export interface SummarySources {
+  readonly canary: { readonly isProven: boolean | null };
+  readonly roster: { living(): readonly Pick<Replica, 'name' | 'saidAtMs'>[] };
+}
+
+/** LIMIT: the precision of the watched periods, and the longest delay before a first violation or incident is saved. */
+const tickMs = 1_000;
+/** LIMIT: a busy process is late by less. One that stood still for longer has missed calls. */
+const stalledMs = 10_000;
+/** LIMIT: a single theft is saved at once, and a flood causes one write a minute. */
+const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
+/** LIMIT: an API server that struggles should not get large writes in quick succession. */
+const retryMs = 15_000;
+/** LIMIT: a pod has ten seconds after its drain, and a save takes two requests. */
+const lastSaveMs = 3_000;
+
+const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
+
+export class SummaryWriter {
+  readonly #context: Context;
+  readonly #loop: Loop;
+  readonly #earlySaves = new TokenBucket(earlySaves);
+  readonly #stopping = new AbortController();
+  readonly #sources: SummarySources;
+  /** Empty until the start. */
+  #id = '';
+  #unsaved: Unsaved;
+  /** A batch whose write may or may not have arrived. It is sent again unchanged, so that the summary can recognise it. */
+  #sent: Batch | null = null;
+  #batches = 0;
+  /** The last tick, if the API server called this replica then. */
+  #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
+  #wasWatchingAtSave = false;
+
+  constructor(context: Context, sources: SummarySources) {
+    this.#sources = sources;
+    this.#context = context;
+    this.#unsaved = new Unsaved(this.#nowMs);
+    this.#loop = new Loop({
+      check: (signal) => this.#save(false, signal).then(() => saveEveryMs),
+      onError: (error) => this.#failed(error),
+      retryMs,
+      sleep: context.sleep,
+    });
+  }
+
+  /** The API server's time must be known by now, and no call answered yet. */
+  start(): void {
+    this.#unsaved = new Unsaved(this.#nowMs);
+    this.#id = `${this.#context.config.replicaName}@${this.#nowMs}`;
+    this.#loop.start();
+    void repeat(() => this.#tick(), tickMs, this.#context.sleep, this.#stopping.signal);
+  }
+
+  /** Call this after the last review. Never rejects. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#loop.stop();
+    if (this.#id === '') return;
+    const signal = abortAfter(lastSaveMs, this.#context.sleep);
+    await this.#save(true, signal).catch((error: unknown) => this.#failed(error));
+  }
+
+  violated(record: RejectionRecord): void {
+    // A dry run must leave nothing behind in the cluster.
+    if (!record.dryRun) this.#unsaved.addViolation(record);
+  }
+
+  changed(namespace: string, atMs: number): void {
+    this.#unsaved.addChange(namespace, Math.floor(atMs));
+  }
+
+  bypassed(atMs: number): void {
+    this.#unsaved.addBypass(atMs);
+  }
+
+  observed(incident: Observed): void {
+    this.#unsaved.addIncident(incident);
+  }
+
+  get #nowMs(): number {
+    return Math.floor(this.#context.serverTime.estimateMs);
+  }
+
+  #tick(): void {
+    this.#look(this.#sources);
+    const isDue = this.#unsaved.hasNews || this.#wasWatchingAtSave !== (this.#watching !== null);
+    if (isDue && this.#sent === null && this.#earlySaves.take(this.#context.clock.monotonicMs()))
+      this.#loop.wake();
+  }
+
+  #look({ canary, roster }: SummarySources): void {
+    const { clock, config, controls, readiness } = this.#context;
+    const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
+    // During a suspension, API servers skip the entries that fail closed.
+    const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
+    this.#watching = isWatching ? now : null;
+    if (isWatching && before !== null && now.at - before.at < stalledMs) {
+      // A step of the API server's clock is no watched time.
+      const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
+      if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
+    }
+    for (const { name, saidAtMs } of roster.living())
+      if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
+  }
+
+  /** @throws KubeError */
+  async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
+    const store = (batch: Batch): Promise<void> => retryOnConflict(() => this.#store(batch, signal), isRaced);
+    if (this.#sent !== null) await store(this.#sent);
+    this.#sent = this.#nextBatch(hasEnded);
+    await store(this.#sent);
+    this.#sent = null;
+  }
+
+  #nextBatch(hasEnded: boolean): Batch {
+    const { replicaName: replica, logLevel } = this.#context.config;
+    this.#look(this.#sources);
+    const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
+    this.#unsaved = new Unsaved(period.toMs);
+    this.#wasWatchingAtSave = this.#watching !== null;
+    this.#batches += 1;
+    const isLogging = logLevel === 'info' || logLevel === 'debug';
+    const state = { hasEnded, isWatching: this.#wasWatchingAtSave, isLogging };
+    const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
+    return { ...seen, run: { id: this.#id, replica, batch: this.#batches, ...times, ...state } };
+  }
+
+  async #store(batch: Batch, signal: AbortSignal): Promise<void> {
+    const { client, config } = this.#context;
+    const { collection, path } = summaryPlace(config.namespace);
+    const read = await client.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
+    const object = read === null ? { metadata: { name: summaryName, labels } } : objectAt(read, 'body');
+    const summary = withBatch(parseSummary(object) ?? emptySummary(), batch);
+    if (summary === null) return;
+    const body = { ...object, data: { ...objectAt(object, 'data'), [summaryKey]: JSON.stringify(summary) } };
+    const target =
+      read === null ? ({ method: 'POST', path: collection } as const) : ({ method: 'PUT', path } as const);
+    await client.request({ ...target, body, signal });
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#loop.hasFailed) this.#context.logger.warn({ reason: messageOf(error) }, 'summary not saved');
+  }
+}
+
+function isRaced(error: unknown): boolean {
+  return isKind(error, 'conflict') || isKind(error, 'already-exists');
+}

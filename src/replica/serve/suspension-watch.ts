@@ -1,0 +1,128 @@
+/** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
+import { isKind, nullIf } from '../../api-server/errors.ts';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
+import { Loop, retryAfterOf } from '../../api-server/loop.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import { suspensionName } from '../../enforcement/cel/suspension.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { readSuspension, suspensionEvent, suspensionPlace, type Suspension } from '../../enforcement/judge/suspension.ts';
+import { objectAt } from '../../core/locks/json.ts';
+import { roundMs } from './canary/view.ts';
+import type { Context } from './context.ts';
+
+/**
+ * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
+ * is also read this often, unless a probe has just shown that there is none. Readiness does not depend on that: an outage of the API
+ * server would take all replicas out.
+ */
+const pollMs = 2_000;
+const probeCountsMs = roundMs + 120;
+/** LIMIT: a probe cannot show a suspension that the authorizer does not honour. */
+const unreadMaxMs = 60_000;
+/** LIMIT: a replica with the rights of an earlier release should not fill the audit log with refusals. */
+const forbiddenMs = 60_000;
+
+export class SuspensionWatch {
+  readonly #context: Context;
+  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #onChange: () => void;
+  readonly #observed: ObservedObject;
+  readonly #loop: Loop;
+  #readAt = -Infinity;
+
+  constructor(context: Context, events: Pick<EventRecorder, 'record'>, onChange: () => void) {
+    const { config, controls, metrics, sync, logger, sleep } = context;
+    this.#context = context;
+    this.#events = events;
+    this.#onChange = onChange;
+    this.#observed = new ObservedObject(suspensionPlace(config.namespace), {
+      ...context,
+      what: `rolebinding/${suspensionName}`,
+      onChange: () => this.#changed(),
+      // A replica that runs with the rights of an earlier release cannot be suspended, but must go on protecting.
+      onLost: (_reason, _retryInMs, kind) => {
+        if (kind === 'forbidden' || kind === 'not-found') sync.listed('Suspension');
+      },
+    });
+    this.#loop = new Loop({
+      check: (signal) => this.#check(signal),
+      onError: (error, retryInMs) =>
+        logger.warn({ reason: messageOf(error), retryInMs }, 'suspension not ended'),
+      retryMs: pollMs,
+      sleep,
+    });
+    sync.addRequired('Suspension');
+    metrics.protection.suspended.follow(() => Number(controls.suspension !== null));
+  }
+
+  start(): void {
+    this.#observed.start();
+    this.#loop.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#observed.stop(), this.#loop.stop()]);
+  }
+
+  #changed(): void {
+    const { controls, sync } = this.#context;
+    const { object } = this.#observed;
+    const before = controls.suspension;
+    controls.suspension = object && readSuspension(object);
+    sync.listed('Suspension');
+    this.#loop.wake();
+    if (JSON.stringify(before) === JSON.stringify(controls.suspension)) return;
+    this.#report(controls.suspension);
+    this.#onChange();
+  }
+
+  #report(suspension: Suspension | null): void {
+    const { config, metrics, logger, readiness } = this.#context;
+    // A replica that cannot reach the API server learns late of the end, so each says what it acts on.
+    readiness.setDetail(
+      'suspension',
+      suspension === null,
+      suspension === null ? 'ended' : 'nothing is refused',
+    );
+    this.#events.record(suspensionEvent(config.namespace, suspension));
+    metrics.protection.suspension.reset();
+    if (suspension === null) {
+      logger.info({}, 'lockwarden resumed');
+      return;
+    }
+    const { by, reason, since, until } = suspension;
+    logger.warn({ by, reason, since, until }, 'lockwarden suspended');
+    metrics.protection.suspension.set({ user: by, reason, until: until ?? 'somebody resumes' }, 1);
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { controls, clock } = this.#context;
+    const now = clock.monotonicMs();
+    const dueAt = Math.min(controls.unsuspendedAt + probeCountsMs, this.#readAt + unreadMaxMs);
+    if (controls.suspension === null && now < dueAt) return dueAt - now;
+    this.#readAt = now;
+    try {
+      await this.#observed.poll({ timeoutMs: pollMs, signal });
+    } catch (error) {
+      // The watch and the canary log why the API server does not answer.
+      return isKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
+    }
+    return this.#endIfDue(signal);
+  }
+
+  async #endIfDue(signal: AbortSignal): Promise<number> {
+    const { config, controls, client, serverTime } = this.#context;
+    const until = controls.suspension?.until ?? null;
+    const leftMs = until === null ? Infinity : Date.parse(until) - serverTime.estimateMs;
+    if (leftMs > 0) return Math.min(leftMs, pollMs);
+    // The preconditions spare a suspension that somebody has just prolonged.
+    const { uid, resourceVersion } = objectAt(this.#observed.object, 'metadata');
+    const { path } = suspensionPlace(config.namespace);
+    const body = { preconditions: { uid, resourceVersion } };
+    await client
+      .request({ method: 'DELETE', path, body, signal })
+      .catch(nullIf('not-found'))
+      .catch(nullIf('conflict'));
+    return pollMs;
+  }
+}

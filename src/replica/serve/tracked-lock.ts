@@ -1,0 +1,92 @@
+/**
+ * The part of a lock's entry in `LockMemories` that is about its renewals. Failover keeps its state in `holding` and `declaration`,
+ * incidents in `trouble`, and near misses in `suspect`. These four are usually null while the lock is renewed on time.
+ */
+import type { LockRef } from '../../core/lock.ts';
+import type { ResourceVersion } from '../../core/resource-version.ts';
+import type { Stored } from '../../core/stored.ts';
+import type { Fact, Loss } from '../../reports/diagnosis/evidence.ts';
+import type { WatchedTenure } from '../../reports/diagnosis/tenure.ts';
+import type { CoveredLock, Holding, Pace } from '../../enforcement/failover/holding.ts';
+import type { DeathDeclaration } from '../../enforcement/failover/self-check.ts';
+import type { LockEntry } from '../../enforcement/judge/lock-table.ts';
+import type { RenewalGap } from '../../reports/records/near-miss.ts';
+
+export class TrackedLock implements CoveredLock {
+  /** Null if the lock elects nobody, or nobody was seen to hold it. */
+  tenure: WatchedTenure | null = null;
+  /** The state of the tenure's last renewal, if it is not the latest, as after a release. */
+  renewed: Stored | null = null;
+  pace: Pace | null = null;
+  holding: Holding | null = null;
+  declaration: DeathDeclaration | null = null;
+  trouble: Trouble | null = null;
+  suspect: LongGap | null = null;
+  /** Whether a free Lease belongs to a program that writes no lease duration. */
+  isLeaseless = false;
+  readonly #entry: LockEntry;
+
+  constructor(entry: LockEntry) {
+    this.#entry = entry;
+  }
+
+  get lock(): LockRef {
+    return this.#entry.lock;
+  }
+
+  get latest(): Stored | null {
+    return this.#entry.memory.stored;
+  }
+}
+
+/** A write that the tracker passes to its listeners. `before` and `after` are null if the lock is absent or unknown. */
+export interface LockChange {
+  readonly lock: LockRef;
+  readonly before: Stored | null;
+  readonly after: Stored | null;
+  readonly tracked: TrackedLock;
+  /** Set if the write shows that somebody leads. `loss` says how the previous tenure ended or paused, and `renewed` is its last renewal. */
+  readonly leads: { readonly loss: Loss | null; readonly renewed: Stored } | null;
+}
+
+/** The evidence about a lock that may lose its leader. */
+export interface Trouble {
+  /** The writes that this replica has refused since the last one that was stored. */
+  refusals: readonly Fact[];
+  /** The last release or deletion that this replica has allowed to somebody other than the holder. */
+  foreignEnd: ForeignEnd | null;
+  /** Set while nobody leads. */
+  vacancy: LossCase | null;
+}
+
+export interface ForeignEnd {
+  readonly by: 'stranger' | 'deleter';
+  readonly atMs: number;
+  /** The version that it replaces. Its time would not identify it, because such a write may have no stamp, and the watch may lag. */
+  readonly version: ResourceVersion | null;
+}
+
+/** A loss whose cause is being looked for. */
+export interface LossCase {
+  readonly tracked: TrackedLock;
+  readonly renewed: Stored;
+  loss: Loss;
+  facts: readonly Fact[];
+  /** The time of the next lookup, and the number of lookups since the lock was taken or should have been. */
+  dueMs: number;
+  looks: number;
+  /** How many reads have failed to confirm the loss. An unconfirmed loss is never reported. */
+  doubts: number;
+  /** A direct read from the API server has shown that the lock ran out. */
+  isConfirmed: boolean;
+  /** Until this time, the lock counts as leaderless if nobody takes it. Null until the loss is reported. */
+  countsUntilMs: number | null;
+}
+
+/** A long gap between renewals. It is a near miss once the holder has gone on with much shorter ones. */
+export interface LongGap {
+  readonly gap: RenewalGap;
+  /** The version of the renewal that ended the gap. All replicas agree on it. */
+  readonly version: ResourceVersion;
+  readonly laterGapsMs: readonly number[];
+}

@@ -1,0 +1,62 @@
+/**
+ * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Without this, the missing canary proofs
+ * would look like an outage, and wake the stand-in.
+ */
+import { Loop } from '../../api-server/loop.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
+import type { Context } from './context.ts';
+import type { WebhookWriter } from './webhook-writer.ts';
+
+interface Sources {
+  readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
+  readonly heartbeat: Pick<Heartbeat, 'proven'> | null;
+  readonly onChange: () => void;
+}
+
+/** LIMIT: the heartbeat keeps the stand-in asleep for at least seven seconds after the deletion. Two checks must fit into that. */
+const intervalMs = 1_500;
+
+export class TurnOffWatch {
+  readonly #context: Context;
+  readonly #sources: Sources;
+  readonly #loop: Loop;
+  #wasDeleted = false;
+
+  constructor(context: Context, sources: Sources) {
+    const { logger, sleep } = context;
+    this.#context = context;
+    this.#sources = sources;
+    this.#loop = new Loop({
+      check: (signal) => this.#check(signal),
+      onError: (error) => logger.warn({ reason: messageOf(error) }, 'webhook configuration not read'),
+      retryMs: intervalMs,
+      sleep,
+    });
+  }
+
+  start(): void {
+    this.#loop.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  async #check(signal: AbortSignal): Promise<number> {
+    const { controls, clock, serverTime, logger } = this.#context;
+    const { webhookWriter, heartbeat, onChange } = this.#sources;
+    const [sentAt, serverAt] = [clock.monotonicMs(), serverTime.atLeastMs];
+    const isDeleted = await webhookWriter.isDeleted(signal);
+    // It must be missing twice in a row, because a process with the right to create it does so at once.
+    const isOff = isDeleted && this.#wasDeleted;
+    this.#wasDeleted = isDeleted;
+    if (isOff && serverAt !== null) heartbeat?.proven({ sentAt, serverAt });
+    if (isOff === controls.isTurnedOff) return intervalMs;
+    controls.isTurnedOff = isOff;
+    if (isOff) logger.warn({ reason: 'its webhook configuration does not exist' }, 'lockwarden turned off');
+    else logger.info({}, 'lockwarden turned on');
+    onChange();
+    return intervalMs;
+  }
+}

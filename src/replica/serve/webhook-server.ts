@@ -1,0 +1,77 @@
+/** Creates the webhook's HTTPS listener, and connects it to the judge. */
+import { lockExists } from '../../api-server/lock-exists.ts';
+import { FactWaits } from '../../enforcement/judge/fact-waits.ts';
+import { createHandler, type Report } from '../../enforcement/judge/handler.ts';
+import { Judge } from '../../enforcement/judge/judge.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { HolderProcesses } from '../../api-server/holder-processes.ts';
+import { suspendedSettings } from '../../enforcement/judge/suspension.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import { requestLimits } from '../webhook/limits.ts';
+import type { DecisionReporter } from '../../reports/records/decision-reporter.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { asWarnings } from '../../stored/failures.ts';
+import type { Context } from './context.ts';
+import type { PolicyChecks } from './policies/policy-checks.ts';
+import { createHttpsListener, type WebhookListener } from './platform.ts';
+
+/** The listener; without a certificate until the first `reload`. */
+export function createWebhookServer(
+  context: Context,
+  store: PolicyStore,
+  reporter: Pick<DecisionReporter, 'report'>,
+  createListener = createHttpsListener,
+  checks?: PolicyChecks,
+): WebhookListener {
+  const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = context;
+  const settingsFor = (lock: LockRef) => {
+    const settings = store.effectiveFor(lock)?.settings ?? null;
+    return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
+  };
+  const processes = new HolderProcesses(client, undefined, context.sleep);
+  const judge = new Judge({
+    memories,
+    monotonicNow: () => clock.monotonicMs(),
+    settingsFor,
+    waits: new FactWaits({
+      memories,
+      clock,
+      sleep: context.sleep,
+      exists: (lock) => lockExists(client, lock),
+    }),
+    ownNamespace: config.namespace,
+    // A person who runs lockwarden outside the cluster may share its user name. So the name counts only for locks with early release.
+    isReleaser: ({ lock, requester }) =>
+      requester.username === identity.username &&
+      store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
+    processOf: (question) => processes.lookUp(question),
+    metrics,
+  });
+  const app = {
+    judge: createHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
+      asWarnings(context.failures.current),
+    ),
+    settingsFor,
+    ownNamespace: config.namespace,
+    limits: requestLimits,
+    clock,
+    log,
+    metrics: metrics.webhook,
+  };
+  return createListener(app, readiness);
+}
+
+/**
+ * Reports on the next tick, when the answer has been written. It must not be later: the callback holds on to the review, and under load many
+ * reviews would survive the garbage collector's young generation.
+ */
+function reportAfterAnswer(reporter: Pick<DecisionReporter, 'report'>, log: Log): Report {
+  return (write, decision, reviewUid) =>
+    process.nextTick(() => {
+      try {
+        reporter.report(write, decision, reviewUid);
+      } catch (error) {
+        log.error({ err: error }, 'a decision could not be told of');
+      }
+    });
+}

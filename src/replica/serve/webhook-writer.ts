@@ -1,0 +1,256 @@
+/** Watches the ValidatingWebhookConfiguration on every replica. The leader writes it from the policies and the CA bundle. */
+import { splitBundle } from '../../certificates/bundle.ts';
+import { recordKinds } from '../../core/lock.ts';
+import { NotLeading, type Term } from '../../election/term.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { timeoutMsDefault } from '../../api-server/client.ts';
+import { KubeError, nullIf } from '../../api-server/errors.ts';
+import { listAt, type JsonObject } from '../../core/locks/json.ts';
+import { KeptObject, type KeepResult } from '../../api-server/kept-object.ts';
+import { Loop } from '../../api-server/loop.ts';
+import { untilAborted } from '../../api-server/ports.ts';
+import {
+  configurationName,
+  configurationsPath,
+  desiredConfiguration,
+  configurationPath,
+} from '../../enforcement/cel/webhook-configuration.ts';
+import { drift } from '../../enforcement/cel/webhook-drift.ts';
+import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
+import { webhookAddress } from './address.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import { callClasses, unnamedNotLocks } from '../../policy/classes.ts';
+import { Derived } from '../../policy/derived.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import type { Context } from './context.ts';
+
+interface Certificates {
+  readonly isServing: boolean;
+  readonly serving: { caBundle(): string | null };
+  observe(configuration: JsonObject | null): void;
+  refresh(): Promise<void>;
+}
+
+/** LIMIT: policies and certificates wake the writer; changes that depend only on time are noticed within a second. */
+const tickMs = 1_000;
+/** LIMIT: a failing write succeeds within three seconds after its cause is fixed. */
+const retryCapMs = 3_000;
+
+const place = { collection: configurationsPath, name: configurationName };
+const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks guarded, or let it create one`;
+
+/** The part of the configuration that depends on policies. */
+function callsOf(store: PolicyStore, { namespace, inspectRenewals }: Context['config']) {
+  const renewals = inspectRenewals ? 'inspect' : 'skip';
+  return {
+    leases: { renewals, ...callClasses(store, ['Lease'], namespace) },
+    records: { renewals, ...callClasses(store, recordKinds, namespace) },
+    notLocks: unnamedNotLocks(store),
+  } as const;
+}
+
+type Calls = ReturnType<typeof callsOf>;
+
+export class WebhookWriter implements LeaderTask {
+  readonly #context: Context;
+  readonly #calls: Derived<Calls>;
+  readonly #certificates: Certificates;
+  readonly #observed: ObservedObject;
+  readonly #registered = Promise.withResolvers<undefined>();
+  /** Resolves when the API server first has the configuration. */
+  readonly registered = this.#registered.promise;
+  #kept: KeptObject;
+  /** Null unless this replica leads. */
+  #loop: Loop | null = null;
+  #running = Promise.resolve();
+  #built: { readonly caBundle: string; readonly calls: Calls; readonly configuration: JsonObject } | null =
+    null;
+  /** The bundle that was written last in this term; null: none yet. */
+  #published: string | null = null;
+  /** Whether the Secret and the configuration were read in this term. */
+  #isFresh = false;
+  /** Whether the missing configuration was already logged. */
+  #isMissing = false;
+
+  constructor(context: Context, store: PolicyStore, certificates: Certificates) {
+    this.#context = context;
+    this.#calls = new Derived(store, context.clock, () => callsOf(store, context.config));
+    this.#certificates = certificates;
+    this.#observed = new ObservedObject(place, {
+      ...context,
+      what: `validatingwebhookconfiguration/${configurationName}`,
+      onChange: () => this.#changed(),
+      onLost: (reason, retryInMs) => {
+        if (this.#loop !== null)
+          context.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
+      },
+    });
+    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
+  }
+
+  start(): void {
+    this.#observed.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#observed.stop();
+  }
+
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  /** The stored configuration, as last seen. */
+  get configuration(): JsonObject | null {
+    return this.#observed.object;
+  }
+
+  /** The API server must confirm an absence, because the watch may have missed a new configuration. @throws KubeError */
+  async isDeleted(signal: AbortSignal): Promise<boolean> {
+    if (!this.#observed.known || this.configuration !== null) return false;
+    const request = this.#context.client.request({ method: 'GET', path: configurationPath, signal });
+    return (await request.catch(nullIf('not-found'))) === null;
+  }
+
+  /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
+  recheck(): void {
+    this.#kept.invalidate();
+    this.wake();
+  }
+
+  async run(term: Term): Promise<void> {
+    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
+    this.#published = null;
+    this.#isFresh = this.#context.isStandalone;
+    this.#loop = new Loop({
+      check: () => this.#check(term),
+      onError: (error, retryInMs) => this.#failed(error, retryInMs),
+      backoff: { baseMs: 200, capMs: retryCapMs },
+      sleep: this.#context.sleep,
+    });
+    this.#running = this.#loop.run(term.signal);
+    await this.#running;
+    this.#loop = null;
+    // A follower reports what is stored, not the last error of its time as the leader.
+    if (!this.#context.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
+  }
+
+  /**
+   * Unregisters the webhook, after the term has ended. Deletes the configuration if this process created it, and otherwise removes its
+   * entries. Leaves another lockwarden's configuration unchanged.
+   *
+   * @throws KubeError; `aborted` if `signal` aborts
+   */
+  async remove(signal: AbortSignal): Promise<void> {
+    // A write that is under way may still be stored.
+    await Promise.race([this.#running, untilAborted(signal)]);
+    const ours = [this.#desired, this.#kept.applied].filter((each) => each !== null);
+    if (ours.length === 0) return;
+    const found = { isOurs: false };
+    const isCreatedHere = (stored: JsonObject): boolean => {
+      // Compares address and CA bundle with both versions, because a write without a response may or may not have been stored.
+      found.isOurs = ours.some((each) =>
+        drift(stored, each).every((path) => !path.includes('.clientConfig')),
+      );
+      return found.isOurs && this.#kept.isCreator(stored);
+    };
+    if (!(await this.#kept.remove(isCreatedHere, signal))) {
+      if (!found.isOurs) return;
+      const writeTimeoutMs = (): number => timeoutMsDefault;
+      await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
+    }
+    this.#setRegistered(false);
+    this.#context.logger.info({ configuration: configurationName }, 'webhook removed');
+  }
+
+  get #desired(): JsonObject | null {
+    return this.#built?.configuration ?? null;
+  }
+
+  /** Whether the stored configuration has entries, so that calls may arrive. */
+  get #hasEntries(): boolean {
+    return listAt(this.#observed.object, 'webhooks').length > 0;
+  }
+
+  #changed(): void {
+    if (!this.#observed.known) return;
+    this.#certificates.observe(this.#observed.object);
+    // The stored configuration may be left over from a dead process, so a standalone process relies only on its own writes.
+    if (!this.#context.isStandalone) this.#setRegistered(this.#hasEntries);
+    this.recheck();
+  }
+
+  async #check(term: Term): Promise<number> {
+    const { sync } = this.#context;
+    // A replica that was cut off may lead before its watches have caught up. It would drop the CAs that it has not heard of.
+    if (!this.#isFresh) await Promise.all([this.#certificates.refresh(), this.#observed.refresh()]);
+    this.#isFresh = true;
+    const caBundle = this.#certificates.serving.caBundle();
+    if (caBundle === null || !sync.isDone) return tickMs;
+    // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
+    if (!this.#certificates.isServing && !this.#hasEntries) return tickMs;
+    const desired = this.#configurationFor(caBundle, this.#calls.read().value);
+    const result = await this.#kept.keep(desired, { ...writeLimitsOf(term), mayCreate: true });
+    this.#report(result, caBundle);
+    return result.kind === 'contested' ? result.waitMs : tickMs;
+  }
+
+  /** The writer checks every second, and the configuration of a large cluster takes milliseconds to build and to compare. */
+  #configurationFor(caBundle: string, calls: Calls): JsonObject {
+    if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
+    const { config, identity } = this.#context;
+    const configuration = desiredConfiguration({
+      address: webhookAddress(config, identity.port),
+      caBundle,
+      ownNamespace: config.namespace,
+      enforcement: config.enforcement,
+      ...calls,
+      reviewsFences: config.fences,
+      canaryFailsOpen: config.canaryFailsOpen,
+    });
+    this.#built = { caBundle, calls, configuration: { ...configuration } };
+    return this.#built.configuration;
+  }
+
+  #report(result: KeepResult, caBundle: string): void {
+    const { logger } = this.#context;
+    const configuration = configurationName;
+    if (result.kind === 'missing') {
+      const reason = `${missingReason} (${result.refusal?.message ?? ''})`;
+      if (!this.#isMissing) logger.error({ reason }, 'webhook configuration missing');
+      this.#isMissing = true;
+      this.#setRegistered(false, reason);
+      return;
+    }
+    this.#isMissing = false;
+    this.#setRegistered(result.kind === 'kept');
+    if (result.kind === 'contested') return;
+    const { changed, wasEdited } = result;
+    if (wasEdited) logger.warn({ configuration, changed }, 'webhook configuration put back');
+    if (this.#published === null) logger.info({ configuration, written: changed }, 'webhook registered');
+    else if (this.#published !== caBundle)
+      logger.info({ authorities: splitBundle(caBundle).length }, 'trust published');
+    this.#published = caBundle;
+  }
+
+  #failed(error: unknown, retryInMs: number): void {
+    const { logger, metrics } = this.#context;
+    const reason = messageOf(error);
+    // Unexpected errors are logged with their stack.
+    const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
+    const fields = { reason, ...defect, retryInMs };
+    const isRepair = JSON.stringify(this.#desired) === JSON.stringify(this.#kept.applied);
+    if (isRepair) logger.error(fields, 'webhook configuration not put back');
+    else logger.warn(fields, 'webhook not registered');
+    this.#setRegistered(false, reason);
+    metrics.certificates.failures.inc();
+  }
+
+  #setRegistered(isRegistered: boolean, reason = 'not registered'): void {
+    const { isStandalone, readiness } = this.#context;
+    const why = isRegistered ? 'ok' : reason;
+    if (isStandalone) readiness.set('webhook', isRegistered, why);
+    else readiness.setDetail('webhook', isRegistered, why);
+    if (isRegistered) this.#registered.resolve(undefined);
+  }
+}

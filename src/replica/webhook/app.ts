@@ -1,0 +1,214 @@
+/**
+ * The admission endpoint. Every request gets a well-formed AdmissionReview, whatever is wrong with it.
+ *
+ * The HTTP status is 200 if the uid is known, because the API server treats any other status as a failed call and applies its failure
+ * policy. Without the uid it could not use the answer anyway. On overload the status is 503, so that the failure policy decides, and
+ * `Retry-After` makes the API server retry until its own timeout.
+ * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go (checkWait)
+ *
+ * express routes the other requests. Its JSON middleware is not used, because it answers errors in HTML and decompresses bodies.
+ */
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
+import express from 'express';
+import type { Clock } from '../../runtime/clock.ts';
+import { canaryName } from '../../core/canary.ts';
+import type { WebhookMetrics, MalformedCause } from '../metrics/metrics.ts';
+import type { Log } from '../../reports/records/logger.ts';
+import { BodyReader, type Body } from './body.ts';
+import type { ReviewHandler } from '../../enforcement/judge/handler.ts';
+import type { JudgePorts } from '../../enforcement/judge/judge.ts';
+import type { RequestLimits } from './limits.ts';
+import { errored, type AdmissionReviewResponse } from '../../enforcement/judge/response.ts';
+import { findUid, parseReview, type AdmissionRequest } from '../../enforcement/judge/review.ts';
+import { answerUnjudged } from './unjudged.ts';
+
+export interface AppOptions {
+  readonly judge: ReviewHandler;
+  /** The settings say how to answer if the judge fails. */
+  readonly settingsFor: JudgePorts['settingsFor'];
+  readonly ownNamespace: string;
+  readonly limits: RequestLimits;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly metrics: WebhookMetrics;
+}
+
+/** Why a request is not judged. `uid` is empty if it is unknown. */
+interface Malformed {
+  readonly uid: string;
+  readonly status: number;
+  readonly message: string;
+}
+
+const bodyFailures = {
+  size: { status: 413, message: 'the body is too large' },
+  slow: { status: 408, message: 'the body did not arrive in time' },
+  overload: { status: 503, message: 'too many reviews at once' },
+};
+
+/** `POST /validate` takes admission.k8s.io/v1 reviews; anything else is answered 404 or 405. */
+export function createApp(options: AppOptions): RequestListener {
+  const bodies = new BodyReader(options.limits);
+  const validate: RequestListener = (_request, response) => {
+    serve(options, bodies, response).catch(() => response.destroy());
+  };
+
+  const router = express().disable('x-powered-by').disable('etag').set('query parser', false);
+  router.post('/validate', validate);
+  router.all('/validate', (_request, response) => {
+    response.setHeader('Allow', 'POST');
+    refuse(options, response, 'method', { uid: '', status: 405, message: 'reviews are sent with POST' });
+  });
+  router.use((_request, response) => {
+    refuse(options, response, 'path', { uid: '', status: 404, message: 'reviews are sent to /validate' });
+  });
+  return (request, response) => {
+    if (isReview(request)) validate(request, response);
+    else router(request, response);
+  };
+}
+
+/** Nearly all requests are reviews. They skip routing, which takes a twentieth of a small review's time (bench/profile.ts). */
+function isReview({ method, url = '' }: IncomingMessage): boolean {
+  return method === 'POST' && (url === '/validate' || url.startsWith('/validate?'));
+}
+
+async function serve(options: AppOptions, bodies: BodyReader, response: ServerResponse): Promise<void> {
+  const { metrics, clock, log } = options;
+  const startMs = clock.monotonicMs();
+  metrics.inFlight.inc();
+  const body = await bodies.read(response.req);
+  try {
+    const review = readReview(options, body, response);
+    const judged = review === null ? null : judgeInTime(options, review, body.bytes.length, response);
+    const answer = judged instanceof Promise ? await judged : judged;
+    if (answer !== null) response.end(writeHead(response, 200, answer));
+  } catch (error) {
+    log.error({ err: error }, 'request failed');
+    if (response.headersSent) response.destroy();
+    else response.end(writeHead(response, 500, errored('', 500, 'internal error')));
+  } finally {
+    bodies.release(body);
+    metrics.inFlight.dec();
+    metrics.durationSeconds.observe((clock.monotonicMs() - startMs) / 1000);
+  }
+}
+
+/** Returns the review in `body`. If there is none, refuses the request and returns null. */
+function readReview(options: AppOptions, body: Body, response: ServerResponse): AdmissionRequest | null {
+  const { failure, bytes } = body;
+  if (failure === 'gone') {
+    options.metrics.malformed.inc({ cause: 'gone' });
+  } else if (failure !== null) {
+    const uid = failure === 'overload' ? '' : findUid(bytes);
+    refuse(options, response, failure, { uid, ...bodyFailures[failure] });
+  } else if (!isJson(response.req)) {
+    const message = 'reviews are sent as application/json';
+    refuse(options, response, 'contentType', { uid: findUid(bytes), status: 415, message });
+  } else {
+    const parsed = parseReview(bytes);
+    if (parsed.ok) return parsed.request;
+    refuse(options, response, 'review', parsed);
+  }
+  return null;
+}
+
+/** The API server sends `application/json`; parameters (a charset) are ignored, since UTF-8 is checked anyway. */
+function isJson({ headers }: IncomingMessage): boolean {
+  return /^application\/json\s*(;|$)/i.test(headers['content-type'] ?? '');
+}
+
+/** Answers before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
+function judgeInTime(
+  options: AppOptions,
+  review: AdmissionRequest,
+  bytes: number,
+  response: ServerResponse,
+): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
+  // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
+  if (review.dryRun && review.name === canaryName && review.namespace === options.ownNamespace)
+    response.shouldKeepAlive = false;
+  try {
+    const answer = options.judge(review, bytes);
+    return answer instanceof Promise ? waitFor(answer, options, review, response) : answer;
+  } catch (error) {
+    return answerFailed(options, review, error);
+  }
+}
+
+async function waitFor(
+  answer: Promise<AdmissionReviewResponse>,
+  options: AppOptions,
+  review: AdmissionRequest,
+  response: ServerResponse,
+): Promise<AdmissionReviewResponse | null> {
+  const { settingsFor, limits, metrics, log } = options;
+  const { promise: interrupted, resolve } = Promise.withResolvers<'late' | 'gone'>();
+  const timer = setTimeout(resolve, judgeTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
+  response.once('close', () => resolve('gone'));
+  try {
+    const result = await Promise.race([answer, interrupted]);
+    if (typeof result === 'object') return result;
+    if (result === 'gone') {
+      metrics.malformed.inc({ cause: 'gone' });
+      return null;
+    }
+    metrics.unjudged.inc({ cause: 'late' });
+    log.warn({ reviewUid: review.uid }, 'judgement took too long');
+    return answerUnjudged(review, 'it took too long', settingsFor);
+  } catch (error) {
+    return answerFailed(options, review, error);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function answerFailed(
+  options: AppOptions,
+  review: AdmissionRequest,
+  error: unknown,
+): AdmissionReviewResponse {
+  options.metrics.unjudged.inc({ cause: 'failed' });
+  options.log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
+  return answerUnjudged(review, 'internal error', options.settingsFor);
+}
+
+/**
+ * How long a judgement may take: `maxMs`, or less when the caller waits for less. The API server sends its timeout in the query
+ * (`?timeout=2s`), rounded up to a second; a fifth of it is left for the response.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
+ */
+export function judgeTimeoutMs(url: string, maxMs: number): number {
+  const match = /[?&]timeout=(?:(\d{1,3})m)?(?:(\d{1,5})s)?(?:&|$)/.exec(url);
+  const givenMs = (Number(match?.[1] ?? 0) * 60 + Number(match?.[2] ?? 0)) * 1000;
+  return givenMs > 0 ? Math.min(maxMs, givenMs * 0.8) : maxMs;
+}
+
+function refuse(options: AppOptions, response: ServerResponse, cause: MalformedCause, why: Malformed): void {
+  const { uid, status, message } = why;
+  const isBodyUnread = cause in bodyFailures;
+  options.metrics.malformed.inc({ cause });
+  if (cause === 'overload') response.setHeader('Retry-After', '1');
+  if (isBodyUnread) response.shouldKeepAlive = false;
+  response.write(writeHead(response, uid === '' ? status : 200, errored(uid, status, message)));
+  if (isBodyUnread) endAfterBody(response, options.limits.lingerMs);
+  else response.end();
+}
+
+/** Discards input for up to `lingerMs` first: closing a socket with unread bytes resets it, and the reset can overtake the answer. */
+function endAfterBody(response: ServerResponse, lingerMs: number): void {
+  const end = (): void => {
+    clearTimeout(timer);
+    response.end();
+  };
+  const timer = setTimeout(end, lingerMs);
+  response.req.on('end', end).on('close', end).resume();
+}
+
+/** Writes the headers for `answer`, and returns the body to send. */
+function writeHead(response: ServerResponse, status: number, answer: AdmissionReviewResponse): string {
+  const body = JSON.stringify(answer);
+  const length = Buffer.byteLength(body);
+  response.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': length });
+  return body;
+}

@@ -1,0 +1,45 @@
+/**
+ * Answers a write that could not be judged, as the lock's policy says. By default it is allowed with a warning. Deletions by the system are
+ * always allowed.
+ */
+import { systemDeleters } from '../../core/identity.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
+import { policyFor, type Settings } from '../../core/settings.ts';
+import { lockKindOf } from '../../core/locks/registry.ts';
+import { nameOf } from '../../core/locks/write.ts';
+import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from '../../enforcement/judge/response.ts';
+import type { AdmissionRequest } from '../../enforcement/judge/review.ts';
+
+/** `why` is the cause of the failure, as a lower-case clause. Never throws. */
+export function answerUnjudged(
+  request: AdmissionRequest,
+  why: string,
+  settingsFor: (lock: LockRef) => Settings | null,
+): AdmissionReviewResponse {
+  const kind = lockKindOf(request.kind);
+  if (kind === null) return couldNotJudge(request.uid, why);
+  const lock: LockRef = { kind, namespace: request.namespace, name: nameOf(request) };
+  const isHousekeeping = request.operation === 'DELETE' && systemDeleters.includes(request.userInfo.username);
+  const settings = isHousekeeping ? null : settingsOf(lock, settingsFor);
+  switch (settings?.enforcement.CouldNotJudge) {
+    case 'Deny': {
+      const note = settings.note === '' ? '' : `; ${settings.note}`;
+      const message = `${describeLock(lock)}: lockwarden could not judge the write (${why})${note}; [lockwarden CouldNotJudge, ${policyFor(settings, 'CouldNotJudge')}]`;
+      return denied(request.uid, { message, auditAnnotations: { reason: 'CouldNotJudge' } });
+    }
+    case 'Audit':
+      return allowed(request.uid, { auditAnnotations: { reason: 'CouldNotJudge' } });
+    case 'Warn':
+    case undefined:
+      return couldNotJudge(request.uid, why);
+  }
+}
+
+/** `settingsFor` may have caused the failure, so it may throw again. */
+function settingsOf(lock: LockRef, settingsFor: (lock: LockRef) => Settings | null): Settings | null {
+  try {
+    return settingsFor(lock);
+  } catch {
+    return null;
+  }
+}

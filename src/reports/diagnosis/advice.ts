@@ -1,0 +1,175 @@
+/** Says for each cause what to change, and for an unknown one which evidence would tell. Pure. */
+import { leaderAnnotation } from '../../core/locks/annotation.ts';
+import { shellWord } from '../../text/print/shell.ts';
+import type { Circumstances } from './circumstances.ts';
+import type { Cause, Loss } from './evidence.ts';
+import { isTimeout, laterFailure, tellingFailure, tellingSign } from './failed-requests.ts';
+import { wasKilled } from './pod-facts.ts';
+import { admitterIn, noConnection } from './failure.ts';
+import { isPartial, lockInWords } from './lock-names.ts';
+import { slowAnswerMs } from './meanwhile.ts';
+
+/** Evidence has no labels, so only the name that Camel gives its Leases by default can tell. */
+function ifCamel({ lock }: Loss): string {
+  return /^lease\/[^/]+\/leaders-/.test(lock)
+    ? ' Camel does this on purpose if the holder is not ready.'
+    : '';
+}
+
+export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> = {
+  Released: () => 'Nothing: this was an orderly handover.',
+  PodDeleted: ({ loss }) =>
+    (loss.ending === 'replaced' ? 'Nothing, if the pod released its lock; that was not seen. ' : '') +
+    'Release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
+  OutOfMemory: (around) =>
+    `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.`,
+  Crashed: (around) => {
+    const isKilled = around.end?.exitCode === 137;
+    return `${isKilled ? 'Find what killed the process; a liveness probe leaves an Event on the pod' : `Read why it ended${previousLog(around)}`}.`;
+  },
+  HolderStalled: ({ failures, meanwhile }) => {
+    if (meanwhile?.peers.areLateOnNode === true)
+      return 'Check the load and the network of this pod’s node: other leaders there were late too.';
+    return failures.length > 0
+      ? 'Check the network between this pod and the API server: its requests did not arrive.'
+      : 'Look for CPU throttling, long pauses and a broken network of this pod. Its log shows whether it tried to renew.';
+  },
+  NodeLost: ({ nodeSilence }) =>
+    `Check the node ${nodeSilence?.node ?? ''}, and spread the candidates over several nodes.`,
+  ControlPlaneUnavailable: checkControlPlane,
+  Throttled: (around) =>
+    tellingFailure(around)?.error === 'limiter'
+      ? 'Give the election a client of its own, or raise the QPS of the one that it shares.'
+      : 'Give the elections of workloads a priority level of their own: manifests/examples/election-level.yaml is an example. Do not use the level `leader-election`: slow writes there cost the control plane its leaders.',
+  Forbidden: grant,
+  BlockedByAdmission: (around) => {
+    const admitter = admitterOf(around);
+    if (admitter === null)
+      return 'Find the slow webhook: `lockwarden locks` lists those that intercept this lock. Exclude Leases from it.';
+    return admitter.includes('lockwarden')
+      ? `\`lockwarden review\` and \`lockwarden status\` show why ${admitter} refused.`
+      : `Repair ${admitter}, or exclude Leases from it.`;
+  },
+  TakenEarly: ({ loss }) =>
+    `Check the lease duration and the clock of ${loss.next?.holder ?? 'the new holder'}.${ifCamel(loss)} lockwarden refuses such a takeover where it is enforced, unless it is suspended: see \`lockwarden explain ${loss.lock}\`.`,
+  NoCandidate: () =>
+    'Restart the pods. Make the program exit, or stand again, when it loses the lock. Its log shows whether it tries and is refused.',
+  ProbeFailed: () =>
+    'The probe killed the leader. Find out why it failed (`kubectl describe pod`), and give it a longer timeout or more attempts if the program was only busy. A probe that depends on the API server fails in every outage.',
+  BadCertificate: (around) =>
+    /expired|not yet valid/.test(tellingFailure(around)?.message ?? '')
+      ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'
+      : 'The client does not trust the API server. Check the CA that it uses, and that the certificate covers the address that it calls.',
+  NamespaceMissing: (around) =>
+    tellingFailure(around)?.message.includes('empty namespace') === true
+      ? 'The program does not know the namespace of its lock. Give it one in its flags, or in the variable that it reads, often POD_NAMESPACE from the field metadata.namespace.'
+      : 'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
+  LockMissing: () =>
+    'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
+  LockDeleted: () =>
+    'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` refuses the deletion of a live lock.',
+  SharedIdentity: () =>
+    'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.',
+  BrokenRecord: ({ loss }) => removeRecord(loss.lock),
+  Unknown: missing,
+};
+
+/** The webhook or policy that any of the evidence names. */
+export function admitterOf(around: Circumstances): string | null {
+  const witnesses = [tellingFailure(around), laterFailure(around), tellingSign(around)];
+  return witnesses.flatMap((each) => admitterIn(each?.message ?? '') ?? [])[0] ?? null;
+}
+
+function grant(around: Circumstances): string {
+  const { error, message = '' } = tellingFailure(around) ?? {};
+  if (around.signs.some(({ about }) => about === 'expiredClient'))
+    return 'The client certificate has expired, or a clock is wrong. Renew it, and restart the program.';
+  if (error === 'unauthorized')
+    return 'The credentials were not accepted. Check that the token or the client certificate has not expired, that the ServiceAccount exists, and that the program reads the token file again.';
+  if (message.includes('managed-namespaces-limitation'))
+    return 'GKE Autopilot manages this namespace, and no role helps. Configure the program to keep its lock in its own namespace.';
+  const { lock } = around.loss;
+  // A client may keep one election in two objects, and lack the rights for only one.
+  const [, verb = '', resource] =
+    /cannot (\w+) (?:resource ")?(leases|configmaps|endpoints)/.exec(message) ?? [];
+  const verbs = [...new Set(['get', 'create', 'update', verb || 'get'])].join(', ');
+  if (resource === undefined) return `Grant the candidates ${verbs} on ${lockInWords(lock)}.`;
+  const namespace = lock.split('/')[1] ?? '';
+  return `Grant the candidates ${verbs} on ${resource} in ${isPartial(namespace) ? 'the namespace of the lock' : `the namespace ${namespace}`}.`;
+}
+
+function previousLog({ loss, end }: Circumstances): string {
+  const [namespace, name] = loss.pod?.split('/') ?? [];
+  if (name === undefined || end === null) return '';
+  return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
+}
+
+function checkControlPlane(around: Circumstances): string {
+  const { outage, loss, meanwhile } = around;
+  if (tellingFailure(around)?.message.includes('database space exceeded') === true)
+    return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
+  if (loss.ending === 'blocked')
+    return 'Check the API server and etcd at that time, and the address that the candidate calls.';
+  const isEtcd =
+    tellingSign(around)?.about === 'etcd' ||
+    (meanwhile?.server != null && meanwhile.answerMs >= slowAnswerMs);
+  return outage === null && isEtcd
+    ? 'etcd was slow: check its disk, its CPU and its network.'
+    : 'Check the API server and etcd at that time.';
+}
+
+/** A lock without a readable record is free for the next candidate. */
+export function removeRecord(lock: string): string {
+  const [kind = '', namespace = '', name = ''] = lock.split('/');
+  const object = kind === 'configmap' || kind === 'endpoints' ? kind : 'configmap';
+  const [where, which] = [isPartial(namespace) ? 'NAMESPACE' : namespace, isPartial(name) ? 'NAME' : name];
+  const command = `kubectl -n ${shellWord(where)} annotate ${shellWord(`${object}/${which}`)} ${leaderAnnotation}-`;
+  const other =
+    object === kind
+      ? ''
+      : ' (or endpoints/NAME; if the lock is only a Lease, something garbles the API server’s answers)';
+  return `Nobody can lead until the record is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
+}
+
+/** Says which evidence would tell. */
+function missing(around: Circumstances): string {
+  const { loss, end, failures } = around;
+  if (loss.owner !== undefined) return waitForOwner(loss.owner);
+  if (loss.ending === 'waiting')
+    return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has run out; if so, update the candidate’s client.';
+  if (failures.length > 0) return behindFailures(around);
+  if (loss.gaveUpMs !== null)
+    return 'No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. lockwarden’s log or the audit log (--audit-log) would tell.';
+  if (loss.ending === 'silent')
+    return 'The holder’s log (--log) or lockwarden’s would tell whether it released the lock.';
+  if (end !== null && !wasKilled(end) && loss.isLastRenewal)
+    return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
+  if (loss.ending === 'replaced')
+    return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time. If the holder missed its renew deadline, a longer deadline and lease help.';
+  return 'The holder’s log (--log), the status of its pod or the audit log (--audit-log) would tell.';
+}
+
+function waitForOwner(owner: string): string {
+  const pod = owner === '' ? 'POD' : shellWord(owner);
+  return `A healthy standby waits like this too, so look at the owner: \`kubectl get pod ${pod}\`. If it was evicted or has ended, it keeps the lock until you run \`kubectl delete pod ${pod}\`.`;
+}
+
+function behindFailures(around: Circumstances): string {
+  const { error, message = '' } = tellingFailure(around) ?? {};
+  if (error === 'conflict')
+    return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (--audit-log) names the writer.';
+  if (message.includes('resource name may not be empty'))
+    return 'The program does not know the name of its lock. Give it one in its flags.';
+  if (error === 'other')
+    return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
+  if (noConnection.test(message))
+    return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
+  // Admission never sees a read, nor a request that the client did not send.
+  const hasWritten = around.failures.some(
+    (each) => !each.isRead && isTimeout(each) && !each.message.includes('rate limiter'),
+  );
+  const suspects = hasWritten
+    ? 'The network, a slow webhook and a busy API server all'
+    : 'The network and a busy API server both';
+  return `${suspects} look like this. lockwarden’s log, the audit log (--audit-log) or the logs of other leaders would tell.`;
+}

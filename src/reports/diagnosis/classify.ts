@@ -1,0 +1,301 @@
+/**
+ * Names the first cause of a loss. Pure.
+ *
+ * INVARIANT: each cause needs evidence for itself. None follows from the mere absence of the others, and the answer in doubt is `Unknown`.
+ */
+import { hasPodName } from '../../core/pod-names.ts';
+import type { Circumstances } from './circumstances.ts';
+import type { Cause } from './evidence.ts';
+import {
+  causeOfFailure,
+  isTimeout,
+  laterFailure,
+  lastingFailure,
+  tellingSign,
+  wasAwayForOthers,
+} from './failed-requests.ts';
+import { isHeldUp, slowAnswerMs } from './meanwhile.ts';
+import { wasKilled } from './pod-facts.ts';
+import { isLiveAfter, toleranceMs } from './tenure.ts';
+import { roundingMs } from './timing.ts';
+
+/** The order matters: a leader that cannot renew exits, the pod of a lost node is deleted, and no node reports during an outage. */
+const rules: readonly ((around: Circumstances) => Cause | null)[] = [
+  sharedIdentity,
+  takeover,
+  bypassedRelease,
+  handover,
+  deletion,
+  outage,
+  failedRequests,
+  failedProbe,
+  containerEnd,
+  heldUp,
+  lostNode,
+  explainedByOthers,
+  unreachable,
+  stall,
+];
+
+/** Causes that say nothing about a Lease that is not known to be an election. */
+const weakCauses: readonly Cause[] = ['Unknown', 'HolderStalled', 'NoCandidate', 'ControlPlaneUnavailable'];
+
+/** The causes of the incidents in the circumstances: none if the holder kept its lock, and two if the lock stayed vacant for another reason. */
+export function causesOf(around: Circumstances): readonly Cause[] {
+  const { loss, end } = around;
+  // After a pause, the same identity goes on. It has lost the lock only if its process says so, or is another one.
+  if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
+  const cause = firstCause(around);
+  const isFinished = cause === 'Crashed' && end?.exitCode === 0;
+  if (!loss.isElection && around.bypass === null)
+    return weakCauses.includes(cause) || isFinished ? [] : [cause];
+  const later = whyVacant(around);
+  if (later === null || later === cause) return [cause];
+  return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
+}
+
+function firstCause(around: Circumstances): Cause {
+  for (const rule of rules) {
+    const cause = rule(around);
+    if (cause !== null) return cause;
+  }
+  return 'Unknown';
+}
+
+function sharedIdentity(around: Circumstances): Cause | null {
+  const { ending, holder, process, next, gaveUpMs } = around.loss;
+  if (ending === 'shared') return 'SharedIdentity';
+  if (
+    ending !== 'replaced' ||
+    process === null ||
+    next?.process == null ||
+    next.process === process ||
+    gaveUpMs !== null
+  )
+    return null;
+  // With another identity, the first process would have given up within its lease.
+  const isSameIdentity =
+    holder !== null && holder === next.holder && ranAt(around, next.atMs + around.leaseMs);
+  return isSameIdentity || around.hasLedOn ? 'SharedIdentity' : null;
+}
+
+function takeover(around: Circumstances): Cause | null {
+  const { loss, end } = around;
+  const { ending, gaveUpMs, next, releaser, releasedMs } = loss;
+  const stoppedMs = Math.min(gaveUpMs ?? Infinity, (end?.atMs ?? Infinity) + roundingMs);
+  if (releaser === 'deleter' && gaveUpMs !== null && gaveUpMs > (releasedMs ?? 0)) return 'LockDeleted';
+  const isTaken = ending === 'taken' || (ending === 'replaced' && around.bypass?.change === 'takeover');
+  if ((!isTaken && !wasEmptiedAndTaken(around)) || stoppedMs <= (next?.atMs ?? 0)) return null;
+  return releaser === 'deleter' ? 'LockDeleted' : 'TakenEarly';
+}
+
+/** Whether another than the holder ended a term that was being renewed, and the next one began before its lease had run out. */
+function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: Circumstances): boolean {
+  const { holder, next, releaser, releaserPod: pod, releasedMs, atMs } = loss;
+  if (
+    next === null ||
+    releasedMs === null ||
+    next.holder === holder ||
+    releaser === 'lockwarden' ||
+    deletion !== null
+  )
+    return false;
+  const isByNext = pod !== null && hasPodName(next.holder ?? '', pod) && !hasPodName(holder ?? '', pod);
+  return (
+    (releaser !== null || isByNext) &&
+    releasedMs <= (dueMs ?? Infinity) &&
+    isLiveAfter(next.atMs - atMs, leaseMs)
+  );
+}
+
+/** lockwarden did not see who released the lock. A holder that went on until it found the lock taken has not stepped down. */
+function bypassedRelease({ bypass, loss, deletion }: Circumstances): Cause | null {
+  if (bypass === null || loss.ending !== 'released' || deletion !== null) return null;
+  return loss.gaveUpMs !== null && loss.gaveUpMs > (loss.next?.atMs ?? Infinity) ? 'TakenEarly' : 'Unknown';
+}
+
+function handover({ loss, leaseMs, deletion, probeKill }: Circumstances): Cause | null {
+  if (loss.ending !== 'released' || loss.gaveUpMs !== null) return null;
+  if (probeKill !== null && deletion === null) return 'ProbeFailed';
+  // client-go also releases a lock that it has failed to renew.
+  const isPrompt = !loss.isLastRenewal || (loss.releasedMs ?? 0) - loss.atMs < leaseMs / 2;
+  return isPrompt || deletion !== null ? 'Released' : null;
+}
+
+function deletion({ deletion, loss, leaseMs, end }: Circumstances): Cause | null {
+  if (deletion === null) return null;
+  if (loss.ending !== 'replaced' && loss.ending !== 'silent') return 'PodDeleted';
+  // The process that was seen to lead had ended before.
+  if (loss.heldMs !== null && end?.isOnly === true && end.atMs + roundingMs < deletion.fromMs) return null;
+  // The end of the term was not seen. But a successor that did not wait for a whole lease has found the lock released.
+  const nextMs = loss.next?.atMs ?? Infinity;
+  if (loss.isLastRenewal) return nextMs - loss.atMs < (2 / 3) * leaseMs ? 'Released' : 'PodDeleted';
+  // The lease may have begun a whole period before the deletion.
+  const leftMs = leaseMs - Math.max(leaseMs / 3, (loss.everyMs ?? 0) + toleranceMs);
+  return nextMs - deletion.fromMs < leftMs ? 'Released' : 'PodDeleted';
+}
+
+function outage({ outage, loss, leaseMs, dueMs, end, failures }: Circumstances): Cause | null {
+  if (
+    outage === null ||
+    loss.ending === 'waiting' ||
+    (loss.ending === 'blocked' && !failures.every(isTimeout))
+  )
+    return null;
+  if (end !== null && (end.atMs + roundingMs <= outage.fromMs || end.reason === 'OOMKilled')) return null;
+  // A process that was killed before its next renewal was due has not met the outage.
+  if (end !== null && wasKilled(end) && end.atMs <= (dueMs ?? -Infinity)) return null;
+  const first = failures[0];
+  if (first !== undefined && causeOfFailure(first) !== null && first.atMs < outage.fromMs) return null;
+  // Some clients exit at their first error. All others outlast a short outage.
+  const endedInIt = end !== null && !wasKilled(end) && end.atMs <= outage.toMs;
+  const metUntilMs = Math.min(outage.toMs, loss.next?.atMs ?? Infinity);
+  const isLong = metUntilMs - Math.max(outage.fromMs, loss.heldMs ?? 0) >= leaseMs / 2;
+  return isLong || endedInIt || failures.length > 0 ? 'ControlPlaneUnavailable' : null;
+}
+
+function failedRequests(around: Circumstances): Cause | null {
+  const failure = lastingFailure(around);
+  return failure && causeOfFailure(failure);
+}
+
+/** A probe that fails because the renewals do is not the first cause. The rules for those come before this one. */
+function failedProbe({ probeKill, failures, meanwhile }: Circumstances): Cause | null {
+  const hadFailed =
+    failures.some(({ atMs }) => atMs < (probeKill?.atMs ?? 0)) ||
+    (meanwhile?.server != null && isHeldUp(meanwhile.server));
+  return probeKill === null || hadFailed ? null : 'ProbeFailed';
+}
+
+/** Where the holder's requests were delayed, judged by the reads of a replica at the same time. */
+function heldUp({ meanwhile, failures, loss, end }: Circumstances): Cause | null {
+  if (meanwhile === null) return null;
+  const { answerMs, peers, server } = meanwhile;
+  const hasTimedOut = failures.some(isTimeout) || (!loss.isLogged && end !== null && !wasKilled(end));
+  if (answerMs >= slowAnswerMs) {
+    // Slow reads alone may be the replica's own trouble, unless the API server answered other requests at once.
+    const isShared = hasTimedOut || (server !== null && (isHeldUp(server) || peers.late > peers.onTime));
+    return isShared ? 'ControlPlaneUnavailable' : null;
+  }
+  if (server !== null && server.writeMs > 0) return 'BlockedByAdmission';
+  if (server !== null && (server.queuedIn !== null || (server.fullLevel !== null && hasTimedOut)))
+    return 'Throttled';
+  // Reads wait for a slow disk of etcd too. Only admission delays writes alone.
+  const timeouts = failures.filter(isTimeout);
+  const isOfWrites =
+    timeouts.some(({ isAfterRead }) => isAfterRead) && !timeouts.some(({ isRead }) => isRead);
+  return isOfWrites ? 'BlockedByAdmission' : null;
+}
+
+/** A timeout says nothing itself, but a later error or another line of the log may. */
+function explainedByOthers(around: Circumstances): Cause | null {
+  const [later, sign] = [laterFailure(around), tellingSign(around)];
+  if (later !== null) return causeOfFailure(later) ?? 'ControlPlaneUnavailable';
+  return sign && (sign.about === 'webhook' ? 'BlockedByAdmission' : 'ControlPlaneUnavailable');
+}
+
+function containerEnd(around: Circumstances): Cause | null {
+  const { end, loss, dueMs, leaseMs } = around;
+  if (end === null || loss.gaveUpMs !== null || around.deletion !== null) return null;
+  const isOom = end.reason === 'OOMKilled';
+  const cause = isOom ? 'OutOfMemory' : 'Crashed';
+  if (dueMs === null) {
+    // A process that exits by itself may have released its lock, or have given up. Only its log excludes the latter.
+    const isAbrupt = isOom || (loss.isLogged && end.exitCode !== 0 && end.exitCode !== 143);
+    return end.isOnly && isAbrupt && loss.ending === 'replaced' ? cause : null;
+  }
+  if (loss.isClockOff && !isOom && !wasKilled(end)) return null;
+  // A process stalls for a while before the kernel kills it for its memory.
+  return end.atMs <= (isOom ? loss.atMs + leaseMs : dueMs) ? cause : null;
+}
+
+/** LIMIT: a kubelet reports four times in each lease. One report may be late; after two, the node is away. */
+const [nodeLate, nodeLost] = [0.3, 0.6];
+
+function isSilent({ nodeSilence: node }: Circumstances, share: number): boolean {
+  return node !== null && node.toMs - node.fromMs >= share * node.leaseMs;
+}
+
+function lostNode(around: Circumstances): Cause | null {
+  return isSilent(around, nodeLost) && around.loss.releasedMs === null ? 'NodeLost' : null;
+}
+
+function unreachable(around: Circumstances): Cause | null {
+  const failure = lastingFailure(around);
+  if (failure === null || around.served !== null) return null;
+  return failure.error === 'refused' || wasAwayForOthers(around) ? 'ControlPlaneUnavailable' : null;
+}
+
+/** LIMIT: a kubelet reports the end of a container within two seconds. */
+const reportMs = 2_000;
+
+/** Whether the pod's status shows that the holder's process still ran at `atMs`. The status of a silent node's pods is stale. */
+function ranAt(around: Circumstances, atMs: number): boolean {
+  const isCurrent = around.hasNodeReported !== false && !isSilent(around, nodeLate);
+  return isCurrent && (around.ranUntilMs ?? 0) >= atMs;
+}
+
+function stall(around: Circumstances): Cause | null {
+  const { loss, leaseMs, failures, served } = around;
+  if (!loss.isLastRenewal || ['freed', 'failing', 'shared'].includes(loss.ending)) return null;
+  if (loss.ending === 'silent' && loss.gaveUpMs === null) return null;
+  const expiredMs = loss.atMs + leaseMs;
+  if (failures.length === 0 && loss.isLogged && (loss.gaveUpMs ?? 0) > expiredMs) return 'HolderStalled';
+  if (served === null || isSilent(around, nodeLate)) return null;
+  if (failures.length === 0) return ranAt(around, expiredMs + reportMs) ? 'HolderStalled' : null;
+  if (loss.gaveUpMs !== null && neverArrived(around)) return 'HolderStalled';
+  // A timeout may come from a webhook or a queue in the API server. It did not if the audit log has no such request.
+  const isCutOff = failures.every((each) =>
+    served.isAudited
+      ? !each.isAudited && each.error !== 'conflict' && causeOfFailure(each) === null
+      : each.error === 'refused',
+  );
+  return isCutOff && loss.gaveUpMs !== null && !wasAwayForOthers(around) ? 'HolderStalled' : null;
+}
+
+/** The holder's requests timed out, but the API server had none of them, and the trouble did not reach beyond the holder's node. */
+function neverArrived({ meanwhile, failures }: Circumstances): boolean {
+  if (meanwhile?.server == null || meanwhile.answerMs >= slowAnswerMs || !failures.every(isTimeout))
+    return false;
+  // No webhook delays a read.
+  return meanwhile.peers.late === 0 || meanwhile.peers.areLateOnNode || failures.some(({ isRead }) => isRead);
+}
+
+/** How long a lock may be without a leader before nobody is standing: a new candidate waits for a whole lease, and then tries again. */
+export function graceMs(leaseMs: number): number {
+  return Math.max(10_000, Math.min(leaseMs, 120_000) + 5_000);
+}
+
+/** When a candidate should have taken the lock at the latest. */
+export function overdueMs({ loss, leaseMs, outage }: Circumstances): number {
+  return Math.max(loss.releasedMs ?? loss.atMs + leaseMs, outage?.toMs ?? 0) + graceMs(leaseMs);
+}
+
+/** LIMIT: candidates try again within half a minute, and lockwarden logs repeated refusals late. */
+const retryMaxMs = 60_000;
+
+/** Why nobody has taken the lock; null if somebody has, or it is too early to ask. */
+function whyVacant(around: Circumstances): Cause | null {
+  const { loss, leaseMs, lastFailure } = around;
+  if (
+    loss.next !== null ||
+    loss.vacantMs === null ||
+    loss.ending === 'silent' ||
+    loss.vacantMs < overdueMs(around)
+  )
+    return null;
+  const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
+  if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
+    return causeOfFailure(lastFailure);
+  // A process that was restarted may be trying and failing, so only one that has run all along counts.
+  return ranAt(around, overdueMs(around)) ? 'NoCandidate' : null;
+}
+
+/** False while a later look at the holder's pod and node could still change the cause. */
+export function isSettled(around: Circumstances, nowMs: number): boolean {
+  const { loss, leaseMs, end, ranUntilMs } = around;
+  if (end !== null || !['Unknown', 'HolderStalled'].includes(firstCause(around))) return true;
+  const stoppedMs = Math.min(loss.atMs + leaseMs, loss.next?.atMs ?? Infinity);
+  if (loss.ending === 'paused' || ranUntilMs === null) return nowMs >= stoppedMs + reportMs;
+  return ranUntilMs >= stoppedMs + reportMs && around.hasNodeReported !== false;
+}

@@ -1,0 +1,86 @@
+/**
+ * Finds the stored writes that ended a live lease. It does not ask whether the rules would have refused, so a mistake in the rules cannot
+ * hide a write from it. Pure.
+ */
+import { isAbout, knownEnding, type KnownEnding } from '../../core/ending.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import type { LockState } from '../../core/lock.ts';
+import { isByAnotherManager, recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import { transitionOf } from '../../core/transition.ts';
+import type { BypassChange } from '../records/bypass.ts';
+import { strangerKindOf } from './tenure.ts';
+import { leaseAt, stampOf, type Arrival } from './watched-write.ts';
+
+export interface EarlyEnd {
+  readonly change: BypassChange;
+  /** The holder whose lease was live. */
+  readonly holder: string;
+  /** How long that lease would have lasted. */
+  readonly leftMs: number;
+  /** When the write was made, in the API server's time. */
+  readonly atMs: number;
+  /** False if a holder that steps down leaves the same stored versions. */
+  readonly isForeign: boolean;
+}
+
+/** One watch event. Null stands for no object. */
+export interface StoredChange {
+  readonly before: Stored | null;
+  readonly after: LockState | null;
+  /** The last promise, if `before` no longer shows it. */
+  readonly ending: KnownEnding | null;
+}
+
+/** The ending that this replica's watch has shown. A shared fact may name its author. */
+export function shownEnding({ ending, known: { deleted } }: LockMemory, { at }: Arrival): KnownEnding | null {
+  return (
+    ending && knownEnding(ending, deleted && isAbout(deleted, ending.promise.state) ? deleted : null, at)
+  );
+}
+
+export function earlyEndOf(stored: StoredChange, arrival: Arrival): EarlyEnd | null {
+  const { before, after, ending } = stored;
+  const change = ending === null ? changeOf(stored) : secondStepOf(stored, ending);
+  const promise = ending?.promise ?? before;
+  if (change === null || promise?.holder == null) return null;
+  const stamp = stampOf(before?.state ?? null, after);
+  const { isLive, leftMs } = leaseAt(promise, after, stamp, arrival);
+  if (!isLive) return null;
+  const isForeign = change === 'takeover' || ending?.by === 'other' || isByStranger(promise.state, after);
+  const atMs = Math.floor(Math.max(0, Math.min(stamp ?? Infinity, arrival.serverMs)));
+  return { change, holder: promise.holder, leftMs, atMs, isForeign };
+}
+
+/** Null if the write keeps the promise in `before`, or if there is none. */
+function changeOf({ before, after }: StoredChange): BypassChange | null {
+  // With a finalizer, the deletion was judged when it began, perhaps by a replica that has gone since.
+  if (before === null || (after === null && before.state.terminating)) return null;
+  if (recordOf(after) === null) return 'delete';
+  const transition = transitionOf({ operation: 'UPDATE', before: before.state, after });
+  switch (transition) {
+    case 'takeover':
+    case 'release':
+    case 'shorten':
+    case 'strip-timing':
+      return transition;
+    default:
+      return null;
+  }
+}
+
+/** Null if the holder had let go of the lock, or takes it back. `system` proves nothing: a faster replica says that once it sees this write. */
+function secondStepOf({ before, after }: StoredChange, { promise, by }: KnownEnding): BypassChange | null {
+  const record = recordOf(after);
+  if (record === null || record.holder === promise.holder || by === 'holder') return null;
+  if (recordOf(before?.state ?? null) === null) return 'create';
+  return by === 'other' && record.holder !== null ? 'takeover' : null;
+}
+
+/** lockwarden's own early releases are handovers. */
+function isByStranger(promised: LockState, after: LockState | null): boolean {
+  const isOwnRelease = after?.stamps.entries.some(
+    ({ manager, ownsHolder }) => ownsHolder && strangerKindOf(manager) === 'lockwarden',
+  );
+  return isOwnRelease !== true && isByAnotherManager(promised, after);
+}

@@ -1,0 +1,62 @@
+/** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
+import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import { promisedAt, recordOf } from '../../core/stamps.ts';
+import { builtInSettings, isUnguardedNamespace, nodeNamespace } from '../../policy/built-in.ts';
+import { cutIdentity, lossOf, type Evidence } from './evidence.ts';
+import { podOfHolder } from './pod-facts.ts';
+import { isOutsider, toleranceMs } from './tenure.ts';
+import { roundingMs } from './timing.ts';
+
+/**
+ * The Leases by which nodes and API servers show that they are alive.
+ * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
+ */
+export function isHeartbeat({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
+  return namespace === nodeNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name));
+}
+
+/** Includes the elections of the control plane, which are not judged. lockwarden reports its own election by itself. */
+export function mayElect(lock: LockRef, ownNamespace: string): boolean {
+  if (isHeartbeat(lock)) return false;
+  return isUnguardedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
+}
+
+/** Adds when the holder took the lock, and the loss if the lock is free or has run out at `nowMs`. */
+export function addStored(evidence: Evidence, ref: LockRef, state: LockState, nowMs: number): void {
+  const record = recordOf(state);
+  const stamp = promisedAt(state);
+  if (record === null || stamp === null) return;
+  const { leaseDurationMs: leaseMs, transitions } = record;
+  const holder = cutIdentity(record.holder);
+  const lock = describeLock(ref);
+  const [acquiredMs, renewedMs] = [record.acquireTime?.at ?? null, record.renewTime?.at ?? null];
+  const isClockOff = renewedMs !== null && Math.abs(renewedMs - stamp) > 2 * roundingMs;
+  const atMs = isClockOff ? stamp : (renewedMs ?? stamp);
+  if (holder === null) {
+    const byOutsider = state.stamps.entries.some((each) => each.ownsRenewTime && isOutsider(each.manager));
+    const ending = byOutsider ? 'freed' : 'released';
+    if (acquiredMs !== null)
+      evidence.losses.push(lossOf({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
+    return;
+  }
+  if (leaseMs === null) return;
+  // Some clients write both times anew with each renewal.
+  const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
+  const pod = podOfHolder(lock, holder);
+  if (isElection && !isClockOff) {
+    evidence.acquisitions.push({
+      lock,
+      atMs: acquiredMs,
+      untilMs: atMs,
+      holder,
+      pod,
+      isElection,
+      isLogged: false,
+    });
+    const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };
+    if ((transitions ?? 0) > 0) evidence.losses.push(lossOf({ ...replaced, ending: 'replaced' }));
+  }
+  if (nowMs - atMs <= leaseMs + toleranceMs) return;
+  const known = { lock, holder, leaseMs, atMs, heldMs: atMs, isElection, isClockOff };
+  evidence.losses.push(lossOf({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }));
+}

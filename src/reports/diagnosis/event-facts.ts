@@ -1,0 +1,53 @@
+/** Reads evidence from core Events: lockwarden's incidents, client-go's elections, and the kubelet's stops. */
+import { parseJson, textAt } from '../../core/locks/json.ts';
+import { printable } from '../../text/print/text.ts';
+import { bypassAnnotation, parseBypass } from '../records/bypass.ts';
+import { textMax, type Evidence } from './evidence.ts';
+import { addObserved, incidentAnnotation, parseObserved } from './incident-record.ts';
+import { podOfHolder, timeAt, usualGraceMs } from './pod-facts.ts';
+
+/** `isGone` tells by its uid whether a pod is known to be deleted. */
+export function addEvent(
+  evidence: Evidence,
+  event: unknown,
+  isGone: (uid: string) => boolean = () => false,
+): void {
+  const [kind = '', namespace = '', name = ''] = ['kind', 'namespace', 'name'].map((key) =>
+    textAt(event, 'involvedObject', key),
+  );
+  // A user who may write Events in one namespace must not be able to make up incidents in another.
+  if (namespace !== textAt(event, 'metadata', 'namespace')) return;
+  const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
+  const observed = parseObserved(parseJson(textAt(event, 'metadata', 'annotations', incidentAnnotation)));
+  if (observed?.loss.lock === lock) addObserved(evidence, observed);
+  const bypass = parseBypass(parseJson(textAt(event, 'metadata', 'annotations', bypassAnnotation)));
+  if (bypass?.lock === lock) evidence.facts.push({ kind: 'bypass', ...bypass });
+
+  const [reason, message] = [textAt(event, 'reason'), textAt(event, 'message')];
+  const atMs = timeAt(event, 'lastTimestamp') ?? timeAt(event, 'eventTime');
+  if (atMs === null) return;
+  // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
+  if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
+    const holder = printable(message.slice(0, -' became leader'.length), textMax);
+    const pod = podOfHolder(lock, holder);
+    evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
+  }
+  if (kind === 'Pod') addStop(evidence, event, atMs, isGone(textAt(event, 'involvedObject', 'uid')));
+}
+
+/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer) */
+function addStop({ facts }: Evidence, event: unknown, atMs: number, isGone: boolean): void {
+  const [reason, message] = [textAt(event, 'reason'), printable(textAt(event, 'message'), textMax)];
+  const pod = `${textAt(event, 'involvedObject', 'namespace')}/${textAt(event, 'involvedObject', 'name')}`;
+  if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
+    // One Event counts all repetitions, and dates only the first and the last.
+    const times = [atMs, timeAt(event, 'firstTimestamp'), timeAt(event, 'series', 'lastObservedTime')];
+    for (const each of new Set(times))
+      if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
+  }
+  // The kubelet also says this when it restarts a container in a pod that stays.
+  const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
+  const period = { fromMs: atMs - 1_000, toMs: atMs + usualGraceMs };
+  if (isDeleted || reason === 'Evicted')
+    facts.push({ kind: 'deleted', pod, reason: isDeleted ? '' : reason, ...period });
+}

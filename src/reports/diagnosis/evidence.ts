@@ -1,0 +1,271 @@
+/**
+ * The evidence for a diagnosis. A loss is the end of one holder's term, and a fact is something that happened around it. Logs, audit logs,
+ * the cluster and the replicas all produce these, so one classification serves them all.
+ *
+ * The types are schemas, because replicas write losses and facts into their log, from which they are read again as untrusted input.
+ * Locks are named `lease/NAMESPACE/NAME` and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
+ */
+import { z } from 'zod';
+import { printable } from '../../text/print/text.ts';
+import { bypassSchema } from '../records/bypass.ts';
+
+export const causes = [
+  'Released',
+  'PodDeleted',
+  'OutOfMemory',
+  'Crashed',
+  'HolderStalled',
+  'NodeLost',
+  'ControlPlaneUnavailable',
+  'Throttled',
+  'Forbidden',
+  'BlockedByAdmission',
+  'TakenEarly',
+  'NoCandidate',
+  'ProbeFailed',
+  'BadCertificate',
+  'NamespaceMissing',
+  'LockMissing',
+  'LockDeleted',
+  'SharedIdentity',
+  'BrokenRecord',
+  'Unknown',
+] as const;
+
+export type Cause = (typeof causes)[number];
+
+/** LIMIT: room for a namespace and a name, or for an error of the API server. */
+export const textMax = 400;
+
+const text = z.string().transform((each) => printable(each, textMax));
+/** LIMIT: up to the year 9999, so that every time can be printed. */
+const ms = z.number().min(0).max(253_402_300_799_000);
+
+const period = { fromMs: ms, toMs: ms };
+/** Names the log of one process. Older replicas do not write this key, nor the others that have a default. */
+const process = text.nullable().default(null);
+
+export const lossSchema = z.object({
+  lock: z
+    .string()
+    .regex(/^(lease|configmap|endpoints)\/[^/]+\/[^/]+$/)
+    .pipe(text),
+  holder: text.nullable(),
+  pod: text.nullable(),
+  /** The pod is known from a token or a lookup, and not guessed from the identity. */
+  isPodKnown: z.boolean().optional(),
+  process,
+  /** The client that stands for the holder, where an audit log has no identities. */
+  writer: text.optional(),
+  /** From the process's own log: its entry in logs/wordings.ts, its container, and whether it was seen to stand without ever winning. */
+  client: text.optional(),
+  container: text.optional(),
+  isCandidate: z.boolean().optional(),
+  /** Its log shows that the process went on as a candidate. */
+  hasStoodAgain: z.boolean().optional(),
+  /** The pod that owns a lock for life. */
+  owner: text.optional(),
+  /**
+   * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
+   * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody
+   * took the lock, and the end of the term before is not known. `failing`: the evidence ends while renewals fail. `blocked`: a candidate
+   * could not stand. `waiting`: a candidate waits for a holder that does not renew. `silent`: the holder's writes stopped, and their content
+   * is not known. `shared`: two pods renewed under one identity.
+   *
+   * INVARIANT: replicas write no ending that an older command does not know. They add a key instead.
+   */
+  ending: z.enum([
+    'released',
+    'freed',
+    'taken',
+    'expired',
+    'paused',
+    'gaveUp',
+    'replaced',
+    'failing',
+    'blocked',
+    'waiting',
+    'silent',
+    'shared',
+  ]),
+  /** The last renewal if that is known, else the first sign of the loss. */
+  atMs: ms,
+  isLastRenewal: z.boolean(),
+  /** A time at which the holder is known to have held the lock. */
+  heldMs: ms.nullable(),
+  leaseMs: ms.nullable(),
+  /** The usual time between its renewals. */
+  everyMs: ms.nullable(),
+  /** Whether the holder is known to renew. A Lease that is written once is a mutex or a timer, and may run out by design. */
+  isElection: z.boolean(),
+  /** The holder's clock disagrees with the API server's, so the times of its containers may be off as well. */
+  isClockOff: z.boolean(),
+  releasedMs: ms.nullable(),
+  /** The pod that released the lock, and what it is to the holder if it is known to be another. A `deleter` has deleted the lock. */
+  releaserPod: text.nullable().default(null),
+  releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
+  gaveUpMs: ms.nullable(),
+  /** From the first to the last of the failed requests that the process logged in a row. */
+  failing: z.object(period).nullable().default(null),
+  /** The holder's own log was read, so a failure that is not among the facts did not happen. */
+  isLogged: z.boolean(),
+  next: z
+    .object({
+      holder: text.nullable(),
+      atMs: ms,
+      process: text.nullable().optional(),
+      writer: text.optional(),
+    })
+    .nullable(),
+  /** The latest time at which the lock was seen without a leader. */
+  vacantMs: ms.nullable(),
+});
+
+export type Loss = Readonly<z.infer<typeof lossSchema>>;
+
+/** A loss of which only these keys are known. A tenant chooses the identities, so they are cut here. */
+export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<Loss>): Loss {
+  const { holder = null, next = null } = known;
+  return {
+    pod: null,
+    process: null,
+    isLastRenewal: false,
+    heldMs: null,
+    leaseMs: null,
+    everyMs: null,
+    isElection: false,
+    isClockOff: false,
+    releasedMs: null,
+    releaserPod: null,
+    releaser: null,
+    gaveUpMs: null,
+    failing: null,
+    isLogged: false,
+    vacantMs: null,
+    ...known,
+    holder: cutIdentity(holder),
+    next: next && { ...next, holder: cutIdentity(next.holder) },
+  };
+}
+
+export function cutIdentity(holder: string | null): string | null {
+  return holder && printable(holder, textMax);
+}
+
+export const factSchema = z.discriminatedUnion('kind', [
+  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead`: a write, right after a read that succeeded. */
+  z.object({
+    kind: z.literal('failed'),
+    atMs: ms,
+    lock: text,
+    pod: text.nullable(),
+    process,
+    isHolder: z.boolean(),
+    isRead: z.boolean(),
+    isAfterRead: z.boolean().default(false),
+    isAudited: z.boolean(),
+    error: z.enum([
+      'forbidden',
+      'unauthorized',
+      'admission',
+      'throttled',
+      'limiter',
+      'unavailable',
+      'refused',
+      'noAnswer',
+      'certificate',
+      'noNamespace',
+      'noLock',
+      'brokenRecord',
+      'conflict',
+      'other',
+    ]),
+    message: text,
+  }),
+  /** A line that is not about a lock shows a fault. logs/wordings.ts has them. `pod` is null for a file. */
+  z.object({
+    kind: z.literal('sign'),
+    atMs: ms,
+    about: z.enum(['etcd', 'webhook', 'refused', 'expiredClient']),
+    pod: text.nullable(),
+    message: text,
+  }),
+  /** A write ended a live lease, and no replica had allowed it. Only commands add this: older ones could not read it in an incident. */
+  bypassSchema.extend({ kind: z.literal('bypass') }),
+  /** The kubelet began to kill a container, because its probe had failed. */
+  z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
+  /** A replica's observations while the renewal of `lock` was late. meanwhile.ts explains the keys. */
+  z.object({
+    kind: z.literal('meanwhile'),
+    lock: text,
+    ...period,
+    answerMs: ms,
+    peers: z.object({ onTime: ms, late: ms, areLateOnNode: z.boolean() }),
+    server: z.object({ queuedIn: text.nullable(), fullLevel: text.nullable(), writeMs: ms }).nullable(),
+  }),
+  /** A container ended. `isOnly`: the pod has no other that could run the elector. */
+  z.object({
+    kind: z.literal('ended'),
+    atMs: ms,
+    pod: text,
+    container: text,
+    isOnly: z.boolean(),
+    exitCode: z.number(),
+    reason: text,
+    restarts: z.number(),
+    memoryLimit: text.nullable(),
+  }),
+  /** According to the pod's status, all its containers ran throughout the period. */
+  z.object({ kind: z.literal('running'), pod: text, ...period }),
+  /** The pod was deleted or evicted at `fromMs`, and had until `toMs` to end. */
+  z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
+  /** At `toMs`, the last report of the pod's node was from `fromMs`. */
+  z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
+  /** The API server stored the writes of others, or answered a replica. `isAudited`: it also logged each request that failed. */
+  z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
+  /** The API server did not answer a replica, or its audit log has no write to any lock. */
+  z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
+]);
+
+export type Fact = Readonly<z.infer<typeof factSchema>>;
+export type FactOf<Kind extends Fact['kind']> = Extract<Fact, { kind: Kind }>;
+
+/** Somebody took a lock. */
+export interface Acquisition {
+  readonly lock: string;
+  readonly atMs: number;
+  readonly holder: string | null;
+  readonly pod: string | null;
+  readonly process?: string | null;
+  /** The term is known to have lasted until then. */
+  readonly untilMs?: number;
+  /** An election library has reported it. */
+  readonly isElection: boolean;
+  /** It comes from the log of the process that took the lock. */
+  readonly isLogged: boolean;
+}
+
+/** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. history/pods.ts explains the answer. */
+export type PodFinder = (
+  lock: string,
+  holder: string,
+  heldMs: number,
+) => {
+  readonly namespace: string;
+  readonly name: string;
+  readonly told: 'judged' | 'identity';
+  readonly state: 'runs' | 'gone' | 'unknown';
+} | null;
+
+/** The findings of all sources, in any order and with duplicates. */
+export interface Evidence {
+  readonly losses: Loss[];
+  readonly facts: Fact[];
+  readonly acquisitions: Acquisition[];
+  /** Absent unless a cluster was read. */
+  findPod?: PodFinder;
+}
+
+export function noEvidence(): Evidence {
+  return { losses: [], facts: [], acquisitions: [] };
+}

@@ -1,0 +1,74 @@
+/** The log line and the Event of an incident. Both carry the loss and its facts, so that a command can add its own evidence to them. */
+import { z } from 'zod';
+import { cutNote, type EventContent } from '../../api-server/event.ts';
+import type { LockRef } from '../../core/lock.ts';
+import { factSchema, lossSchema, type Evidence, type Fact, type Loss } from './evidence.ts';
+import { leaderlessOf, type Incident } from './incident.ts';
+import { priceOfDurations } from './remedy/durations.ts';
+
+export const incidentMessage = 'lock lost its leader';
+/** Follows an incident that was logged while nobody led. */
+export const recoveryMessage = 'lock has a leader again';
+export const incidentAnnotation = 'lockwarden.dev/incident';
+
+export interface Observed {
+  readonly loss: Loss;
+  readonly facts: readonly Fact[];
+}
+
+/** `time` is left to the log, and the rest is flat, because log stores index fields. */
+export function incidentFields(incident: Incident, observed: Observed): object {
+  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing } = incident;
+  const advice = adviceOf(incident);
+  const fields = { lock, cause, since, holder, pod, nextHolder, leaderlessMs, ongoing };
+  return { ...fields, detail: incident.evidence.join(' '), advice, observed: JSON.stringify(observed) };
+}
+
+function adviceOf({ advice, remedy }: Incident): string {
+  return remedy?.durations == null ? advice : `${advice} ${priceOfDurations}`;
+}
+
+export function recoveryFields(loss: Loss): object {
+  const observed = JSON.stringify({ loss, facts: [] });
+  return { lock: loss.lock, nextHolder: loss.next?.holder ?? null, observed };
+}
+
+/** `id` is the same on all replicas, so that only one of them creates the Event. */
+export function incidentEvent(
+  incident: Incident,
+  observed: Observed,
+  lock: LockRef & { readonly uid: string },
+  id: string,
+): EventContent {
+  const isOrderly = incident.cause === 'Released';
+  const advice = isOrderly ? [] : [adviceOf(incident)];
+  const leaderless = leaderlessOf(incident);
+  const note = [
+    `${incident.cause}${leaderless === null ? '' : `: ${leaderless}`}.`,
+    ...incident.evidence,
+    ...advice,
+  ].join(' ');
+  return {
+    regarding: { apiVersion: lock.kind === 'Lease' ? 'coordination.k8s.io/v1' : 'v1', ...lock },
+    type: isOrderly ? 'Normal' : 'Warning',
+    reason: isOrderly ? 'LeaderHandedOver' : 'LeaderLost',
+    action: 'Diagnose',
+    note: cutNote(note),
+    id,
+    annotations: { [incidentAnnotation]: JSON.stringify(observed) },
+  };
+}
+
+// A later version may log kinds of facts that this one does not know.
+const observedSchema = z.object({ loss: lossSchema, facts: z.array(factSchema.nullable().catch(null)) });
+
+/** Reads the value of `observed` in a log line, or of the annotation of an Event. Null if it is not valid. */
+export function parseObserved(value: unknown): Observed | null {
+  const { data } = observedSchema.safeParse(value);
+  return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };
+}
+
+export function addObserved({ losses, facts }: Evidence, observed: Observed): void {
+  losses.push(observed.loss);
+  for (const fact of observed.facts) facts.push(fact);
+}

@@ -1,0 +1,159 @@
+/** Reads evidence from the records of writes that lockwarden has judged. All versions log these, also those that log no incidents. */
+import { resolvePod } from '../../core/holder-pod.ts';
+import { accountOf } from '../../core/identity.ts';
+import { hasPodName, workloadOf } from '../../core/pod-names.ts';
+import { printable } from '../../text/print/text.ts';
+import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
+import { protectingReasons } from './failure.ts';
+import { podOfHolder } from './pod-facts.ts';
+import { toleranceMs } from './tenure.ts';
+
+/** docs/review.md describes the keys. */
+interface Judged {
+  readonly lockKind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly holder: string | null;
+}
+
+export interface Refusal extends Judged {
+  readonly enforcement: string;
+  readonly wouldBeHolder: string | null;
+  /** The name of the requester's pod. */
+  readonly pod?: string | null;
+  readonly reason: string;
+  readonly dryRun: boolean;
+  readonly firstSeen: string;
+  readonly lastSeen: string;
+}
+
+interface Change extends Judged {
+  readonly transition: string;
+  readonly newHolder: string | null;
+  readonly requester: string;
+  readonly pod: string | null;
+  readonly releaseReason: string | null;
+  readonly evidence: string;
+  readonly elapsedMinMs: number | null;
+  readonly elapsedMaxMs: number | null;
+  readonly leaseDurationMs: number | null;
+}
+
+export function lockOfRecord({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
+  return `${lockKind.toLowerCase()}/${namespace}/${name}`;
+}
+
+/** A refusal that may keep a lock from being renewed or taken, at its first and last time. */
+export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
+  const { holder, wouldBeHolder, reason } = record;
+  const message = printable(`admission webhook "lockwarden" denied the request: ${reason}`, textMax);
+  if (
+    record.enforcement !== 'Deny' ||
+    record.dryRun ||
+    wouldBeHolder === null ||
+    isStepOfTheft(record) ||
+    protectingReasons.includes(reason)
+  )
+    return [];
+  const how = {
+    isHolder: holder === wouldBeHolder,
+    process: null,
+    isRead: false,
+    isAfterRead: false,
+    isAudited: false,
+    message,
+  };
+  return [...new Set([record.firstSeen, record.lastSeen])].map((time) => ({
+    kind: 'failed',
+    atMs: Date.parse(time),
+    lock: lockOfRecord(record),
+    pod: null,
+    error: 'admission',
+    ...how,
+  }));
+}
+
+/** A thief that shortens a lease, or strips its times, leaves the holder in place. That is no attempt of the holder to renew. */
+function isStepOfTheft(record: Refusal): boolean {
+  const { holder, wouldBeHolder, reason, pod = null } = record;
+  if (holder === null || holder !== wouldBeHolder) return false;
+  if (reason === 'ForeignRelease') return true;
+  return pod !== null && resolvePod(record, holder)?.certainty === 'likely' && !hasPodName(holder, pod);
+}
+
+/** The writer that has ended another's term, if the record is of such a write that was let through. */
+export function foreignEndIn({
+  reason,
+  enforcement,
+  dryRun,
+}: Pick<Refusal, 'reason' | 'enforcement' | 'dryRun'>): 'stranger' | 'deleter' | null {
+  if (enforcement === 'Deny' || dryRun) return null;
+  return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
+}
+
+export function addViolation({ facts, losses }: Evidence, record: Refusal): void {
+  facts.push(...refusalFacts(record));
+  const releaser = foreignEndIn(record);
+  if (releaser === null) return;
+  const atMs = Date.parse(record.firstSeen);
+  const known = { lock: lockOfRecord(record), holder: record.holder, atMs, releasedMs: atMs };
+  losses.push(lossOf({ ...known, ending: 'freed', releaser }));
+}
+
+/** LIMIT: a stamp and the API server's time are each known to a second. */
+const exactMs = 2_500;
+
+export function addChange(evidence: Evidence, change: Change, changedMs: number): void {
+  const { holder, newHolder, elapsedMinMs: min, elapsedMaxMs: max, leaseDurationMs: leaseMs } = change;
+  const lock = lockOfRecord(change);
+  if (change.transition === 'acquire') {
+    const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
+    evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false });
+  }
+  const isLastRenewal =
+    min !== null && max !== null && max - min <= exactMs && change.evidence !== 'recorded';
+  const ending = holder === null ? null : endingOf(change, isLastRenewal);
+  if (ending === null) return;
+  const atMs = isLastRenewal ? Math.max(0, changedMs - (min + max) / 2) : changedMs;
+  const end =
+    newHolder === null
+      ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
+      : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
+  evidence.losses.push(
+    lossOf({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
+  );
+}
+
+/** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, which need not be the lock's. */
+function ownPodOf({ holder, pod, requester }: Change): Partial<Loss> {
+  const account = accountOf({ username: requester, groups: [], pod: null });
+  if (account === null || pod === null || !hasPodName(holder ?? '', pod)) return {};
+  return { pod: `${account.namespace}/${pod}`, isPodKnown: true };
+}
+
+/** A replica need not have seen the holder's pod write. A sibling of the pod that the identity names is another one all the same. */
+function releaserOf(change: Change): Loss['releaser'] {
+  const { holder, pod, releaseReason, requester } = change;
+  if (releaseReason !== null || requester.endsWith(':lockwarden')) return 'lockwarden';
+  const named = resolvePod(change, holder ?? '');
+  if (pod === null || named?.certainty !== 'likely' || hasPodName(holder ?? '', pod)) return null;
+  return workloadOf(pod)?.name === workloadOf(named.name)?.name ? 'stranger' : null;
+}
+
+function endingOf(change: Change, isLastRenewal: boolean): Loss['ending'] | null {
+  const { holder, pod, elapsedMaxMs, leaseDurationMs } = change;
+  switch (change.transition) {
+    case 'release':
+      return releaserOf(change) === null ? 'released' : 'freed';
+    case 'delete':
+      return podOfHolder(lockOfRecord(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
+        ? 'released'
+        : null;
+    case 'takeover':
+      if (change.evidence === 'recorded') return 'replaced';
+      if ((elapsedMaxMs ?? Infinity) < (leaseDurationMs ?? 0) - toleranceMs) return 'taken';
+      return isLastRenewal ? 'expired' : 'replaced';
+    default:
+      return null;
+  }
+}

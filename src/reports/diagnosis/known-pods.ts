@@ -1,0 +1,108 @@
+/**
+ * Decides which pod a loss names. A guess from an identity may be the name of a node, or have the wrong namespace, so it counts only if
+ * other evidence shows that pod, or nothing else could have such a name. Pure.
+ */
+import { describedLock } from '../../core/lock.ts';
+import { podNamesIn } from '../../core/holder-pod.ts';
+import { workloadOf, hasPodName } from '../../core/pod-names.ts';
+import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
+import type { Evidence, Loss, PodFinder } from './evidence.ts';
+import { isPartial } from './lock-names.ts';
+import { podOfHolder } from './pod-facts.ts';
+
+type Mention = Pick<Loss, 'lock' | 'pod' | 'atMs'> &
+  Partial<Pick<Loss, 'holder' | 'process' | 'heldMs' | 'isPodKnown'>>;
+
+export class KnownPods {
+  /** The pods that are known to have existed, by their names without the namespace. */
+  readonly #byName: ReadonlyMap<string, readonly string[]>;
+  readonly #find: PodFinder | undefined;
+
+  constructor({ facts, losses, acquisitions, findPod }: Evidence) {
+    const ofFacts = facts.flatMap((fact) =>
+      'pod' in fact && (fact.kind !== 'failed' || !isFromFile(fact)) ? (fact.pod ?? []) : [],
+    );
+    const ofTerms = [...losses, ...acquisitions].flatMap((each) =>
+      isGuess(each) || isFromFile(each) ? [] : (each.pod ?? []),
+    );
+    this.#byName = Map.groupBy(new Set([...ofFacts, ...ofTerms]), nameOf);
+    this.#find = findPod;
+  }
+
+  /** Replaces a guessed pod with the real one, or with null. */
+  corrected<Item extends Mention>(item: Item): Item {
+    if (item.pod === null) return item;
+    if (isFromFile(item)) return { ...item, pod: this.#ofFile(item, item.pod) };
+    return isGuess(item) ? { ...item, pod: this.ofHolder(item) } : item;
+  }
+
+  /** Adds the pod if no source has named one. */
+  completed(loss: Loss): Loss {
+    return loss.pod === null ? { ...loss, pod: this.ofHolder(loss) } : loss;
+  }
+
+  ofHolder({ lock, holder = null, heldMs, atMs }: Omit<Mention, 'pod'>): string | null {
+    if (holder === null) return null;
+    const found = isPartial(lock) ? undefined : this.#find?.(lock, holder, heldMs ?? atMs);
+    const guess = podOfHolder(lock, holder);
+    if (found?.told !== 'judged' && guess !== null && this.#has(guess)) return guess;
+    const key = found && `${found.namespace}/${found.name}`;
+    if (found?.told === 'judged' || found?.state === 'runs') return key ?? null;
+    const [elsewhere] = podNamesIn(holder).flatMap((name) => this.#elsewhere(lock, name) ?? []);
+    if (elsewhere !== undefined || key !== undefined) return elsewhere ?? key ?? null;
+    return guess !== null && !guess.startsWith(`${addOnNamespace}/`) && isPodName(nameOf(guess), lock)
+      ? guess
+      : null;
+  }
+
+  /** A file names a pod without its namespace, so the lock's was assumed. */
+  #ofFile({ lock, atMs }: Mention, pod: string): string {
+    if (this.#has(pod) || isPartial(lock)) return pod;
+    const name = nameOf(pod);
+    const found = this.#find?.(lock, name, atMs);
+    if (found?.name === name) return `${found.namespace}/${name}`;
+    return this.#elsewhere(lock, name) ?? (isAddOnLock(describedLock(lock)) ? name : pod);
+  }
+
+  #has(pod: string): boolean {
+    return this.#byName.get(nameOf(pod))?.includes(pod) === true;
+  }
+
+  /** Tenants often run StatefulSets of the same name, so only a name with a random part counts in any namespace. */
+  #elsewhere(lock: string, name: string): string | null {
+    const [only = null, ...others] = this.#byName.get(name) ?? [];
+    const mayBeAnywhere = workloadOf(name)?.kind === 'Deployment' || lock.includes(`/${addOnNamespace}/`);
+    return mayBeAnywhere && others.length === 0 ? only : null;
+  }
+}
+
+/** Whether a host name is a pod's by its form. `worker-1` may be a node, unless the lock is named after `worker`. */
+export function isPodName(name: string, lock: string): boolean {
+  const workload = workloadOf(name);
+  return workload !== null && (workload.kind === 'Deployment' || hasPodName(lock, workload.name));
+}
+
+/** Gives the pods of files their namespaces, in the facts too, because they are compared with those of losses. */
+export function withPodsCorrected(evidence: Evidence): Evidence {
+  const pods = new KnownPods(evidence);
+  return {
+    ...evidence,
+    losses: evidence.losses.map((loss) => pods.corrected(loss)),
+    acquisitions: evidence.acquisitions.map((each) => pods.corrected(each)),
+    facts: evidence.facts.map((fact) => (fact.kind === 'failed' ? pods.corrected(fact) : fact)),
+  };
+}
+
+/** Replicas of earlier releases have recorded guesses like any other pod. */
+function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
+  return isPodKnown !== true && process === null && holder !== null && pod === podOfHolder(lock, holder);
+}
+
+/** The log of a pod that was read from the cluster has the pod as its process. */
+function isFromFile({ pod, process = null }: Mention): boolean {
+  return process !== null && process !== pod;
+}
+
+function nameOf(pod: string): string {
+  return pod.slice(pod.indexOf('/') + 1);
+}

@@ -1,0 +1,197 @@
+/** Reads one log of candidates, whose lines may be in any order and from several pods. Never throws, because a log may contain anything. */
+import { stripVTControlCharacters } from 'node:util';
+import { cellsOf } from '../../../text/input/csv.ts';
+import type { Period } from '../../records/coverage.ts';
+import type { Evidence } from '../evidence.ts';
+import { entriesIn, isMessageKey, level, type LogEntry } from './entries.ts';
+import { onOneClock, timeOfLine, type LineTime } from './line-time.ts';
+import { addProcess, type DatedRemark } from './process-log.ts';
+import { messageIn, relevant, remarkIn, subjectOf, withDetail, type Remark } from './remarks.ts';
+import type { Subject } from './wordings.ts';
+
+export interface LogOrigin {
+  /** The name of a file that the user gave; null for a log from the cluster, which may be of any program. */
+  readonly file: string | null;
+  /** `NAMESPACE/NAME`, if it is known. */
+  readonly pod: string | null;
+  readonly container?: string;
+  /** Gives the year of klog's times. */
+  readonly nowMs: number;
+  /** The container still runs, so its log goes on until now. */
+  readonly isLive?: boolean;
+}
+
+export interface LogSummary {
+  /** The lines about an election, and those about etcd, webhooks and the API server. */
+  readonly election: number;
+  readonly signs: number;
+  /** Lines about an election that were not used, because there were too many. */
+  readonly dropped: number;
+  /** From the first line to the last. Null if no line has a time. */
+  readonly period: Period | null;
+}
+
+interface Kept extends Omit<LogEntry, 'text'> {
+  readonly line: number;
+  remark: Remark | null;
+  readonly sign: { readonly about: Subject; readonly message: string } | null;
+}
+
+/** LIMIT: about 300 MiB. A candidate that fails every two seconds logs this much in three weeks. */
+const keptMax = 1_000_000;
+/** LIMIT: a line without a time takes that of a line this close before it. */
+const nearLines = 8;
+/** LIMIT: the cause of a Java exception comes after its stack. */
+const detailLines = 120;
+/** LIMIT: in a log without any time, lines count as this far apart: client-go's retry period. */
+const undatedStepMs = 2_000;
+const lineMax = 4_096;
+
+export class CandidateLog {
+  readonly #evidence: Evidence;
+  readonly #origin: LogOrigin;
+  readonly #kept: Kept[] = [];
+  readonly #recent: string[] = [];
+  #firstTime: LineTime | null = null;
+  #lines = 0;
+  #dropped = 0;
+  #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
+  /** A failure whose error may follow, until this line. */
+  #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
+
+  constructor(evidence: Evidence, origin: LogOrigin) {
+    this.#evidence = evidence;
+    this.#origin = origin;
+  }
+
+  read(coloured: string): void {
+    const line = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
+    if (this.#lines === 0) this.#columns = columnsOf(line);
+    if (!this.#completes(line) && !this.#addsDetail(line) && relevant.test(line))
+      for (const entry of entriesIn(this.#asRecord(line), relevant, this.#origin.nowMs)) this.#keep(entry);
+    this.skip(line);
+  }
+
+  /** Takes only the time of a line. */
+  skip(line: string): void {
+    this.#lines += 1;
+    if (this.#lines <= nearLines) this.#firstTime ??= timeOfLine(line, this.#origin.nowMs);
+    if (this.#recent.push(line) > nearLines) this.#recent.shift();
+  }
+
+  /** Ends the log, and adds its evidence. `isOwn`: it is lockwarden's, which says much about Leases in words that others use too. */
+  end(isOwn = false): LogSummary {
+    const { file, pod, container, nowMs, isLive = false } = this.#origin;
+    const isGiven = file !== null && !isOwn;
+    const { times, period } = this.#times();
+    const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
+    // Lines of the same second keep their order, so a log that has the newest line first is turned round before.
+    const rises = times.reduce((sum, ms, index) => sum + Math.sign(ms - (times[index - 1] ?? ms)), 0);
+    const sorted = (rises < 0 ? dated.toReversed() : dated).sort((a, b) => a.atMs - b.atMs);
+    const fromMs = period?.fromMs ?? 0;
+    const toMs = isLive ? nowMs : (period?.toMs ?? times.at(-1) ?? 0);
+    for (const [source, lines] of Map.groupBy(sorted, (each) => each.source)) {
+      const process = { id: pod ?? `${file ?? ''} ${source}`, pod: pod ?? lines[0]?.pod ?? null };
+      const remarks = lines.flatMap(({ remark, atMs }): DatedRemark[] =>
+        remark ? [{ ...remark, atMs }] : [],
+      );
+      addProcess(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
+      for (const { sign, atMs } of lines)
+        if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
+    }
+    const election = this.#kept.filter(
+      ({ remark }) => remark !== null && remark.step !== 'stopping' && (isGiven || !remark.isVague),
+    ).length;
+    const signs = this.#kept.filter(({ sign }) => sign !== null).length;
+    return { election, signs, dropped: this.#dropped, period };
+  }
+
+  #keep({ text, time, source, pod }: LogEntry): void {
+    const remark = remarkIn(text);
+    const about = remark === null || remark.isVague ? subjectOf(text) : null;
+    if (remark === null && about === null) return;
+    if (this.#kept.length >= keptMax) {
+      this.#dropped += 1;
+      return;
+    }
+    const sign = about && {
+      about,
+      message: messageIn(text, `: ${text.slice(text.search(relevant)).replaceAll('\t', ' ')}`),
+    };
+    const kept = { line: this.#lines, remark, sign, source, pod, time: time ?? this.#recentTime() };
+    this.#kept.push(kept);
+    this.#awaited = remark?.error === 'other' ? { kept, untilLine: this.#lines + detailLines } : null;
+  }
+
+  /** A terminal breaks a long line anywhere, also in the middle of the error. */
+  #completes(line: string): boolean {
+    const kept = this.#kept.at(-1);
+    if (kept?.remark?.error == null || kept.line !== this.#lines - 1 || !/^[a-z ]/.test(line)) return false;
+    if (
+      stackTrace.test(line) ||
+      level.test(line) ||
+      relevant.test(line) ||
+      timeOfLine(line, this.#origin.nowMs) !== null
+    )
+      return false;
+    const whole = remarkIn(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
+    if (whole?.error == null || whole.error === kept.remark.error) return false;
+    kept.remark = whole;
+    this.#awaited = null;
+    return true;
+  }
+
+  #addsDetail(line: string): boolean {
+    const { kept, untilLine = 0 } = this.#awaited ?? {};
+    if (kept?.remark == null) return false;
+    const start = line.slice(0, lineMax);
+    const isOver = this.#lines > untilLine || level.test(start);
+    if (!isOver) kept.remark = withDetail(kept.remark, start);
+    const hasAdded = kept.remark.error !== 'other';
+    if (isOver || hasAdded) this.#awaited = null;
+    return hasAdded;
+  }
+
+  #asRecord(line: string): string {
+    if (this.#columns === null) return line;
+    const { names, separator } = this.#columns;
+    const cells = cellsOf(line, separator);
+    // A message of several lines is no whole row.
+    if (cells.length !== names.length) return line.replaceAll('""', '"');
+    return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
+  }
+
+  #recentTime(): LineTime | null {
+    let time: LineTime | null = null;
+    for (const line of this.#recent.toReversed()) time ??= timeOfLine(line, this.#origin.nowMs);
+    return time;
+  }
+
+  /** The time of each line that was kept. One without a time takes that of the one before it. */
+  #times(): { readonly times: readonly number[]; readonly period: Period | null } {
+    let last = this.#kept.find(({ time }) => time !== null)?.time ?? this.#firstTime ?? this.#recentTime();
+    if (last === null)
+      return { times: this.#kept.map((_, index) => (index + 1) * undatedStepMs), period: null };
+    const first = this.#firstTime ?? last;
+    const own = this.#kept.map(({ time }) => (last = time ?? last ?? first));
+    const all = onOneClock([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
+    const period = {
+      fromMs: all.reduce((a, b) => Math.min(a, b)),
+      toMs: all.reduce((a, b) => Math.max(a, b)),
+    };
+    return { times: all.slice(1, -1), period };
+  }
+}
+
+/** The lines of a Java or Python exception begin in lower case too, but continue no line. */
+const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
+
+/** Null unless the line is the header of a table that has a column for messages. */
+function columnsOf(header: string): { names: readonly string[]; separator: string } | null {
+  const tables = [',', ';', '\t'].map((separator) => ({
+    names: cellsOf(header.slice(0, lineMax), separator),
+    separator,
+  }));
+  const isMessage = (name: string): boolean => isMessageKey(name.split('.').at(-1) ?? '');
+  return tables.find(({ names }) => names.length > 1 && names.some(isMessage)) ?? null;
+}

@@ -1,0 +1,110 @@
+/** Takes a line of a log out of its wrapping: the prefixes of kubectl, stern and journald, and the JSON of loggers and consoles. Pure. */
+import { workloadOf } from '../../../core/pod-names.ts';
+import { recordsIn } from '../../../text/input/log-records.ts';
+import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
+import { timeAs, timeIn, type LineTime } from './line-time.ts';
+
+export interface LogEntry {
+  /** The message, followed by its fields as `key="value"`. */
+  readonly text: string;
+  readonly time: LineTime | null;
+  /** Tells the processes of one file apart. Empty if the line does not say. */
+  readonly source: string;
+  readonly pod: string | null;
+}
+
+/** LIMIT: the lines of election clients are short. Anything longer is cut, which bounds the time for the patterns. */
+const textMax = 4_096;
+/** LIMIT: room for the prefixes of kubectl and of a container runtime. */
+const prefixMax = 400;
+
+/** The entries of a line that match `wanted`. */
+export function entriesIn(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
+  const list = line.startsWith('[{') ? parseJson(line) : undefined;
+  if (Array.isArray(list)) return list.flatMap((each) => entriesIn(JSON.stringify(each), wanted, nowMs));
+  const at = line.search(wanted);
+  if (at === -1) return [];
+  const jsonAt = line.search(/\{\s*\\*"/);
+  const isMessage = (value: unknown): boolean =>
+    typeof value === 'string' && !/^[^{]{0,80}\{"/.test(value) && wanted.test(value.slice(0, textMax));
+  const records =
+    jsonAt !== -1 && jsonAt < at
+      ? recordsIn(line, (record) => Object.values(record).some(isMessage))
+      : 'none';
+  const prefix = line.slice(0, Math.min(prefixMax, typeof records === 'string' ? at : jsonAt));
+  const origin = originOf(prefix, typeof records === 'string' ? '' : line);
+  if (typeof records === 'string') {
+    const text = line.slice(0, textMax);
+    return [{ text, time: timeIn(prefix, nowMs) ?? timeOfField(text), ...origin }];
+  }
+  return records.map(({ value, writtenAt }) => {
+    const text = textOf(value);
+    const inText = timeIn(text.slice(0, Math.min(prefixMax, text.search(wanted))), nowMs);
+    const time = timeOfRecord(value) ?? timeAs(writtenAt) ?? timeIn(prefix, nowMs) ?? inText;
+    return { text, time, ...origin };
+  });
+}
+
+const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
+const timeKey =
+  /^(?:@?t|ts|@?time(?:stamp)?|date(?:time)?|asctime|_time|TimeGenerated.*|__REALTIME_TIMESTAMP)$/i;
+/** These name functions and files, whose names may look like a message. */
+const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
+
+export function isMessageKey(key: string): boolean {
+  return messageKey.test(key);
+}
+
+function textOf(record: JsonObject): string {
+  const fields = Object.entries(record).filter(([key]) => !timeKey.test(key) && !codeKey.test(key));
+  const { messages = [], others = [] } = Object.groupBy(fields, ([key]) =>
+    isMessageKey(key) ? 'messages' : 'others',
+  );
+  const parts = [
+    ...messages.map(([, value]) => (typeof value === 'string' ? value.trimEnd() : JSON.stringify(value))),
+    ...others.map(([key, value]) => `${key}=${JSON.stringify(value)}`),
+  ];
+  return parts.join('\t').slice(0, textMax);
+}
+
+function timeOfRecord(record: JsonObject): LineTime | null {
+  const times = Object.entries(record).map(([key, value]) => (timeKey.test(key) ? timeAs(value) : null));
+  return times.find((each) => each !== null) ?? null;
+}
+
+/** Some loggers sort their fields, so that the time follows the message. */
+function timeOfField(text: string): LineTime | null {
+  return timeAs(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
+}
+
+/** Each entry of a log has a level, unlike the lines that continue one. */
+export const level = /\b(?:DEBUG|INFO|WARN(?:ING)?|ERROR|[IWEF]\d{4})\b|\blevel"?[=:]/;
+
+const name = '[a-z0-9][-.a-z0-9]{0,252}';
+const ofKubectl = new RegExp(String.raw`^\[pod/(${name})/[^\]]+\]`);
+const ofField = new RegExp(String.raw`"(?:[\w.]{0,30}\.)?pod(?:[_.]?name)?": ?"(${name})"`, 'i');
+const ofJournal = /(?:^|\s)(\S{1,253} [\w.-]{1,64})\[\d{1,9}\]: /;
+const ofHostField = /"_HOSTNAME" ?: ?"([^"]{1,253})"/;
+/** stern writes the namespace if there are several, the pod and the container. Other tools write the pod alone. */
+const ofNames = new RegExp(
+  String.raw`^(?:\[?${name}\]?:? {1,40}(?:\| )?){1,3}?(?=$|\d{4}[-/]|\d\d:|[IWEF]\d{4} |time=|level=)`,
+);
+
+function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'> {
+  const named = ofKubectl.exec(prefix) ?? ofField.exec(json);
+  if (named !== null) return { source: named[0], pod: named[1] ?? null };
+  const unit = (ofJournal.exec(prefix) ?? ofHostField.exec(json))?.[1];
+  if (unit !== undefined) return { source: unit, pod: null };
+  const leading = /^\[?[a-z]/.test(prefix) ? (ofNames.exec(prefix)?.[0].match(/[-.a-z0-9]+/g) ?? []) : [];
+  if (leading.some((each) => each.includes('-')))
+    return { source: leading.join(' '), pod: leading.at(-2) ?? leading.at(0) ?? null };
+  // A pod that is named after the level is part of the message.
+  const [header = ''] = prefix.split(level);
+  const pod = header.split(/[\s,|[\]]/).find(isOfDeployment) ?? null;
+  return { source: pod ?? '', pod };
+}
+
+/** No other word looks like the name of a Deployment's pod by chance. */
+function isOfDeployment(word: string): boolean {
+  return word.length > 13 && /^[-a-z0-9]+$/.test(word) && workloadOf(word)?.kind === 'Deployment';
+}

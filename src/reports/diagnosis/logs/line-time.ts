@@ -1,0 +1,89 @@
+/** Finds the time in a line of a log, and completes times that lack their zone, year or date from the other lines. Pure. */
+import { timeOf } from '../../../text/input/spellings.ts';
+
+export interface LineTime {
+  /** A time without a zone counts as UTC, which containers use unless they are told otherwise. */
+  readonly ms: number;
+  readonly lacks: 'nothing' | 'zone' | 'year' | 'date';
+}
+
+const clock = String.raw`\d\d:\d\d:\d\d(?:[.,]\d{1,9})?`;
+const full = new RegExp(
+  String.raw`\d{4}[-/]\d\d[-/]\d\d[T ]${clock}(?:Z| ?[+-]\d\d:?\d\d| UTC)?|\d\d?/\d\d?/\d{4},? \d\d?:\d\d:\d\d(?:\.\d{1,9})? [AP]M`,
+);
+const unix = /(?:^|"ts": ?|\bts=)(1\.\d{1,18}e\+0?9|1\d{9,18}(?:\.\d{1,9})?)\b/;
+const klog = new RegExp(String.raw`\b[IWEF](\d\d)(\d\d) (${clock})`);
+const months = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
+const syslog = new RegExp(
+  String.raw`\b(${months.join('|')}) {1,2}(\d\d?),? (?:(?<year>\d{4}) )?(?:@ )?(${clock})`,
+);
+const clockOnly = new RegExp(String.raw`(?<![\d:T])${clock}`);
+const dayMs = 86_400_000;
+
+/** The most complete time in the text. `nowMs` stands in for a missing year or date. */
+export function timeIn(text: string, nowMs: number): LineTime | null {
+  const time = timeAs(full.exec(text)?.[0]) ?? timeAs(unix.exec(text)?.[1]);
+  if (time !== null) return time;
+  const match = klog.exec(text) ?? syslog.exec(text);
+  const [, month = '', day = ''] = match ?? [];
+  const [ofDay, givenYear] = [match?.at(-1), match?.groups?.['year']];
+  if (ofDay !== undefined) {
+    const monthIndex = months.includes(month) ? months.indexOf(month) : Number(month) - 1;
+    const inYear = (year: number): number => Date.UTC(year, monthIndex, Number(day)) + msOfDay(ofDay);
+    if (givenYear !== undefined) return { ms: inYear(Number(givenYear)), lacks: 'zone' };
+    const year = new Date(nowMs).getUTCFullYear();
+    return { ms: inYear(inYear(year) <= nowMs + dayMs ? year : year - 1), lacks: 'year' };
+  }
+  const [alone] = clockOnly.exec(text) ?? [];
+  if (alone === undefined) return null;
+  return { ms: nowMs - ((nowMs - msOfDay(alone)) % dayMs), lacks: 'date' };
+}
+
+/** The time of a line whose wording is not known. The header of klog or journald comes before one that its message quotes. */
+export function timeOfLine(line: string, nowMs: number): LineTime | null {
+  const start = /^(?:[A-Z]|\d\d:)/.test(line) ? timeIn(line.slice(0, startMax), nowMs) : null;
+  const any = timeIn(line.slice(0, lineMax), nowMs);
+  // The quoted time may still give the date.
+  const hasDate = start?.lacks === 'date' && any?.lacks === 'nothing';
+  return hasDate ? { ms: nearest(start, any.ms), lacks: 'zone' } : (start ?? any);
+}
+
+/** LIMIT: room for the longest time, and for the fields of a JSON line before its time. */
+const [startMax, lineMax] = [40, 1_000];
+
+/** A value that is a time and nothing else, such as the field of a JSON record. */
+export function timeAs(value: unknown): LineTime | null {
+  // zap's console format writes seconds with an exponent.
+  const time = timeOf(typeof value === 'string' && value.includes('e+') ? Number(value) : value);
+  return time && { ms: Date.parse(time.text), lacks: time.isAssumed ? 'zone' : 'nothing' };
+}
+
+function msOfDay(text: string): number {
+  const [hours = 0, minutes = 0, seconds = 0] = text.replace(',', '.').split(':').map(Number);
+  return Math.floor(1_000 * (3_600 * hours + 60 * minutes + seconds) + 1e-6);
+}
+
+/** LIMIT: zones differ by multiples of half an hour, and neighbouring lines of an incident by seconds. */
+const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
+
+/** The times of one file on one clock. A program may write klog's local time without a year, and its own lines in UTC. */
+export function onOneClock(times: readonly LineTime[]): readonly number[] {
+  const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
+  const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));
+  const offsets = times.flatMap(({ lacks }, index) => {
+    const before = times[index - 1];
+    if (before === undefined || (lacks === 'nothing') === (before.lacks === 'nothing')) return [];
+    const aheadMs = ((dated[index] ?? 0) - (dated[index - 1] ?? 0)) * (lacks === 'nothing' ? -1 : 1);
+    const offsetMs = Math.round(aheadMs / zoneStepMs) * zoneStepMs;
+    return Math.abs(aheadMs - offsetMs) <= neighbourMs && Math.abs(offsetMs) <= zoneMaxMs ? [offsetMs] : [];
+  });
+  const offsetMs = offsets.includes(0) ? 0 : (offsets[0] ?? 0);
+  return dated.map((ms, index) => (times[index]?.lacks === 'nothing' ? ms : ms - offsetMs));
+}
+
+function nearest({ ms, lacks }: LineTime, anchorMs: number): number {
+  if (lacks === 'date') return ms + Math.round((anchorMs - ms) / dayMs) * dayMs;
+  if (lacks !== 'year') return ms;
+  const date = new Date(ms);
+  return date.setUTCFullYear(date.getUTCFullYear() + Math.round((anchorMs - ms) / (365.25 * dayMs)));
+}

@@ -1,0 +1,369 @@
+/** Follows one process through the lines of its log, and finds its terms and the times in which it could not stand. Pure. */
+import { hostOf } from '../../../core/pod-names.ts';
+import { isPodName } from '../known-pods.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { Period } from '../../records/coverage.ts';
+import { isHeartbeat } from '../elections.ts';
+import { cutIdentity, lossOf, textMax, type Evidence, type FactOf, type Loss } from '../evidence.ts';
+import { isLasting } from '../failure.ts';
+import { lockText, unnamed, type LockName } from '../lock-names.ts';
+import { isUndated, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import type { Remark } from './remarks.ts';
+import { clients } from './wordings.ts';
+
+export interface DatedRemark extends Remark {
+  readonly atMs: number;
+}
+
+/** The period is that of the whole log. */
+export interface Process extends Period {
+  readonly id: string;
+  /** It may be a bare name, which is then looked for beside the lock. */
+  readonly pod: string | null;
+  readonly container: string | undefined;
+  /** The user gave this log as that of a candidate. */
+  readonly isGiven: boolean;
+}
+
+type Failure = FactOf<'failed'>;
+type KnownProcess = Process & { readonly client: string | undefined };
+
+/** `remarks` must be in the order of time. */
+export function addProcess(evidence: Evidence, remarks: readonly DatedRemark[], process: Process): void {
+  const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
+  const runs = new Map<string, Candidacy>();
+  const locks = locksOf(remarks);
+  // On the host's network, the host is a node.
+  const host = hostOf(identity) ?? '';
+  const pod =
+    process.pod ??
+    ([unnamed, ...new Set(locks)].some((lock) => isPodName(host, lockText(lock))) ? host : null);
+  const byLock = Map.groupBy(remarks, (_, index) => lockText(locks[index] ?? unnamed));
+  const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
+  let stoppingMs = -Infinity;
+  for (const [index, remark] of remarks.entries()) {
+    const lock = locks[index] ?? unnamed;
+    if (remark.step === 'stopping') stoppingMs = remark.atMs;
+    else if (remark.step === 'standing' || remark.step === 'acquired') stoppingMs = -Infinity;
+    if (remark.step === 'stopping' || (!process.isGiven && !elections.has(lock))) continue;
+    const key = lockText(lock);
+    const namespace =
+      pod === null || pod.includes('/') || lock.namespace === unnamed.namespace ? null : lock.namespace;
+    const run =
+      runs.get(key) ??
+      new Candidacy(
+        evidence,
+        key,
+        {
+          ...process,
+          client: clientOf(byLock.get(key) ?? []),
+          pod: namespace === null ? pod : `${namespace}/${pod ?? ''}`,
+        },
+        isHeartbeat(lock),
+      );
+    runs.set(key, run);
+    run.take(remark, stoppingMs);
+  }
+  for (const run of runs.values()) run.end();
+}
+
+/** The most telling client. Other libraries copy the words of client-go, and a program adds its own to those of its library. */
+function clientOf(remarks: readonly DatedRemark[]): string | undefined {
+  const exact = remarks.filter(({ isVague }) => !isVague);
+  // Any program may word an error, or the news of another leader, as one of these clients does.
+  const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
+  const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
+  return clients.findLast(({ name }) => names.has(name))?.name;
+}
+
+/** The lock of each remark. Lines complete each other, and one that names no lock is about that of the nearest one that does. */
+function locksOf(remarks: readonly DatedRemark[]): readonly LockName[] {
+  const byName = new Map<string, LockName>();
+  const namespaces = new Map(
+    remarks.flatMap(({ lock }) =>
+      lock.namespace === unnamed.namespace ? [] : [[lock.name, lock.namespace]],
+    ),
+  );
+  const keyOf = ({ namespace, name }: LockName): string =>
+    `${namespace === unnamed.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
+  for (const { lock } of remarks) {
+    const known = byName.get(keyOf(lock));
+    // A lock that is both a ConfigMap and a Lease counts as the Lease.
+    const kind =
+      known === undefined || lock.kind === 'lease' || known.kind === unnamed.kind ? lock.kind : known.kind;
+    if (kind !== known?.kind)
+      byName.set(keyOf(lock), { ...lock, kind, namespace: keyOf(lock).split('/')[0] ?? '' });
+  }
+  const named = remarks.filter(({ lock }) => lock.name !== unnamed.name && !isHeartbeat(lock));
+  const nameless = [...byName.values()].findLast(({ name }) => name === unnamed.name) ?? unnamed;
+  let next = 0;
+  const locks = remarks.map((remark) => {
+    if (remark === named[next]) next += 1;
+    if (remark.lock.name !== unnamed.name) return byName.get(keyOf(remark.lock)) ?? unnamed;
+    const [before, after] = [named[next - 1], named[next]];
+    const isBefore =
+      after === undefined || remark.atMs - (before?.atMs ?? -Infinity) <= after.atMs - remark.atMs;
+    const nearest = isBefore ? before : after;
+    return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
+  });
+  // A refusal to create a lock has its kind, but not its name.
+  const kinds = new Map(
+    remarks.flatMap(({ lock: { kind } }, index) => (kind === unnamed.kind ? [] : [[locks[index], kind]])),
+  );
+  const typed = new Map(
+    [...new Set(locks)].map((lock) => [
+      lock,
+      lock.kind === unnamed.kind ? { ...lock, kind: kinds.get(lock) ?? lock.kind } : lock,
+    ]),
+  );
+  return locks.map((lock) => typed.get(lock) ?? lock);
+}
+
+/** LIMIT: the slowest usual candidates try once a minute. After a longer silence, a request has succeeded. */
+const retryMaxMs = 75_000;
+/** LIMIT: a leader tries more often than that, because it has a deadline. */
+const renewRetryMaxMs = 30_000;
+/** LIMIT: a shorter trouble that ends by itself is the ordinary start of a cluster or a pod. */
+const blockedMinMs = 60_000;
+/** LIMIT: a program logs its last words, or stops on a signal, within the usual grace period and as long again. */
+const exitMs = 60_000;
+/** LIMIT: old versions of client-go log the request that hung after they have given up. */
+const lateErrorMs = 1_000;
+/** LIMIT: a loop stands again within milliseconds, and no container restarts this fast. */
+const sameProcessMs = 250;
+
+/** One process's part in the election for one lock. */
+class Candidacy {
+  readonly #evidence: Evidence;
+  readonly #lock: string;
+  readonly #process: KnownProcess;
+  readonly #isHeartbeat: boolean;
+  /** When it last took the lock; null while it does not lead. */
+  #heldMs: number | null = null;
+  #gaveUp: DatedRemark | null = null;
+  /** The failed requests since the last sign of success. */
+  #streak: DatedRemark[] = [];
+  /** Some request of this process seems to have succeeded. */
+  #wasWell = false;
+  /** The first time that it saw the present renew time of another holder. */
+  #waiting: DatedRemark | null = null;
+  /** It has begun to stand since it last led. */
+  #isStanding = false;
+  /** It has given up, and tries to get the same term back. */
+  #isRecovering = false;
+  /** The holder that it found in its place. */
+  #next: Loss['next'] = null;
+  /** The index in the evidence of the term that it gave up last. */
+  #lossIndex = -1;
+  /** The program has added its own words to that loss, as those do that exit. */
+  #hasLastWords = false;
+  #owner: string | null = null;
+  /** Since when it waits for a lock that another pod owns for life. */
+  #queuing: Period | null = null;
+
+  constructor(evidence: Evidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
+    this.#evidence = evidence;
+    this.#lock = lock;
+    this.#process = process;
+    this.#isHeartbeat = isHeartbeat;
+  }
+
+  take(remark: DatedRemark, stoppingMs: number): void {
+    const { step, atMs, error } = remark;
+    const last = this.#streak.at(-1);
+    if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
+    this.#followLoss(remark);
+    const wasTold = atMs - stoppingMs <= exitMs;
+    // Nothing depends on a release that fails on the way out.
+    if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
+    else if (error !== null) this.#failed(remark);
+    if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
+      this.#stopped(remark, wasTold);
+    else if (step === 'recovering') {
+      this.#stopped(remark, wasTold);
+      this.#isRecovering = true;
+    } else if (step === 'replaced') this.#replaced(remark);
+    else if (step === 'queuing') this.#queuing = { fromMs: this.#queuing?.fromMs ?? atMs, toMs: atMs };
+    else if (step === 'standing') this.#stands();
+    else if (step === 'acquired' || step === 'holding' || step === 'following') this.#succeeded(remark);
+  }
+
+  /** Notes whether the process outlives its last term. A log from a cluster is of one run of a container, but a file may span restarts. */
+  #followLoss({ step, atMs }: DatedRemark): void {
+    if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (loss === undefined || this.#gaveUp === null || (step !== 'standing' && step !== 'acquired')) return;
+    const isAtOnce = !isUndated(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
+    if (this.#process.isGiven ? isAtOnce && !this.#hasLastWords : isAtOnce || !this.#hasLastWords)
+      this.#evidence.losses[this.#lossIndex] = { ...loss, hasStoodAgain: true };
+  }
+
+  #stands(): void {
+    // A restart ends a term, but not the time in which a candidate is blocked.
+    if (this.#heldMs !== null) this.#endStreak('silence');
+    [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
+  }
+
+  #replaced({ other: holder, atMs }: DatedRemark): void {
+    const next = holder === null ? null : { holder: cutIdentity(holder), atMs };
+    const loss = this.#evidence.losses[this.#lossIndex];
+    if (this.#isRecovering && loss !== undefined) this.#evidence.losses[this.#lossIndex] = { ...loss, next };
+    else this.#next = next;
+  }
+
+  end(): void {
+    // A healthy standby waits in the same words. In a cluster, the owner's pod tells the two apart.
+    if (
+      this.#queuing !== null &&
+      this.#process.isGiven &&
+      this.#process.toMs - this.#queuing.toMs <= retryMaxMs
+    ) {
+      const owner = this.#owner === null ? '' : printable(this.#owner, textMax);
+      this.#lost({ ending: 'waiting', atMs: this.#queuing.fromMs, isElection: true, owner });
+    }
+    const lastMs = this.#streak.at(-1)?.atMs ?? 0;
+    const quietMs = Math.max(renewRetryMaxMs, 2 * longestGapMs(this.#streak));
+    this.#endStreak(this.#process.toMs - lastMs <= quietMs ? 'end' : 'silence');
+  }
+
+  #failed(remark: DatedRemark): void {
+    const last = this.#streak.at(-1);
+    // klog writes an error once for each level that it reaches.
+    if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
+    const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
+    if (this.#isRecovering) this.#record([remark], false);
+    else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
+    // Lines without times may be in any order, and a process that has not stood again makes no new request.
+    else if (isUndated(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
+      this.#record([{ ...remark, atMs: gaveUpMs }], true);
+    else this.#streak.push(remark);
+  }
+
+  #succeeded(remark: DatedRemark): void {
+    const { step, atMs, isVague, renewedMs } = remark;
+    // A leader that hears of another one gives up only afterwards.
+    if (step === 'following' && (this.#heldMs !== null || isVague)) return;
+    this.#endStreak('success');
+    this.#wasWell = true;
+    if (step === 'following') {
+      this.#owner = remark.other ?? this.#owner;
+      if (renewedMs !== this.#waiting?.renewedMs) this.#waiting = remark;
+      const { atMs: sinceMs } = this.#waiting;
+      if (renewedMs !== null && atMs - sinceMs > usualLeaseMs && atMs - renewedMs > blockedMinMs)
+        this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
+      return;
+    }
+    // A program repeats in its own words what its client has logged.
+    const isKnown =
+      this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
+    if (isKnown) return;
+    [this.#heldMs, this.#gaveUp, this.#queuing] = [atMs, null, null];
+    [this.#isStanding, this.#isRecovering] = [false, false];
+    const { id: process, pod } = this.#process;
+    const taken = { lock: this.#lock, atMs, holder: null, pod, process };
+    if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
+  }
+
+  #stopped(remark: DatedRemark, wasTold: boolean): void {
+    const { atMs, step } = remark;
+    const before = this.#gaveUp;
+    const isRepeat =
+      before !== null &&
+      atMs - before.atMs <= (step === 'gaveUp' && before.step === step ? usualDeadlineMs : exitMs);
+    if (isRepeat || this.#isRecovering) return;
+    const streak = this.#streak;
+    const start = streak.findLastIndex(
+      (each, index) => each.atMs - (streak[index - 1]?.atMs ?? -Infinity) > renewRetryMaxMs,
+    );
+    const [earlier, last] = [streak.slice(0, Math.max(0, start)), streak.slice(Math.max(0, start))];
+    this.#record(earlier, true);
+    this.#record(last, true);
+    const failing = periodOf(last);
+    const known = { atMs, heldMs: this.#heldMs, gaveUpMs: atMs, failing, isElection: true, isLogged: true };
+    this.#lossIndex = -1;
+    if (!wasTold || failing !== null)
+      this.#lossIndex = this.#lost({ ...known, ending: 'gaveUp', next: this.#next });
+    [this.#streak, this.#heldMs, this.#gaveUp] = [[], null, remark];
+    [this.#isStanding, this.#next] = [false, null];
+  }
+
+  /** `by`: a request succeeded, the failures stopped without a word, or the log ends while they go on. */
+  #endStreak(by: 'success' | 'silence' | 'end'): void {
+    const [all, heldMs] = [this.#streak, this.#heldMs];
+    if (all.length === 0) return;
+    this.#streak = [];
+    this.#record(all, heldMs !== null);
+    // Neither a delay nor a conflict that the client resolves at once keeps it from its lock.
+    const streak = all.filter(
+      ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
+    );
+    const failing = periodOf(streak);
+    if (failing === null) return;
+    const known = { atMs: failing.fromMs, failing, isElection: true };
+    const isStillFailing =
+      by === 'end' && lengthMs(streak) >= usualDeadlineMs && longestGapMs(streak) <= renewRetryMaxMs;
+    if (heldMs !== null && isStillFailing)
+      this.#lost({ ...known, ending: 'failing', heldMs, isLogged: true });
+    else if (heldMs === null && this.#isBlocked(streak, by))
+      this.#lost({ ...known, ending: 'blocked', isCandidate: this.#isStanding });
+    this.#wasWell ||= !streak.some(({ error }) => isLasting(error));
+  }
+
+  #isBlocked(streak: readonly DatedRemark[], by: 'success' | 'silence' | 'end'): boolean {
+    const lasting = streak.filter(({ error }) => isLasting(error)).length;
+    // Vague lines may be about a Lease that is no election.
+    if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
+    if (streak.length >= 4 && lengthMs(streak) >= blockedMinMs) return true;
+    if (by !== 'end') return by === 'silence' && lasting >= 2 && lengthMs(streak) >= usualDeadlineMs;
+    const isFromStart = lasting > 0 || (streak[0]?.atMs ?? 0) - this.#process.fromMs <= blockedMinMs;
+    const isAllThereIs = !this.#wasWell && isFromStart && streak.some(({ error }) => error !== 'conflict');
+    return isAllThereIs || lasting >= 2 || streak.length >= 3;
+  }
+
+  #record(failures: readonly DatedRemark[], isHolder: boolean): void {
+    const { id: process, pod } = this.#process;
+    for (const { atMs, step, error, message } of failures) {
+      // A read that the rate limiter did not send says nothing about reads.
+      const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
+      const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
+      const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
+      const failure: Failure = {
+        kind: 'failed',
+        atMs,
+        lock: this.#lock,
+        pod,
+        process,
+        ...how,
+        error: error ?? 'other',
+        message,
+      };
+      this.#evidence.facts.push(failure);
+    }
+  }
+
+  /** Returns the index of the loss in the evidence, or -1. */
+  #lost(known: Pick<Loss, 'ending' | 'atMs'> & Partial<Loss>): number {
+    if (this.#isHeartbeat) return -1;
+    const { id: process, pod, client, container } = this.#process;
+    const origin = {
+      pod,
+      process,
+      ...(client !== undefined && { client }),
+      ...(container !== undefined && { container }),
+    };
+    return this.#evidence.losses.push(lossOf({ lock: this.#lock, ...origin, ...known })) - 1;
+  }
+}
+
+function periodOf(streak: readonly DatedRemark[]): Period | null {
+  const [first, last] = [streak[0], streak.at(-1)];
+  return first === undefined || last === undefined ? null : { fromMs: first.atMs, toMs: last.atMs };
+}
+
+function lengthMs(streak: readonly DatedRemark[]): number {
+  return (streak.at(-1)?.atMs ?? 0) - (streak[0]?.atMs ?? 0);
+}
+
+function longestGapMs(streak: readonly DatedRemark[]): number {
+  return streak.reduce((max, { atMs }, index) => Math.max(max, atMs - (streak[index - 1]?.atMs ?? atMs)), 0);
+}

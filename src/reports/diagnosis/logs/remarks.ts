@@ -1,0 +1,137 @@
+/** Reads what one entry of a log says about an election. Pure. */
+import { printable } from '../../../text/print/text.ts';
+import { textMax } from '../evidence.ts';
+import { errorKindOf, type ErrorKind } from '../failure.ts';
+import { unnamed, type LockName } from '../lock-names.ts';
+import { timeIn } from './line-time.ts';
+import { clients, signs, steps, type ElectionStep, type Subject } from './wordings.ts';
+
+export interface Remark {
+  readonly step: ElectionStep;
+  /** The name of the entry in `clients`. */
+  readonly client: string;
+  readonly isVague: boolean;
+  readonly lock: LockName;
+  /** Null unless a request failed. */
+  readonly error: ErrorKind | null;
+  readonly message: string;
+  /** The identity of the process, if the line has it. */
+  readonly identity: string | null;
+  /** The other holder, where only this line names it. */
+  readonly other: string | null;
+  /** The renew time of the other holder, as a follower has printed it. */
+  readonly renewedMs: number | null;
+}
+
+const anyOf = (patterns: readonly RegExp[]): RegExp =>
+  new RegExp(patterns.map(({ source }) => source).join('|'), 'i');
+
+const wordings = [false, true].flatMap((isVague) =>
+  steps.flatMap((step) =>
+    clients.flatMap(({ name, says, isVague: isItVague = false }) => {
+      const pattern = says[step];
+      return isItVague === isVague && pattern
+        ? [{ step, isVague, client: name, pattern: anyOf([pattern]) }]
+        : [];
+    }),
+  ),
+);
+const subjects = signs.map(([subject, pattern]) => ({ subject, pattern: anyOf([pattern]) }));
+
+/** Matches every line that `remarkIn` or `subjectOf` can use. */
+export const relevant = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
+
+const failingSteps: readonly ElectionStep[] = [
+  'deleted',
+  'replaced',
+  'waited',
+  'fastPathFailed',
+  'readFailed',
+  'writeFailed',
+  'failed',
+];
+
+export function remarkIn(text: string): Remark | null {
+  const wording = wordings.find(({ pattern }) => pattern.test(text));
+  if (wording === undefined) return null;
+  const { isVague, client, pattern } = wording;
+  const said = text.slice(text.search(pattern));
+  // A leader that is told to stop during a request logs the same words as one that has failed.
+  const isCancelled = /context cancell?ed/.test(said) && !/timeout(?!=)/i.test(said);
+  if (isCancelled && isVague) return null;
+  const step = isCancelled ? 'stopping' : wording.step;
+  const error = errorOf(step, text, isVague);
+  if (error === null && failingSteps.includes(step)) return null;
+  return {
+    step,
+    client,
+    isVague,
+    lock: lockIn(text),
+    error,
+    message: error === null ? '' : messageIn(text, isVague ? text : said),
+    identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
+    other: /\b(?:holder|LockOwner)\\?"?(?:=|: ?)\\?"?([^\s"\\]{1,300})/.exec(said)?.[1] ?? null,
+    renewedMs: step === 'following' ? renewedMsIn(said) : null,
+  };
+}
+
+export function subjectOf(text: string): Subject | null {
+  return subjects.find(({ pattern }) => pattern.test(text))?.subject ?? null;
+}
+
+function errorOf(step: ElectionStep, text: string, isVague: boolean): ErrorKind | null {
+  // Old versions of client-go log a request that hangs only in these words.
+  if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
+  if (!failingSteps.includes(step)) return null;
+  const kind = errorKindOf(text);
+  return isVague && (kind === 'other' || kind === 'conflict') ? null : kind;
+}
+
+function renewedMsIn(said: string): number | null {
+  const time = said.includes('expired: ') ? timeIn(said, 0) : null;
+  return time?.lacks === 'nothing' ? time.ms : null;
+}
+
+/** Java and Python log the error of a request in the lines after it. Returns the remark with what such a line adds. */
+export function withDetail(remark: Remark, line: string): Remark {
+  const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
+  const error = at === -1 ? 'other' : errorKindOf(line.slice(at));
+  if (error === 'other' || error === null) return remark;
+  const lock = remark.lock.name === unnamed.name ? lockIn(line) : remark.lock;
+  return { ...remark, error, lock, message: messageIn(line, line.slice(at)) };
+}
+
+/** The error alone, from `err="…"` or `"error": "…"`, or else all after the client's own words. */
+export function messageIn(text: string, said: string): string {
+  const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"((?:[^"\\]|\\.)*)/.exec(text)?.[1];
+  const [message = ''] = said.split('\t');
+  const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
+  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), textMax);
+}
+
+const namespace = '(?<namespace>[a-z0-9-]{1,63})';
+const name = '(?<name>[a-zA-Z0-9](?:[\\w.-]{0,251}[a-zA-Z0-9])?)';
+const quote = String.raw`\\{0,3}"{1,2}`;
+const lockPatterns = [
+  String.raw`\block(?:${quote})?\s?[=:]\s?(?:${quote})?${namespace}/${name}`,
+  String.raw`(?:lease|lock) {1,2}${namespace}/${name}`,
+  String.raw`Lock: ${namespace} - ${name}`,
+  String.raw`has (?:started|stopped) leading ${quote}${name}`,
+  String.raw`/namespaces/${namespace}/(?:leases|configmaps|endpoints)/${name}`,
+  String.raw`(?:leases\.coordination\.k8s\.io|configmaps|endpoints) ${quote}${name}`,
+  String.raw`(?:resource lock|Concurrent update of) /?${name}(?: as |: an empty|$)`,
+].map((source) => new RegExp(source));
+const inNamespace = new RegExp(`in the namespace ${quote}${namespace}`);
+const kindPattern =
+  /\/(lease|configmap|endpoint)s\/|\b(lease|configmap|endpoint)s(?:\.coordination| \\{0,3}"| is forbidden)|\(\w{3,6} (configmap|endpoint)s |\b(Lease|ConfigMap|Endpoint)s?Lock\b/;
+
+function lockIn(text: string): LockName {
+  let found: Partial<Record<string, string>> | undefined;
+  for (const pattern of lockPatterns) found ??= pattern.exec(text)?.groups;
+  const kind = kindPattern.exec(text)?.slice(1).join('').toLowerCase();
+  return {
+    kind: kind === 'endpoint' ? 'endpoints' : (kind ?? unnamed.kind),
+    namespace: found?.['namespace'] ?? inNamespace.exec(text)?.[1] ?? unnamed.namespace,
+    name: found?.['name'] ?? unnamed.name,
+  };
+}

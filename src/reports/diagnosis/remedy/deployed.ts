@@ -1,0 +1,89 @@
+/** How a candidate is deployed: its pod, the workload that makes it, and the container that runs the election. Pure. */
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { shellWord } from '../../../text/print/shell.ts';
+import { ownerOf, type Owner } from './owner.ts';
+
+export interface Workload {
+  readonly kind: 'deployment' | 'statefulset' | 'daemonset';
+  readonly name: string;
+  readonly object: JsonObject;
+}
+
+/** `workload` is null if the pod has none, or it may not be read. */
+export interface Candidate {
+  readonly pod: JsonObject;
+  readonly workload: Workload | null;
+}
+
+export interface Deployed extends Candidate {
+  /** From the workload's template if that has it, because the pod may be older, or changed by admission. Null: it is one of several. */
+  readonly container: JsonObject | null;
+  /** The container's path in the workload, for a JSON patch. */
+  readonly path: string | null;
+  readonly owner: Owner | null;
+}
+
+/** `electing` names the container that runs the election, if that is known. */
+export function deployedOf(candidate: Candidate, electing: string | undefined): Deployed {
+  const { pod, workload } = candidate;
+  const ofPod = listAt(pod, 'spec', 'containers');
+  const ofTemplate = listAt(workload?.object, 'spec', 'template', 'spec', 'containers');
+  const only = [ofPod, ofTemplate].find((containers) => containers.length === 1)?.[0];
+  const name = electing ?? textAt(only, 'name');
+  const isIt = (container: unknown): boolean => textAt(container, 'name') === name;
+  const index = ofTemplate.findIndex(isIt);
+  const container = ofTemplate[index] ?? ofPod.find(isIt);
+  return {
+    ...candidate,
+    owner: workload && ownerOf(workload.object),
+    container: container === undefined ? null : objectAt(container),
+    path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
+  };
+}
+
+export function isOwnedBy({ pod }: Candidate, kind: string): boolean {
+  return listAt(pod, 'metadata', 'ownerReferences').some((owner) => textAt(owner, 'kind') === kind);
+}
+
+export function isStaticPod(candidate: Candidate): boolean {
+  return isOwnedBy(candidate, 'Node');
+}
+
+/** Says where to make a change that must not be a patch; null if nothing speaks against one. */
+export function placeOfChange(deployed: Deployed): string | null {
+  const { owner } = deployed;
+  if (isStaticPod(deployed))
+    return 'It is a static pod, so change its manifest on one node at a time, and the configuration of the tool that writes it, such as kubeadm.';
+  return (
+    owner &&
+    `${owner.name} manages this workload, so do not edit it with kubectl. Make the change in ${owner.place}.`
+  );
+}
+
+/** A Deployment that ends its only pod before it starts a new one. */
+export function runsAlone({ workload }: Candidate): boolean {
+  const spec = objectAt(workload?.object, 'spec');
+  return (at(spec, 'replicas') ?? 1) === 1 && textAt(spec, 'strategy', 'type') === 'Recreate';
+}
+
+/** `kubectl VERB` for the workload; null if it is not known, or has an owner. */
+export function kubectlFor({ pod, workload, path, owner }: Deployed, verb: string): string | null {
+  if (workload === null || path === null || owner !== null) return null;
+  const namespace = shellWord(textAt(pod, 'metadata', 'namespace'));
+  return `kubectl -n ${namespace} ${verb} ${shellWord(`${workload.kind}/${workload.name}`)}`;
+}
+
+/** `path` is below the container. */
+export interface ContainerChange {
+  readonly op: 'add' | 'replace';
+  readonly path: string;
+  readonly value: unknown;
+}
+
+export function patchCommand(deployed: Deployed, changes: readonly ContainerChange[]): string | null {
+  const lines = changes.map(
+    (each) => `  ${JSON.stringify({ ...each, path: `${deployed.path ?? ''}/${each.path}` })}`,
+  );
+  const start = kubectlFor(deployed, 'patch');
+  return start && `${start} --type=json -p ${shellWord(`[\n${lines.join(',\n')}]`)}`;
+}

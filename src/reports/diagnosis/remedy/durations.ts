@@ -1,0 +1,84 @@
+/** Finds the durations with which a leader would have outlasted a fault. Pure. */
+import { seconds } from '../../../core/message.ts';
+import type { Circumstances } from '../circumstances.ts';
+import { isPassing } from '../failure.ts';
+import { duration } from '../sentences.ts';
+import { isUndated } from '../timing.ts';
+
+export interface Durations {
+  readonly leaseMs: number;
+  readonly renewDeadlineMs: number;
+  readonly retryPeriodMs: number;
+}
+
+/** How long a fault lasted. Without a measurement, `ms` is the least that the evidence shows. */
+export interface FaultLength {
+  readonly ms: number;
+  readonly isMeasured: boolean;
+}
+
+/** SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption */
+const assumedFaultMs = 60_000;
+/** LIMIT: a lease that outlasts more makes the failover from a frozen leader or a lost node take over five minutes. */
+export const outlastMaxMs = 120_000;
+/** LIMIT: this deadline outlasts the assumed fault. A program that has it is never advised a longer one. */
+export const ampleDeadlineMs = 1.5 * assumedFaultMs;
+
+export function faultLengthOf(around: Circumstances, past: Partial<Durations>): FaultLength {
+  const { outage, loss, aftermath } = around;
+  if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
+  // A leader that gave up has met a fault at least as long as its deadline.
+  const deadlineMs = past.renewDeadlineMs ?? (2 / 3) * (past.leaseMs ?? 0);
+  const times = [
+    loss.isLastRenewal ? loss.atMs : null,
+    loss.failing?.fromMs,
+    loss.failing?.toMs,
+    loss.gaveUpMs,
+    aftermath.findLast(isPassing)?.atMs,
+  ].filter((ms): ms is number => ms != null && !isUndated(ms));
+  return { ms: Math.max(deadlineMs, Math.max(...times) - Math.min(...times)), isMeasured: false };
+}
+
+function outlastedMs({ ms, isMeasured }: FaultLength): number {
+  if (ms > outlastMaxMs) return assumedFaultMs;
+  return isMeasured ? ms : Math.max(ms, assumedFaultMs);
+}
+
+/**
+ * The deadline is half as long again as the fault, because a request that hangs is given up only after half the deadline. The lease is half
+ * as long again as the deadline, because a leader that gives up may wait as long once more for its release. A longer lease or a shorter retry period stays.
+ */
+export function durationsFor(
+  fault: FaultLength,
+  present: Partial<Durations>,
+  retryPeriodMs: number,
+): Durations {
+  const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
+  const neededMs = roundUp(1.5 * outlastedMs(fault));
+  return {
+    leaseMs: Math.max(roundUp(1.5 * neededMs), present.leaseMs ?? 0),
+    renewDeadlineMs: neededMs,
+    retryPeriodMs: Math.min(retryPeriodMs, present.retryPeriodMs ?? Infinity),
+  };
+}
+
+/** For those who get the durations without the steps of the remedy. */
+export const priceOfDurations =
+  'They slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
+
+/** Says which durations outlast which fault, and how the length of that is known. */
+export function describeDurations(fault: FaultLength, durations: Durations): string {
+  const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
+  const these = `renew deadline of ${seconds(renewDeadlineMs)}, with a lease of ${seconds(leaseMs)} and a retry period of ${seconds(retryPeriodMs)},`;
+  const lasted = fault.isMeasured
+    ? `The API server was away for ${duration(fault.ms)}`
+    : `The fault lasted at least ${duration(fault.ms)}`;
+  const usual = `${seconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
+  if (fault.ms > outlastMaxMs)
+    return `${lasted}, and no useful lease outlasts that. A ${these} outlasts ${usual}.`;
+  if (!fault.isMeasured)
+    return fault.ms > assumedFaultMs
+      ? `${lasted}; a ${these} outlasts that.`
+      : `The length of the fault is not known, so assume ${usual}. A ${these} outlasts that.`;
+  return `${lasted}; a ${these} would have kept this leader.`;
+}

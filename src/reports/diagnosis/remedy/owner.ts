@@ -1,0 +1,89 @@
+/** Finds the tool that manages a workload. It would undo a patch, or fail on it at its next upgrade. Pure. */
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+
+export interface Owner {
+  readonly name: string;
+  /** Where it takes the workload's settings from. */
+  readonly place: string;
+  readonly hasChart: boolean;
+}
+
+interface Marks {
+  /** The labels and annotations. */
+  readonly tags: JsonObject;
+  /** The field managers of the containers. */
+  readonly writers: readonly string[];
+  readonly parent: unknown;
+}
+
+const managedBy = 'app.kubernetes.io/managed-by';
+
+/** Null if nothing shows one. */
+export function ownerOf(object: JsonObject): Owner | null {
+  const metadata = objectAt(object, 'metadata');
+  const marks = {
+    tags: { ...objectAt(metadata, 'labels'), ...objectAt(metadata, 'annotations') },
+    writers: listAt(metadata, 'managedFields')
+      .filter((each) => at(each, 'fieldsV1', 'f:spec', 'f:template', 'f:spec', 'f:containers') !== undefined)
+      .map((each) => textAt(each, 'manager')),
+    parent: listAt(metadata, 'ownerReferences')[0],
+  };
+  // The outermost comes first, because each of them may install a chart with Helm's labels.
+  return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);
+}
+
+function provider({ tags, writers }: Marks): Owner | null {
+  const isAddOn =
+    writers.includes('eks') ||
+    tags[managedBy] === 'EKS' ||
+    tags['addonmanager.kubernetes.io/mode'] === 'Reconcile' ||
+    Object.keys(tags).some((key) => /^(?:components\.gke\.io\/|kubernetes\.azure\.com\/managedby)/.test(key));
+  const place = 'the configuration of the add-on, if the provider offers that';
+  return isAddOn ? { name: 'Your provider', place, hasChart: false } : null;
+}
+
+function operator({ parent }: Marks): Owner | null {
+  if (parent === undefined) return null;
+  const kind = textAt(parent, 'kind');
+  const place =
+    kind === 'ClusterServiceVersion'
+      ? `the \`config\` of its Subscription if it is a variable, or else in the ${kind} ${textAt(parent, 'name')}, again after each upgrade`
+      : `the ${kind} ${textAt(parent, 'name')}, if that has such a setting`;
+  return { name: 'An operator', place, hasChart: false };
+}
+
+function flux({ tags, writers }: Marks): Owner | null {
+  const release = textAt(tags, 'helm.toolkit.fluxcd.io/name');
+  if (release !== '' || writers.includes('helm-controller'))
+    return { name: 'Flux', place: `the values of its HelmRelease ${release}`.trim(), hasChart: true };
+  const source = textAt(tags, 'kustomize.toolkit.fluxcd.io/name');
+  return source !== '' || writers.includes('kustomize-controller')
+    ? { name: 'Flux', place: `the source of its Kustomization ${source}`.trim(), hasChart: false }
+    : null;
+}
+
+function argo({ tags, writers }: Marks): Owner | null {
+  const id = textAt(tags, 'argocd.argoproj.io/tracking-id') || textAt(tags, 'argocd.argoproj.io/instance');
+  if (id === '' && !writers.some((each) => each.startsWith('argocd'))) return null;
+  const place = `the source of its Application ${id.split(':')[0] ?? ''}`.trim();
+  return { name: 'Argo CD', place, hasChart: tags[managedBy] === 'Helm' };
+}
+
+function helm({ tags, writers }: Marks): Owner | null {
+  const release = textAt(tags, 'meta.helm.sh/release-name');
+  return release !== '' || tags[managedBy] === 'Helm' || writers.includes('helm')
+    ? { name: 'Helm', place: `the values of its release ${release}`.trim(), hasChart: true }
+    : null;
+}
+
+function otherTool({ tags, writers }: Marks): Owner | null {
+  // kubebuilder's template has the label `kustomize`, which only renders manifests.
+  const label = textAt(tags, managedBy).replace(/^(?:kustomize|kubectl).*/, '');
+  const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
+  return tool === undefined ? null : { name: tool, place: 'its configuration', hasChart: false };
+}
+
+/** The next server-side apply of the old manifests would conflict with a patch. */
+export function isAppliedOnServer(object: unknown): boolean {
+  return listAt(object, 'metadata', 'managedFields').some((each) => textAt(each, 'operation') === 'Apply');
+}

@@ -1,0 +1,89 @@
+/** Advice from the pod of a candidate: its replicas, its CPU limit and its probes. Pure. */
+import { seconds } from '../../../core/message.ts';
+import { at, objectAt, textAt } from '../../../core/locks/json.ts';
+import { patchCommand, placeOfChange, runsAlone, type Deployed } from './deployed.ts';
+import type { Durations } from './durations.ts';
+import type { Program } from './programs.ts';
+import { flagsOf } from './settings.ts';
+import { step, type RemedyStep } from './step.ts';
+
+/** SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment */
+export const stillGuards =
+  'You would lose its guard against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
+
+export function offSwitchOf(deployed: Deployed | null, program: Program | null): string | null {
+  const flag = flagsOf(deployed?.container).find(
+    ({ name, value }) => /^--?(?:enable-)?leader-elect(?:ion)?$/.test(name) && value !== 'false',
+  );
+  return flag === undefined ? (program?.off ?? null) : `${flag.name}=false`;
+}
+
+export function aloneHint(deployed: Deployed, program: Program | null): RemedyStep | null {
+  if (!runsAlone(deployed)) return null;
+  const off = offSwitchOf(deployed, program);
+  const text = `With one replica and the strategy Recreate, you could turn the election off instead${off === null ? '' : ` (${off})`}. ${stillGuards}`;
+  return { text, command: null };
+}
+
+/** LIMIT: kubebuilder's template gives half a core. Below that, a burst of work can hold up a renewal for seconds. */
+const smallCores = 0.5;
+
+export function cpuHint({ container }: Deployed): RemedyStep | null {
+  const limit = textAt(container, 'resources', 'limits', 'cpu');
+  const cores = limit.endsWith('m') ? Number(limit.slice(0, -1)) / 1_000 : Number(limit);
+  if (!(cores > 0 && cores < smallCores)) return null;
+  const text = `The CPU limit of ${limit} is a suspect: a throttled process renews and answers probes late. If container_cpu_cfs_throttled_periods_total rose at that time, raise or remove the limit.`;
+  return { text, command: null };
+}
+
+/** LIMIT: a new process needs a while to start, and to try again once the lease has run out. */
+const startMarginMs = 30_000;
+
+interface Probe {
+  readonly delayMs: number;
+  /** How long it may fail before the kubelet kills the container. */
+  readonly failingMs: number;
+  /** The failureThreshold with which it outlasts a lease. */
+  readonly threshold: number;
+}
+
+/** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults) */
+function probeOf({ container }: Deployed, kind: string, leaseMs: number): Probe {
+  const probe = objectAt(container, `${kind}Probe`);
+  const delayMs = 1_000 * Number(probe['initialDelaySeconds'] ?? 0);
+  const periodMs = 1_000 * Number(probe['periodSeconds'] ?? 10);
+  const threshold = Math.ceil((leaseMs + Math.max(0, startMarginMs - delayMs)) / periodMs);
+  return { delayMs, failingMs: periodMs * Number(probe['failureThreshold'] ?? 3), threshold };
+}
+
+/** A new process waits for a whole lease before it takes the lock. Most probes pass meanwhile, so this is likely only if `hasKilled`. */
+export function probeHint(deployed: Deployed, leaseMs: number, hasKilled: boolean): RemedyStep | null {
+  // The liveness probe begins only when the startup probe has passed.
+  const kind = ['startup', 'liveness'].find((each) => at(deployed.container, `${each}Probe`) != null);
+  if (kind === undefined) return null;
+  const { delayMs, failingMs, threshold: value } = probeOf(deployed, kind, leaseMs);
+  if (delayMs + failingMs > leaseMs) return null;
+  const text = `The ${kind} probe gives up after ${seconds(delayMs + failingMs)}, and a new process may wait ${seconds(leaseMs)} for the lock. If the probe passes only in the leader, it kills each candidate before it can win: then raise its failureThreshold to ${value}.`;
+  if (!hasKilled) return step([text]);
+  const command = patchCommand(deployed, [{ op: 'add', path: `${kind}Probe/failureThreshold`, value }]);
+  return step([text, placeOfChange(deployed)], command);
+}
+
+/** Longer durations are useless if the kubelet kills the leader before they run out. */
+export function outageProbeHint(
+  deployed: Deployed,
+  program: Program | null,
+  durations: Durations,
+): RemedyStep | null {
+  const probe = at(deployed.container, 'livenessProbe');
+  // A port stays open without an API server.
+  if (probe == null || at(probe, 'tcpSocket') !== undefined) return null;
+  const { failingMs, threshold } = probeOf(deployed, 'liveness', durations.leaseMs);
+  if (failingMs >= durations.renewDeadlineMs) return null;
+  const kills = `the kubelet kills the leader after about ${seconds(failingMs)} of an outage, whatever its durations`;
+  return step([
+    program?.probeAsksApiServer === true
+      ? `The liveness probe asks the API server, so ${kills}. Raise its failureThreshold to ${threshold} too, or else leave the durations as they are.`
+      : `If the liveness probe depends on the API server, ${kills}: then raise its failureThreshold to ${threshold}.`,
+  ]);
+}

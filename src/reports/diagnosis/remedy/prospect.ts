@@ -1,0 +1,106 @@
+/** Checks whether a policy would release this lock early, with the function that `explain` uses. Pure. */
+import { describedLock, type LockRef } from '../../../core/lock.ts';
+import { hasPodName } from '../../../core/pod-names.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { outlookOf, releasingEndOf, type ReleasingEnd } from '../../../enforcement/failover/outlook.ts';
+import { textAt } from '../../../core/locks/json.ts';
+import { isControlPlaneLock } from '../../../policy/add-ons.ts';
+import { isUnguardedNamespace } from '../../../policy/built-in.ts';
+import type { DeadHolder, PolicyObject } from '../../../policy/policy.ts';
+import { PolicyStore } from '../../../policy/store.ts';
+import { isPartial } from '../lock-names.ts';
+import { isStaticPod } from './deployed.ts';
+import type { LiveLock, Subject } from './subject.ts';
+
+/** `why` is a clause. `isApplied`: a policy that releases the lock is in force already. */
+export type Prospect =
+  | { readonly kind: 'never'; readonly why: string }
+  | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
+  | { readonly kind: 'released'; readonly end: ReleasingEnd; readonly isApplied: boolean };
+
+export function prospectOf(subject: Subject): Prospect {
+  const { around, live } = subject;
+  const lock = describedLock(around.loss.lock);
+  const why = lastingObstacle(lock, subject);
+  if (why !== null) return { kind: 'never', why };
+  return live === null
+    ? { kind: 'unknown', why: 'the lock was not read from a cluster', isApplied: false }
+    : checked(lock, live, subject);
+}
+
+/** These need no look at the lock. */
+function lastingObstacle(lock: LockRef, { program, deployed, ownNamespace }: Subject): string | null {
+  if (program?.noRelease !== undefined) return program.noRelease;
+  if (lock.kind !== 'Lease') return 'lockwarden releases only Leases, so move the election to one';
+  if (isControlPlaneLock(lock)) return 'a policy should not cover a lock of the control plane';
+  if (lock.namespace === ownNamespace) return 'lockwarden releases no locks in its own namespace';
+  return deployed !== null && isStaticPod(deployed) ? 'lockwarden releases no locks of static pods' : null;
+}
+
+function checked(lock: LockRef, { state, olderKind, holder, setup }: LiveLock, subject: Subject): Prospect {
+  const inForce = setup?.policies.resolve(lock)?.deadHolder;
+  const isApplied = inForce !== undefined && releases(inForce);
+  const unknown = (why: string): Prospect => ({ kind: 'unknown', why, isApplied });
+  const never = (why: string): Prospect => ({ kind: 'never', why: `the lock is not released early: ${why}` });
+  const identity = recordOf(state)?.holder ?? null;
+  if (identity === null) return unknown('nobody holds the lock now');
+  if (holder === null) return unknown('the pod of its holder was not found');
+
+  const container = isApplied ? inForce.container : textAt(subject.deployed?.container, 'name') || null;
+  const { pod, report } = holder;
+  const held = { kind: lock.kind, state, pod, report, olderKind, obstacle: setup?.obstacle ?? null };
+  const outlook = outlookOf({ ...held, deadHolder: { action: 'Release', container } });
+  if (outlook?.action === 'Wait') return never(outlook.why);
+  if (setup === null) return unknown('the policies were not read');
+  const rival = isApplied ? null : overruling(lock, setup.policies, subject);
+  if (rival !== null) return never(`${rival} says so, and would overrule a new policy`);
+  if (!holder.isSeen && !hasPodName(identity, pod.name))
+    return unknown('lockwarden has not seen a pod take it');
+  if (container === null && report.containers.length > 1)
+    return unknown('the policy must name the container that runs the election');
+  const end = releasingEndOf(report, state);
+  return end === null ? unknown('the clock of its holder is off') : { kind: 'released', end, isApplied };
+}
+
+function releases({ action }: DeadHolder): boolean {
+  return action === 'Release' || action === 'ReleaseSilent';
+}
+
+/** The policy that would win against the proposed one. */
+function overruling(lock: LockRef, policies: PolicyStore, subject: Subject): string | null {
+  const proposed = new PolicyStore(subject.ownNamespace).put(proposalFor(subject).policy);
+  const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
+  return effective === null || releases(effective.deadHolder)
+    ? null
+    : (effective.sources.get('deadHolder') ?? null);
+}
+
+export interface Proposal {
+  readonly policy: PolicyObject;
+  /** Those of the lock. */
+  readonly namespace: string;
+  readonly name: string;
+  readonly hasBlanks: boolean;
+}
+
+/** The policy that releases only this lock. */
+export function proposalFor({ around, deployed }: Subject): Proposal {
+  const lock = describedLock(around.loss.lock);
+  // The API server refuses these capitals, so a policy cannot be applied before they are filled in.
+  const namespace = isPartial(lock.namespace) ? 'NAMESPACE' : lock.namespace;
+  const name = isPartial(lock.name) ? 'NAME' : lock.name;
+  const isAmbiguous = deployed !== null && deployed.container === null;
+  const container = isAmbiguous ? 'CONTAINER' : textAt(deployed?.container, 'name');
+  const isClusterWide = isUnguardedNamespace(namespace);
+  const ref = {
+    kind: isClusterWide ? 'ClusterLockPolicy' : 'LockPolicy',
+    namespace: isClusterWide ? '' : namespace,
+    name: `failover-${isClusterWide ? `${namespace}.` : ''}${name}`.slice(0, 253),
+  } as const;
+  const spec = {
+    match: { kinds: ['Lease'], ...(isClusterWide && { namespaces: [namespace] }), names: [name] },
+    deadHolder: { action: 'Release', ...(container !== '' && { container }) },
+  };
+  const hasBlanks = isAmbiguous || isPartial(lock.namespace + lock.name);
+  return { policy: { ref, generation: 1, spec }, namespace, name, hasBlanks };
+}

@@ -1,0 +1,190 @@
+/** The cure for a lost election. It seldom depends on the cause: longer durations outlast a fault, and an early release lowers their price. Pure. */
+import { at } from '../../../core/locks/json.ts';
+import type { Circumstances } from '../circumstances.ts';
+import type { Cause } from '../evidence.ts';
+import { isTimeout, tellingFailure } from '../failed-requests.ts';
+import { isPassing } from '../failure.ts';
+import { wasKilled } from '../pod-facts.ts';
+import {
+  describeDurations,
+  durationsFor,
+  faultLengthOf,
+  outlastMaxMs,
+  type Durations,
+  type FaultLength,
+} from './durations.ts';
+import { priceStep, releaseStep, unprovenExitCode } from './early-release.ts';
+import { aloneHint, cpuHint, outageProbeHint, probeHint } from './pod-hints.ts';
+import { clientWithoutDurations } from './programs.ts';
+import { prospectOf, type Prospect } from './prospect.ts';
+import { nodeWarning, presentDeadlineMs, wasLengthened, whyEnough, whyUnsuited } from './restraint.ts';
+import { fixedStep, settingStep, whereStep } from './setting-steps.ts';
+import { paragraph, step, type RemedyStep } from './step.ts';
+import { subjectOf, type Site, type Subject } from './subject.ts';
+
+export type { Site } from './subject.ts';
+
+/** docs/diagnose.md describes the keys. */
+export interface Remedy {
+  /** Null if no longer ones are advised. */
+  readonly durations: Durations | null;
+  /** The durations in words, with the fault that they outlast; or else what to do instead. */
+  readonly summary: string | null;
+  /** In the order in which to take them. */
+  readonly steps: readonly RemedyStep[];
+}
+
+type Steps = readonly (RemedyStep | null)[];
+
+/** LIMIT: with an early release, the retry period decides the failover. Without one the lease does, and client-go's default writes half as much. */
+const [releasedRetryMs, usualRetryMs] = [1_000, 2_000];
+
+export function remedyOf(cause: Cause, around: Circumstances, site: Site): Remedy | null {
+  const subject = subjectOf(around, site);
+  const fault = faultLengthOf(around, subject.past);
+  const isEndless = around.loss.ending === 'blocked' && fault.ms > outlastMaxMs;
+  if (!wasFault(cause, around) || isEndless) return remedyAfterEnd(cause, subject);
+  const { durations, summary, steps } = planFor(fault, subject);
+  const hints = wasLengthened(subject) ? [] : [cpuStep(cause, subject), idleStep(subject)];
+  return {
+    durations,
+    summary: paragraph([durations && doubtAbout(cause, around), summary]),
+    steps: [...steps, ...hints].filter((each) => each !== null),
+  };
+}
+
+function planFor(fault: FaultLength, subject: Subject): Omit<Remedy, 'steps'> & { readonly steps: Steps } {
+  const { program, present } = subject;
+  const prospect = prospectOf(subject);
+  const outlasting = (kept: Partial<Durations>): Durations => {
+    const wanted = durationsFor(fault, kept, prospect.kind === 'never' ? usualRetryMs : releasedRetryMs);
+    return program?.fit?.(wanted) ?? wanted;
+  };
+  const needed = outlasting({});
+  const unsuited = whyUnsuited(subject, needed);
+  if (unsuited !== null) return { durations: null, summary: unsuited, steps: [whereStep(subject)] };
+  const enough = whyEnough(subject, fault, needed);
+  if (enough !== null) return { durations: null, summary: enough, steps: remainingSteps(subject, prospect) };
+
+  const durations = outlasting(present);
+  const warning = nodeWarning(subject, durations.leaseMs);
+  const summary = paragraph([warning, describeDurations(fault, durations)]);
+  if (program !== null && Object.keys(program.settings).length === 0)
+    return { durations, summary, steps: [fixedStep(program, subject)] };
+  // The policy comes before the settings, so that the long lease is never without it.
+  const steps = [
+    priceStep(subject, prospect, durations),
+    releaseStep(subject, prospect, durations),
+    subject.deployed && outageProbeHint(subject.deployed, program, durations),
+    settingStep(subject, durations, warning === null),
+    ...podSteps(subject, durations),
+  ];
+  return { durations, summary, steps };
+}
+
+/** The durations are long enough, but the rest of the remedy may be missing. */
+function remainingSteps(subject: Subject, prospect: Prospect): Steps {
+  const { deployed, program, around } = subject;
+  const durations = presentOf(subject);
+  const isProbeSuspect = program?.probeAsksApiServer === true || around.probeKill !== null;
+  return [
+    releaseStep(subject, prospect, durations),
+    deployed && isProbeSuspect ? outageProbeHint(deployed, program, durations) : null,
+  ];
+}
+
+function presentOf(subject: Subject): Durations {
+  const { leaseMs, loss } = subject.around;
+  const retryPeriodMs = loss.everyMs ?? usualRetryMs;
+  return { leaseMs, renewDeadlineMs: presentDeadlineMs(subject), retryPeriodMs, ...subject.present };
+}
+
+const faults: readonly Cause[] = [
+  'ControlPlaneUnavailable',
+  'HolderStalled',
+  'Throttled',
+  'BlockedByAdmission',
+  'Forbidden',
+  'Unknown',
+];
+
+/** Whether renewals failed or were late, for a reason that may pass by itself. */
+function wasFault(cause: Cause, around: Circumstances): boolean {
+  const { loss, end } = around;
+  const failure = tellingFailure(around);
+  if (!faults.includes(cause) || loss.ending === 'waiting' || loss.client === clientWithoutDurations)
+    return false;
+  // A part of a log may begin after its process took the lock. A candidate's write gets half the deadline too.
+  if (loss.ending === 'blocked') {
+    const mayHelp = loss.isCandidate !== true || failure?.isAfterRead === true;
+    return mayHelp && failure !== null && isPassing(failure) && failure.error !== 'unauthorized';
+  }
+  if (failure !== null) return cause === 'Unknown' || isPassing(failure);
+  if (cause !== 'Unknown') return true;
+  if (loss.gaveUpMs !== null) return true;
+  return end === null ? ['expired', 'paused'].includes(loss.ending) : !wasKilled(end) && end.exitCode !== 0;
+}
+
+/** The condition under which longer durations help, if the evidence does not show that a leader tried to renew. */
+function doubtAbout(cause: Cause, { loss, failures, end }: Circumstances): string | null {
+  if (loss.ending === 'blocked')
+    return failures.some(({ isAfterRead }) => isAfterRead)
+      ? null
+      : 'This helps only if the process was leading.';
+  const isUnseen = cause === 'Unknown' && failures.length === 0 && loss.gaveUpMs === null && end === null;
+  return isUnseen ? 'This helps only if the leader was alive, and not after a crash.' : null;
+}
+
+function podSteps({ deployed, program, around }: Subject, durations: Durations): Steps {
+  if (deployed === null) return [];
+  // A standby that runs shows that the probe does not depend on leading.
+  const hasStandby = Number(at(deployed.workload?.object, 'status', 'readyReplicas')) > 1;
+  return [
+    hasStandby ? null : probeHint(deployed, durations.leaseMs, around.probeKill !== null),
+    aloneHint(deployed, program),
+  ];
+}
+
+function cpuStep(cause: Cause, { deployed, around }: Subject): RemedyStep | null {
+  const maybeSlow = around.outage === null && (around.failures.every(isTimeout) || cause === 'Unknown');
+  return deployed && maybeSlow ? cpuHint(deployed) : null;
+}
+
+/** Some programs neither exit nor stand again when their client has given up. The others say in their last words that they exit. */
+function idleStep({ around: { loss, end }, program }: Subject): RemedyStep | null {
+  if (loss.gaveUpMs === null || loss.next !== null || end !== null || loss.client !== 'client-go')
+    return null;
+  if (loss.hasStoodAgain === true || program?.shrugsOffLoss === true) return null;
+  return step([
+    'The log shows no new leader. If the process still runs without standing again, restart it; it must exit or stand again when it loses the lock.',
+  ]);
+}
+
+const ends: readonly Cause[] = ['Crashed', 'OutOfMemory', 'ProbeFailed', 'PodDeleted'];
+
+/** The process has ended, or no candidate lives long enough. Only the wait for the next leader can be shortened. */
+function remedyAfterEnd(cause: Cause, subject: Subject): Remedy | null {
+  const { around, deployed } = subject;
+  const { loss, leaseMs, end } = around;
+  const isVacant = loss.next === null && loss.vacantMs !== null;
+  // A single restart shows no loop.
+  const wasProbed = end === null ? cause === 'ProbeFailed' : end.restarts > 1 && end.reason !== 'OOMKilled';
+  const hasWaited = ends.includes(cause) && loss.releasedMs === null && loss.ending !== 'replaced';
+  const release = hasWaited ? releaseAfterEnd(cause, subject) : null;
+  const steps = [
+    deployed && wasProbed && isVacant ? probeHint(deployed, leaseMs, true) : null,
+    deployed && cause === 'ProbeFailed' ? cpuHint(deployed) : null,
+    release,
+  ].filter((each) => each !== null);
+  const summary =
+    release && 'A policy with `deadHolder: {action: Release}` may shorten the wait for the next leader.';
+  return steps.length === 0 ? null : { durations: null, summary, steps };
+}
+
+/** Null if this kind of end would not have freed the lock. */
+function releaseAfterEnd(cause: Cause, subject: Subject): RemedyStep | null {
+  const prospect = prospectOf(subject);
+  const mayReturn = prospect.kind === 'released' && prospect.end === 'pod' && cause !== 'PodDeleted';
+  if (mayReturn || subject.around.end?.exitCode === unprovenExitCode) return null;
+  return releaseStep(subject, prospect, presentOf(subject));
+}

@@ -1,0 +1,99 @@
+/** The reasons not to lengthen a lease: it would do harm, the program does not need it, or it is long enough. Pure. */
+import { seconds } from '../../../core/message.ts';
+import { hasNodeName, hasPodName, hostOf } from '../../../core/pod-names.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { at, textAt } from '../../../core/locks/json.ts';
+import { usualDeadlineMs } from '../timing.ts';
+import { isOwnedBy, isStaticPod } from './deployed.ts';
+import { ampleDeadlineMs, type Durations, type FaultLength } from './durations.ts';
+import { paragraph } from './step.ts';
+import type { Subject } from './subject.ts';
+
+const leave = 'Leave the durations as they are.';
+/** LIMIT: less than the 1.5 of a remedy, because sources date the same fault some seconds apart. */
+const leastMargin = 1.2;
+
+/** Why this program is better off without the `needed` durations; null if it is not. */
+export function whyUnsuited(subject: Subject, needed: Durations): string | null {
+  const { program, deployed } = subject;
+  const { harm } = program ?? {};
+  const cost = `A renew deadline of ${seconds(needed.renewDeadlineMs)} needs a lease of ${seconds(needed.leaseMs)}`;
+  const isRepaired = harm?.repairedImages?.test(textAt(deployed?.container, 'image')) === true;
+  if (harm !== undefined && needed.leaseMs > harm.overMs && !isRepaired)
+    return `${leave} ${cost}. ${harm.text}`;
+  return (program?.shrugsOffLoss ?? hasStoodAgain(subject))
+    ? `${leave} After a fault like this one, the program does not exit, but stands again. ${cost}, which would slow its failovers down.`
+    : null;
+}
+
+function hasStoodAgain({ around: { loss, end, ranUntilMs } }: Subject): boolean {
+  if (end !== null && end.container === (loss.container ?? end.container)) return false;
+  if (loss.hasStoodAgain === true) return true;
+  const { holder, next } = loss;
+  // The same identity leads again. It is the same process if it has a UUID, or if its pod has not restarted.
+  return (
+    holder !== null && holder === next?.holder && (hostOf(holder) !== null || (ranUntilMs ?? 0) >= next.atMs)
+  );
+}
+
+/** The workload got a longer lease or deadline after the loss. */
+export function wasLengthened({ past, present }: Subject): boolean {
+  return (['leaseMs', 'renewDeadlineMs'] as const).some(
+    (key) => (present[key] ?? 0) > (past[key] ?? Infinity),
+  );
+}
+
+/** The renew deadline that the program has now. A lock does not store it, so it may be an estimate. */
+export function presentDeadlineMs(subject: Subject): number {
+  const { present, settings, program, around } = subject;
+  if (present.renewDeadlineMs !== undefined) return present.renewDeadlineMs;
+  if (settings.leaseMs !== undefined && program?.settings.renewDeadlineMs !== undefined)
+    return usualDeadlineMs;
+  const { gaveUpMs, atMs, isLastRenewal } = around.loss;
+  const triedMs = gaveUpMs !== null && isLastRenewal && !wasLengthened(subject) ? gaveUpMs - atMs : Infinity;
+  return Math.min(triedMs, Math.floor((present.leaseMs ?? 0) / 1_500) * 1_000);
+}
+
+/**
+ * Why the present durations are long enough; null if they are not. The estimate of a fault changes as its evidence expires, and a leader
+ * that gives up has always met a fault as long as its deadline. Neither may make a remedy grow.
+ */
+export function whyEnough(subject: Subject, fault: FaultLength, needed: Durations): string | null {
+  const { leaseMs, renewDeadlineMs } = subject.present;
+  const deadlineMs = presentDeadlineMs(subject);
+  const isNew = wasLengthened(subject);
+  const enoughMs = Math.min(
+    needed.renewDeadlineMs,
+    ampleDeadlineMs,
+    isNew ? leastMargin * fault.ms : Infinity,
+  );
+  if (deadlineMs < enoughMs) return null;
+  const outlasted = `a fault of ${seconds(Math.floor(deadlineMs / 1_500) * 1_000)}`;
+  return paragraph([
+    leave,
+    renewDeadlineMs === undefined
+      ? `The lease is ${seconds(leaseMs ?? 0)}, which outlasts ${outlasted} if the renew deadline is about ${seconds(deadlineMs)}.`
+      : `The renew deadline is ${seconds(deadlineMs)}, which outlasts ${outlasted} if the program retries until that deadline.`,
+    isNew ? 'The workload got these durations after the incident.' : 'Repair a fault that lasts longer.',
+  ]);
+}
+
+/** A warning for an unknown program that is tied to its node; null for the others. */
+export function nodeWarning({ program, deployed, around, live }: Subject, leaseMs: number): string | null {
+  if (program !== null || deployed === null) return null;
+  const { pod } = deployed;
+  const namesNode = (holder: string | null = null): boolean =>
+    holder !== null &&
+    hasNodeName(holder, textAt(pod, 'spec', 'nodeName')) &&
+    !hasPodName(holder, textAt(pod, 'metadata', 'name'));
+  const sign = [
+    isOwnedBy(deployed, 'DaemonSet') && 'runs in a DaemonSet',
+    isStaticPod(deployed) && 'runs in a static pod',
+    at(pod, 'spec', 'hostNetwork') === true && 'uses the host’s network',
+    (namesNode(around.loss.holder) || namesNode(recordOf(live?.state ?? null)?.holder)) &&
+      'goes by the name of its node',
+  ].find((each) => each !== false);
+  return sign === undefined
+    ? null
+    : `The leader ${sign}, so its lock may move an address or a volume. If it does, leave the durations as they are: that would stay on a dead node for ${seconds(leaseMs)}.`;
+}

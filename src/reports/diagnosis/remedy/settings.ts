@@ -1,0 +1,182 @@
+/** Reads the durations of an election from the flags and variables of a container, and says how to change them. Pure. */
+import { listAt, textAt } from '../../../core/locks/json.ts';
+import { durationMs } from '../../../policy/duration.ts';
+import { shellWord } from '../../../text/print/shell.ts';
+import { kubectlFor, patchCommand, type ContainerChange, type Deployed } from './deployed.ts';
+import type { Durations } from './durations.ts';
+import type { Program, Unit } from './programs.ts';
+
+/** A flag or a variable of a container. */
+export interface Setting {
+  readonly name: string;
+  readonly value: string;
+  /** Where a flag's value stands. A word may be a whole shell script. */
+  readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
+}
+
+export type DurationSettings = Readonly<Partial<Record<keyof Durations, Setting>>>;
+
+const keys = ['leaseMs', 'renewDeadlineMs', 'retryPeriodMs'] as const;
+
+export function flagsOf(container: unknown): readonly Setting[] {
+  const words = ['command', 'args'].flatMap((list) =>
+    listAt(container, list).map((text, index) => ({ path: `${list}/${index}`, text: String(text) })),
+  );
+  return words.flatMap((word, index) =>
+    [...word.text.matchAll(/(?<!\S)(--?[a-zA-Z][\w.-]*)(?:(?:=| +(?!-))["']?([^\s"';]*))?/dg)].map(
+      (match) => {
+        const [, name = '', value] = match;
+        if (value !== undefined)
+          return { name, value, word: { ...word, offset: match.indices?.[2]?.[0] ?? 0 } };
+        const next = words[index + 1];
+        const hasValue = name === word.text && next !== undefined && !next.text.startsWith('-');
+        return hasValue ? { name, value: next.text, word: { ...next, offset: 0 } } : { name, value: '' };
+      },
+    ),
+  );
+}
+
+export function variablesOf(container: unknown): readonly Setting[] {
+  return listAt(container, 'env').map((each) => ({
+    name: textAt(each, 'name'),
+    value: textAt(each, 'value'),
+  }));
+}
+
+const meanings: Readonly<Record<keyof Durations, RegExp>> = {
+  leaseMs: /leaseduration/,
+  renewDeadlineMs: /renew(?:al)?(?:deadline|duration)/,
+  retryPeriodMs: /retryperiod/,
+};
+
+const election = /leader|(?<!s)elect/i;
+
+/** A program has other leases and retries too, so a name must mention the election, or say nothing else. */
+function means(key: keyof Durations, name: string): boolean {
+  const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
+  const rest = letters.replace(meanings[key], '');
+  return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
+}
+
+/** The last one counts, and a flag beats a variable. */
+export function durationSettingsOf(container: unknown, program: Program | null): DurationSettings {
+  const all = [...variablesOf(container), ...flagsOf(container)];
+  return program === null
+    ? guessedSettings(all)
+    : lastOfEach(all, (key, { name }) => name.replace(/^-+/, '--') === program.settings[key]);
+}
+
+function lastOfEach(
+  all: readonly Setting[],
+  isFor: (key: keyof Durations, setting: Setting) => boolean,
+): DurationSettings {
+  return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
+}
+
+/** A plain name such as `--retry-period` may pace the program's work, which a remedy must not change. */
+function guessedSettings(all: readonly Setting[]): DurationSettings {
+  const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
+  const mayBePlain = (key: keyof Durations): boolean => named.length < 2 && !named.includes(key);
+  const settings = lastOfEach(
+    all,
+    (key, each) =>
+      means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
+  );
+  // No elector starts with a retry period that is as long as its renew deadline.
+  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = presentDurations(settings);
+  return retryPeriodMs < renewDeadlineMs
+    ? settings
+    : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
+}
+
+/** The name of the only container whose flags or variables mention an election. */
+export function electingContainerOf(pod: unknown): string | undefined {
+  const elects = (container: unknown): boolean =>
+    [...variablesOf(container), ...flagsOf(container)].some(
+      ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
+    );
+  const [only, ...others] = listAt(pod, 'spec', 'containers').filter(elects);
+  return only === undefined || others.length > 0 ? undefined : textAt(only, 'name');
+}
+
+/** Null for a value that the pod takes from elsewhere. */
+function unitOf({ name, value }: Setting): Unit | null {
+  if (durationMs(value) !== null) return 'duration';
+  if (!/^\d+$/.test(value)) return null;
+  return /(?:ms|millis\w*)$/i.test(name) || Number(value) >= 1_000 ? 'milliseconds' : 'seconds';
+}
+
+export function presentDurations(settings: DurationSettings): Partial<Durations> {
+  const entries = keys.flatMap((key) => {
+    const setting = settings[key];
+    const unit = setting && unitOf(setting);
+    if (setting === undefined || unit == null) return [];
+    const ms = durationMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
+    return [[key, ms] as const];
+  });
+  return Object.fromEntries(entries);
+}
+
+export interface SettingChange {
+  readonly name: string;
+  readonly value: string;
+  readonly present: Setting | undefined;
+}
+
+/** Has only names that the container or the table of programs has. */
+export function changesFor(
+  durations: Durations,
+  settings: DurationSettings,
+  program: Program | null,
+): readonly SettingChange[] {
+  return keys.flatMap((key) => {
+    const present = settings[key];
+    const name = present?.name ?? program?.settings[key];
+    if (name === undefined) return [];
+    const unit = (present && unitOf(present)) ?? program?.unit ?? 'duration';
+    const seconds = Math.ceil(durations[key] / 1_000);
+    const values = { duration: `${durations[key] / 1_000}s`, seconds, milliseconds: durations[key] };
+    return { name, value: String(values[unit]), present };
+  });
+}
+
+/** The commands that make the changes; null if they must be made by hand. */
+export function changeCommand(deployed: Deployed, changes: readonly SettingChange[]): string | null {
+  const { flags = [], variables = [] } = Object.groupBy(changes, ({ name }) =>
+    name.startsWith('-') ? 'flags' : 'variables',
+  );
+  const patch = flagChanges(deployed.container, flags);
+  const setEnv = kubectlFor(deployed, 'set env');
+  if (patch === null || setEnv === null) return null;
+  const assignments = variables.map(({ name, value }) => shellWord(`${name}=${value}`));
+  const container = shellWord(textAt(deployed.container, 'name'));
+  return [
+    ...(flags.length === 0 ? [] : [patchCommand(deployed, patch)]),
+    ...(variables.length === 0 ? [] : [`${setEnv} -c ${container} ${assignments.join(' ')}`]),
+  ].join('\n');
+}
+
+function flagChanges(container: unknown, flags: readonly SettingChange[]): readonly ContainerChange[] | null {
+  const words = new Map<string, string>();
+  const added: string[] = [];
+  // From the end of each word, so that the offsets before stay valid.
+  const offsetOf = ({ present }: SettingChange): number => present?.word?.offset ?? 0;
+  for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
+    if (present?.word === undefined) added.push(`${name}=${value}`);
+    else {
+      const { path, text, offset } = present.word;
+      const word = words.get(path) ?? text;
+      words.set(path, `${word.slice(0, offset)}${value}${word.slice(offset + present.value.length)}`);
+    }
+  }
+  // A new flag works only beside other flags: a shell would swallow it, and a first argument would replace those of the image.
+  const list = ['args', 'command'].find((each) => listAt(container, each).length > 0) ?? '';
+  const isBesideFlags = listAt(container, list).some((word) => /^--[\w.-]+(?:=|$)/.test(String(word)));
+  if (added.length > 0 && !isBesideFlags) return null;
+  return [
+    ...[...words]
+      .map(([path, value]) => ({ op: 'replace' as const, path, value }))
+      .sort((a, b) => a.path.localeCompare(b.path)),
+    ...added.map((value) => ({ op: 'add' as const, path: `${list}/-`, value })),
+  ];
+}

@@ -1,0 +1,100 @@
+/** Gathers what a remedy depends on: the program, how it is deployed, and its durations then and now. Pure. */
+import type { PodRef } from '../../../core/facts.ts';
+import type { LockKind, LockState } from '../../../core/lock.ts';
+import type { PodReport } from '../../../core/process.ts';
+import { listAt, textAt } from '../../../core/locks/json.ts';
+import { openShiftPrefix } from '../../../policy/built-in.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import type { Circumstances } from '../circumstances.ts';
+import type { Loss } from '../evidence.ts';
+import { podKey, timeAt } from '../pod-facts.ts';
+import { deployedOf, type Candidate, type Deployed } from './deployed.ts';
+import type { Durations } from './durations.ts';
+import { programOf, type Program } from './programs.ts';
+import {
+  durationSettingsOf,
+  electingContainerOf,
+  presentDurations,
+  type DurationSettings,
+} from './settings.ts';
+
+/** The conditions for early releases in one namespace. */
+export interface ReleaseSetup {
+  readonly policies: PolicyStore;
+  /** Why lockwarden releases nothing there at present. */
+  readonly obstacle: string | null;
+  /** lockwarden has reported that it may not patch Leases there. */
+  readonly lacksRight: boolean;
+  readonly hasRoleBinding: boolean;
+}
+
+/** A lock as the cluster has it now. */
+export interface LiveLock {
+  readonly state: LockState;
+  readonly olderKind: LockKind | null;
+  /** The pod of the present holder. `isSeen`: lockwarden knows it as the holder. */
+  readonly holder: { readonly pod: PodRef; readonly report: PodReport; readonly isSeen: boolean } | null;
+  /** Null if the policies may not be read. */
+  readonly setup: ReleaseSetup | null;
+}
+
+/** The parts of a cluster that a remedy names. */
+export interface Site {
+  readonly ownNamespace: string;
+  readonly candidateOf: (loss: Loss) => Candidate | null;
+  /** The lease that a lock has now. */
+  readonly leaseMsOf: (lock: string) => number | null;
+  readonly liveLockOf?: (loss: Loss) => LiveLock | null;
+}
+
+export interface Subject {
+  readonly around: Circumstances;
+  readonly ownNamespace: string;
+  readonly deployed: Deployed | null;
+  readonly program: Program | null;
+  readonly settings: DurationSettings;
+  readonly live: LiveLock | null;
+  /** The durations at the time of the loss. The workload may have been changed since, as by this very remedy. */
+  readonly past: Partial<Durations>;
+  readonly present: Partial<Durations>;
+}
+
+/** SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go */
+const openShiftDurations = { leaseMs: 137_000 };
+/** LIMIT: client-go leaves a lease of one second in a lock that it releases. */
+const releasedLeaseMs = 1_000;
+
+export function subjectOf(around: Circumstances, site: Site): Subject {
+  const { loss } = around;
+  const candidate = site.candidateOf(loss);
+  const deployed =
+    candidate &&
+    deployedOf(candidate, loss.container ?? electingContainerOf(candidate.pod) ?? around.end?.container);
+  const program = programOf(loss.lock, loss.client, textAt(deployed?.container, 'image'));
+  const settings = durationSettingsOf(deployed?.container, program);
+  const usual = loss.lock.includes(`/${openShiftPrefix}`) ? openShiftDurations : {};
+  const then = loss.leaseMs === null ? usual : { leaseMs: loss.leaseMs };
+  const storedMs = site.leaseMsOf(loss.lock) ?? 0;
+  const now = storedMs > releasedLeaseMs ? { leaseMs: storedMs } : then;
+  const completed = (stored: Partial<Durations>, set: DurationSettings): Partial<Durations> => {
+    const known = { ...stored, ...presentDurations(set) };
+    return program?.derive?.(known) ?? known;
+  };
+  return {
+    around,
+    ownNamespace: site.ownNamespace,
+    deployed,
+    program,
+    settings,
+    live: site.liveLockOf?.(loss) ?? null,
+    past: completed(then, durationSettingsOf(losingContainer(loss, deployed), program)),
+    present: completed(now, settings),
+  };
+}
+
+function losingContainer(loss: Loss, deployed: Deployed | null): unknown {
+  const createdMs = timeAt(deployed?.pod, 'metadata', 'creationTimestamp') ?? 0;
+  const isLoser = podKey(deployed?.pod) === loss.pod && createdMs <= loss.atMs;
+  const name = textAt(deployed?.container, 'name');
+  return listAt(deployed?.pod, 'spec', 'containers').find((each) => isLoser && textAt(each, 'name') === name);
+}

@@ -1,0 +1,82 @@
+/** Evidence about a lock from the restarts of its holder's container. */
+import { listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { lossOf, type Evidence, type FactOf } from './evidence.ts';
+import type { Incident } from './incident.ts';
+import { podFacts, timeAt } from './pod-facts.ts';
+
+/** LIMIT: the kubelet waits at most five minutes before it restarts a container, and the new process waits for a lease. */
+const returnMaxMs = 420_000;
+
+/** `holders` has the present holder of each lock, and `pods` all pods of those holders' namespaces. Their facts must be in `evidence`. */
+export function addRestarts(
+  evidence: Evidence,
+  holders: ReadonlyMap<string, string | null>,
+  pods: ReadonlyMap<string, JsonObject>,
+  podOfLock: (lock: string) => string | null,
+): void {
+  const ends = evidence.facts.filter((fact): fact is FactOf<'ended'> => fact.kind === 'ended' && fact.isOnly);
+  const lastEnds = new Map(ends.toSorted((a, b) => a.atMs - b.atMs).map((end) => [end.pod, end.atMs]));
+  const taken = Map.groupBy(
+    evidence.acquisitions.toSorted((a, b) => a.atMs - b.atMs),
+    ({ lock }) => lock,
+  );
+  for (const [lock, holder] of holders) {
+    const key = podOfLock(lock) ?? '';
+    const [pod, endedMs, acquiredMs] = [pods.get(key), lastEnds.get(key), taken.get(lock)?.at(-1)?.atMs];
+    if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
+    const startedMs = timeAt(listAt(pod, 'status', 'containerStatuses')[0], 'state', 'running', 'startedAt');
+    const known = { lock, ending: 'replaced', pod: key, atMs: endedMs, isElection: true } as const;
+    // An identity that is only the pod's name outlives its process, and the lock shows no change.
+    if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
+      evidence.losses.push(
+        lossOf({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
+      );
+    // The only replica can have followed nobody but itself.
+    const hasPredecessor = evidence.losses.some(
+      (each) => each.lock === lock && each.next?.atMs === acquiredMs,
+    );
+    if (
+      hasPredecessor &&
+      acquiredMs >= endedMs &&
+      acquiredMs - endedMs < returnMaxMs &&
+      isOnlyReplica(pod, pods)
+    )
+      evidence.losses.push(lossOf({ ...known, next: { holder, atMs: acquiredMs } }));
+  }
+}
+
+function isOnlyReplica(pod: JsonObject, pods: ReadonlyMap<string, JsonObject>): boolean {
+  const accountOf = (each: JsonObject): string =>
+    `${textAt(each, 'metadata', 'namespace')}/${textAt(each, 'spec', 'serviceAccountName')}`;
+  return [...pods.values()].every((each) => each === pod || accountOf(each) !== accountOf(pod));
+}
+
+/** LIMIT: two restarts may be chance, and so may a few in a pod's long life. */
+const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
+
+/** A sentence about a holder that restarts again and again; null if it does not. `incidents` are the recent ones of its lock. */
+export function restartsOf(
+  pod: JsonObject | null,
+  incidents: readonly Incident[],
+  nowMs: number,
+): string | null {
+  const last = incidents.at(-1);
+  if (last === undefined) return null;
+  const lostMs = Date.parse(last.time);
+  const ageMs = nowMs - (timeAt(pod, 'metadata', 'creationTimestamp') ?? 0);
+  // Another container of the pod may restart without harm to the lock, so the last end must go with the last loss.
+  const end = podFacts(pod, nowMs)
+    .filter((fact) => fact.kind === 'ended')
+    .find(
+      ({ atMs, restarts }) =>
+        restarts >= restartsMin &&
+        ageMs / restarts <= restartEveryMs &&
+        Math.abs(atMs - lostMs) < returnMaxMs,
+    );
+  if (end === undefined) return null;
+  const next =
+    last.cause === 'Unknown'
+      ? 'if it misses its renew deadline, a longer lease and deadline help; `lockwarden diagnose` reads its log'
+      : `the cause was ${last.cause}; \`lockwarden diagnose\` says what to change`;
+  return `its holder’s container ${end.container} has restarted ${end.restarts} times, last with exit code ${end.exitCode}: ${next}`;
+}

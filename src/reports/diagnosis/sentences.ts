@@ -1,0 +1,172 @@
+/** Puts what is known about a loss into words. Pure. */
+import { seconds } from '../../core/message.ts';
+import { span } from '../../core/span.ts';
+import { counted, instant } from '../../text/print/words.ts';
+import { describeBypass } from '../records/bypass.ts';
+import type { Circumstances } from './circumstances.ts';
+import type { Cause, FactOf, Loss } from './evidence.ts';
+import { laterFailure, tellingFailure, tellingSign } from './failed-requests.ts';
+import { isUndated, roundingMs } from './timing.ts';
+
+/** Tenths of a second matter only in short times. */
+export function duration(ms: number): string {
+  return ms < 100_000 ? seconds(Math.max(0, ms)) : span(ms);
+}
+
+function clockTime(ms: number): string {
+  return instant(ms).slice(11, 19);
+}
+
+/** Empty for a log without times. */
+function at(ms: number): string {
+  return isUndated(ms) ? '' : ` at ${clockTime(ms)}`;
+}
+
+const needsSurroundings: readonly Cause[] = [
+  'Unknown',
+  'HolderStalled',
+  'Throttled',
+  'BlockedByAdmission',
+  'ControlPlaneUnavailable',
+];
+
+export function evidenceOf(cause: Cause, around: Circumstances): readonly string[] {
+  const { loss, deletion, outage, served, nodeSilence: node, othersFailed, probeKill, meanwhile } = around;
+  const isOutage = cause === 'ControlPlaneUnavailable';
+  const isOpen = cause === 'HolderStalled' || cause === 'Unknown';
+  const sentences = [
+    endingOf(cause, around),
+    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
+    deletion &&
+      `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`}${at(deletion.fromMs)}.`,
+    failuresOf(around),
+    loss.gaveUpMs !== null && loss.ending !== 'gaveUp' && `The holder gave up${at(loss.gaveUpMs)}.`,
+    ...witnessesOf(cause, around),
+    probeKill && `The kubelet killed it${at(probeKill.atMs)}: ${probeKill.message}.`,
+    containerOf(cause, around),
+    ...(meanwhile !== null && needsSurroundings.includes(cause) ? surroundingsOf(meanwhile) : []),
+    isOutage &&
+      outage &&
+      `${outage.isAudited ? 'The audit log has no write to any lock' : 'The API server did not answer lockwarden'} for ${duration(outage.toMs - outage.fromMs)}, from ${clockTime(outage.fromMs)}.`,
+    isOutage &&
+      outage === null &&
+      othersFailed.length > 0 &&
+      `${counted(othersFailed.length, 'request')} of other candidates failed at the same time.`,
+    isOpen && meanwhile === null && served && 'The API server served others meanwhile.',
+    cause === 'NodeLost' &&
+      node &&
+      `The node ${node.node} last reported${at(node.fromMs)}, and was still silent ${duration(node.toMs - node.fromMs)} later.`,
+    successorOf(loss),
+  ];
+  return sentences.filter((each) => typeof each === 'string');
+}
+
+function endingOf(cause: Cause, { loss, bypass }: Circumstances): string {
+  if (cause === 'SharedIdentity' && loss.ending !== 'shared')
+    return `${candidateOf(loss)} went on leading after another process had begun to.`;
+  const isAuthorUnknown = ['released', 'replaced'].includes(loss.ending) && loss.releaserPod === null;
+  return bypass !== null && isAuthorUnknown
+    ? `It is not known whether ${holderOf(loss)} gave up the lock itself. If not, two may have led at once.`
+    : endings[loss.ending](loss);
+}
+
+function witnessesOf(cause: Cause, around: Circumstances): readonly string[] {
+  const expired = around.signs.find(({ about }) => about === 'expiredClient');
+  if (cause === 'Forbidden')
+    return expired === undefined ? [] : [`The API server logged: ${expired.message}`];
+  if (cause !== 'ControlPlaneUnavailable' && cause !== 'BlockedByAdmission') return [];
+  const [later, sign] = [laterFailure(around), tellingSign(around)];
+  if (later !== null) return [`Another request for the lock failed${at(later.atMs)} with: ${later.message}`];
+  return sign === null ? [] : [`The log has${at(sign.atMs)}: ${sign.message}`];
+}
+
+function surroundingsOf({ answerMs, peers, server }: FactOf<'meanwhile'>): readonly string[] {
+  const { onTime, late, areLateOnNode } = peers;
+  const where = areLateOnNode ? ' The late ones run on the holder’s node.' : '';
+  const others =
+    onTime + late === 0
+      ? []
+      : [`Of the other leaders, ${onTime} renewed on time and ${late} did not.${where}`];
+  const answer = `lockwarden’s own reads took ${answerMs < 1_000 ? `${answerMs} ms` : `${duration(answerMs)} or more`} meanwhile.`;
+  if (server === null) return [answer, ...others];
+  const { queuedIn, fullLevel, writeMs } = server;
+  const found = [
+    writeMs > 0 && `The API server worked on a write to the lock for at least ${duration(writeMs)}.`,
+    queuedIn !== null && `A request for the lock waited in the priority level ${queuedIn}.`,
+    queuedIn === null && fullLevel !== null && `The priority level ${fullLevel} was full.`,
+  ].filter((each) => each !== false);
+  return [
+    ...(found.length > 0
+      ? found
+      : ['No request for the lock was waiting in the API server that lockwarden asked.']),
+    answer,
+    ...others,
+  ];
+}
+
+function holderOf({ holder, writer, pod }: Loss): string {
+  return holder ?? (pod === null ? (writer ?? 'The holder') : `The pod ${pod}`);
+}
+
+function candidateOf({ pod }: Loss): string {
+  return pod === null ? 'A candidate' : `The pod ${pod}`;
+}
+
+function freedOf(loss: Loss): string {
+  const who = loss.releaser === 'lockwarden' ? 'lockwarden' : 'Somebody else';
+  return `${who} ${loss.releaser === 'deleter' ? 'deleted' : 'released'} it${at(loss.releasedMs ?? loss.atMs)}.`;
+}
+
+function lastRenewalOf(loss: Loss): string {
+  const lease = loss.leaseMs === null ? 'lease' : `lease of ${duration(loss.leaseMs)}`;
+  if (!loss.isLastRenewal) return `${holderOf(loss)} had a ${lease}`;
+  return `${holderOf(loss)} last renewed its ${lease}${at(loss.atMs)}`;
+}
+
+const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
+  released: (loss) =>
+    `${loss.releaserPod === null ? holderOf(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
+  freed: (loss) => `${lastRenewalOf(loss)}. ${freedOf(loss)}`,
+  taken: (loss) =>
+    `${lastRenewalOf(loss)}, and the lease was still live when the lock was taken.${loss.releaser === null ? '' : ` ${freedOf(loss)}`}`,
+  expired: (loss) => `${lastRenewalOf(loss)}, and the lease ran out.`,
+  paused: (loss) => `${lastRenewalOf(loss)}, and then renewals stopped.`,
+  gaveUp: (loss) => `${holderOf(loss)} logged${at(loss.gaveUpMs ?? loss.atMs)} that it no longer leads.`,
+  replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
+  failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
+  blocked: (loss) =>
+    `${candidateOf(loss)} could not use the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${duration(loss.failing.toMs - loss.atMs)}`}.`,
+  waiting: (loss) =>
+    loss.owner === undefined
+      ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`
+      : `${candidateOf(loss)} waits for a lock that ${loss.owner === '' ? 'another pod' : `the pod ${loss.owner}`} owns for as long as it exists.`,
+  silent: (loss) =>
+    `${holderOf(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
+  shared: (loss) =>
+    `Two pods took turns in renewing the lock as ${loss.holder ?? 'its holder'}, one of them ${loss.pod ?? ''}.`,
+};
+
+function failuresOf(around: Circumstances): string | null {
+  const failure = tellingFailure(around);
+  if (failure === null) return null;
+  const count = around.failures.filter((each) => each.isAudited === failure.isAudited).length;
+  return `${counted(count, 'request')} for the lock failed${count === 1 ? '' : ', one'}${at(failure.atMs)} with: ${failure.message}`;
+}
+
+function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): string | null {
+  if (end === null || cause === 'HolderStalled' || cause === 'NoCandidate') {
+    const matters = ['HolderStalled', 'NoCandidate', 'Unknown'].includes(cause) && ranUntilMs !== null;
+    return matters ? `At ${clockTime(ranUntilMs)}, the pod’s status showed no restart.` : null;
+  }
+  const reason = ['', 'Error', 'Completed'].includes(end.reason) ? '' : ` (${end.reason})`;
+  const isLate = loss.isLastRenewal && end.atMs - loss.atMs >= 2 * roundingMs;
+  const when = isLate ? `, ${span(end.atMs - loss.atMs)} after the last renewal` : '';
+  const restarts = end.restarts === 0 ? '' : ` It has restarted ${counted(end.restarts, 'time')}.`;
+  return `The container ${end.container} ended with exit code ${end.exitCode}${reason}${at(end.atMs)}${when}.${restarts}`;
+}
+
+function successorOf({ next, holder, vacantMs }: Loss): string | null {
+  if (next === null) return vacantMs === null ? null : `Nobody had taken the lock by ${instant(vacantMs)}.`;
+  if (next.holder !== null && next.holder === holder) return `It led again${at(next.atMs)}.`;
+  return `${next.holder ?? next.writer ?? 'A candidate'} took the lock${at(next.atMs)}.`;
+}

@@ -1,0 +1,94 @@
+/** Incidents that only the present state of a lock shows: a record that nobody can read, and a lock without a lease that has no leader. Pure. */
+import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import type { JsonObject } from '../../core/locks/json.ts';
+import { abandonmentsOf, type Abandonment, type LeaselessLock } from '../../core/locks/leaseless-holders.ts';
+import { storedRecordOf } from '../../core/locks/lock-object.ts';
+import { printable } from '../../text/print/text.ts';
+import { capitalised } from '../../text/print/words.ts';
+import { removeRecord } from './advice.ts';
+import { textMax, type Cause, type Fact } from './evidence.ts';
+import type { Incident } from './incident.ts';
+
+/** LIMIT: the slowest usual leaders write once a minute. */
+const quietMs = 75_000;
+/** LIMIT: Camel's and Spring's candidates are told of a free lock at once, and need a few seconds to take it. */
+const handoverMs = 10_000;
+
+/** lockwarden also calls a record unreadable that two clients would read differently. Somebody can read it as long as it is renewed. */
+export function brokenRecordOf(
+  lock: LockRef,
+  { state, object }: { readonly state: LockState; readonly object: JsonObject },
+  nowMs: number,
+): Incident | null {
+  if (state.reading.kind !== 'unreadable' || lock.kind === 'Lease') return null;
+  const writtenMs = lastWriteOf(state);
+  if (storedRecordOf(lock.kind, object) !== null && nowMs - (writtenMs ?? nowMs) < quietMs) return null;
+  const evidence = `Its record cannot be read: ${printable(state.reading.why, textMax)}.`;
+  const advice = removeRecord(describeLock(lock));
+  return ongoing(lock, { cause: 'BrokenRecord', evidence: [evidence], advice }, writtenMs, nowMs);
+}
+
+/** `facts` may tell how and when the holder's pod ended. */
+export function leaselessIncidents(
+  found: LeaselessLock,
+  facts: readonly Fact[],
+  nowMs: number,
+): readonly Incident[] {
+  const { lock, program, holders, state } = found;
+  const kind = `This lock of ${program} has no lease, so it does not run out.`;
+  const freedMs = lastWriteOf(state);
+  // The Leases among these locks are mutexes, which are free most of the time.
+  if (holders.length === 0 && lock.kind !== 'Lease' && nowMs - (freedMs ?? 0) >= handoverMs) {
+    const advice = `A pod takes it only while it is ready: \`kubectl -n ${lock.namespace} get pods\`. If the program was removed, delete the ConfigMap.`;
+    const evidence = [`This lock of ${program} names no leader.`];
+    return [ongoing(lock, { cause: 'NoCandidate', evidence, advice }, freedMs, nowMs)];
+  }
+  return abandonmentsOf(found).map((abandonment) => {
+    const pod = `${abandonment.pod.namespace}/${abandonment.pod.name}`;
+    const { cause, atMs } = endOf(
+      abandonment,
+      facts.filter((fact) => 'pod' in fact && fact.pod === pod),
+    );
+    const evidence = [`${capitalised(abandonment.evidence)}.`, kind];
+    return { ...ongoing(lock, { cause, evidence, advice: abandonment.remedy }, atMs, nowMs), pod };
+  });
+}
+
+function endOf(
+  { end }: Abandonment,
+  facts: readonly Fact[],
+): { readonly cause: Cause; readonly atMs: number | null } {
+  const deletion = facts.find((fact) => fact.kind === 'deleted');
+  if (deletion !== undefined || end === 'deleted')
+    return { cause: 'PodDeleted', atMs: deletion?.fromMs ?? null };
+  const last = facts.filter((fact) => fact.kind === 'ended').sort((a, b) => b.atMs - a.atMs)[0];
+  if (last === undefined || last.exitCode === 0) return { cause: 'NoCandidate', atMs: last?.atMs ?? null };
+  return { cause: last.reason === 'OOMKilled' ? 'OutOfMemory' : 'Crashed', atMs: last.atMs };
+}
+
+function lastWriteOf({ stamps }: LockState): number | null {
+  return Math.max(0, ...stamps.entries.map(({ at }) => at ?? 0)) || null;
+}
+
+function ongoing(
+  ref: LockRef,
+  words: Pick<Incident, 'cause' | 'evidence' | 'advice'>,
+  sinceMs: number | null,
+  nowMs: number,
+): Incident {
+  const lock = describeLock(ref);
+  return {
+    lock,
+    time: new Date(sinceMs ?? nowMs).toISOString(),
+    holder: null,
+    pod: null,
+    nextHolder: null,
+    ledAgain: null,
+    failedUntil: null,
+    leaderlessMs: sinceMs === null ? null : Math.max(0, Math.round(nowMs - sinceMs)),
+    ongoing: true,
+    group: lock,
+    ...words,
+    remedy: null,
+  };
+}

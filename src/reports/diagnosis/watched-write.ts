@@ -1,0 +1,115 @@
+/** Dates a write that a watch shows. The time at which its event arrives is no evidence, because a watch may lag. */
+import { guardedMsMax, type LockState, type StampEntry } from '../../core/lock.ts';
+import { promisedAt, recordOf, startOfLease, writtenEntry } from '../../core/stamps.ts';
+import { samePair, type Stored } from '../../core/stored.ts';
+import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import { isLiveAfter, strangerKindOf, type TenureWrite } from './tenure.ts';
+
+/** LIMIT: a stamp is up to a second early, and a request may take another. */
+const agreeMs = 2_000;
+
+/** When a replica has read an event. */
+export interface Arrival {
+  readonly at: MonotonicMs;
+  /** How long the event may have waited while the replica stood still. */
+  readonly waitedMs: number;
+  readonly serverMs: number;
+}
+
+/** The API server's stamp of a write. Null if the write has only removed fields or the object, or if the lock is untracked. */
+export function stampOf(before: LockState | null, after: LockState | null): number | null {
+  return after && (stampedEntry(before, after)?.at ?? null);
+}
+
+/**
+ * Answers whether the lease in `promise` was live when `after` was written, for the bypass check and for the cause `TakenEarly`. The stamps
+ * of the two versions decide. The arrival counts only if a stamp is missing, or to expose the wrong clock of an API server.
+ */
+export function leaseAt(
+  promise: Stored,
+  after: LockState | null,
+  stamp: number | null,
+  arrival: Arrival,
+): { readonly isLive: boolean; readonly leftMs: number } {
+  const leaseMs = Math.min(recordOf(promise.state)?.leaseDurationMs ?? 0, guardedMsMax);
+  const ageMs = Math.max(0, ageOf(promise, after, stamp, arrival));
+  return { isLive: isLiveAfter(ageMs, leaseMs), leftMs: leaseMs - ageMs };
+}
+
+function ageOf(promise: Stored, after: LockState | null, stamp: number | null, arrival: Arrival): number {
+  const { state, stampedAt, since } = promise;
+  const seenMs = arrival.at - arrival.waitedMs - since.max;
+  const start = stampedAt ?? startOfLease(state).stamp;
+  const writtenMs = writtenAt(after) - writtenAt(state);
+  // An untracked lock has only the clients' times, which may lengthen the age but not shorten it.
+  if (start === null || after?.stamps.count === 0)
+    return writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
+  // A promise from a list is older than its arrival.
+  if (stamp === null)
+    return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
+  const stampedMs = refined(stamp, after) - refined(start, state);
+  if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
+  // The stamp in a list may be that of a later write to another field.
+  if (stampedAt === null) return Math.max(stampedMs, seenMs);
+  return agree(writtenMs, seenMs) || stamp > arrival.serverMs + agreeMs ? seenMs : stampedMs;
+}
+
+/** The writer's own time refines a stamp, but only within its second. */
+function refined(stamp: number, state: LockState | null): number {
+  const writtenMs = writtenAt(state);
+  return agree(writtenMs, stamp) ? Math.min(Math.max(writtenMs, stamp), stamp + stampResolutionMs) : stamp;
+}
+
+function writtenAt(state: LockState | null): number {
+  return recordOf(state)?.renewTime?.at ?? NaN;
+}
+
+function agree(aMs: number, bMs: number): boolean {
+  return Math.abs(aMs - bMs) <= agreeMs;
+}
+
+/** Null if the promise is the same as before. `nowMs` dates a write that has no stamp. */
+export function tenureWriteOf(before: Stored | null, after: Stored, nowMs: () => number): TenureWrite | null {
+  const record = recordOf(after.state);
+  const isRepeat = before !== null && samePair(before, after);
+  if (isRepeat && recordOf(before.state)?.leaseDurationMs === record?.leaseDurationMs) return null;
+  const isHeld = record?.holder != null && !isRepeat;
+  const stamp = (isRepeat ? null : after.stampedAt) ?? (isHeld ? promisedAt(after.state) : null) ?? nowMs();
+  const writtenMs = record?.renewTime?.at ?? null;
+  const isClockOff = writtenMs !== null && Math.abs(writtenMs - stamp) > agreeMs;
+  const write: TenureWrite = {
+    record: record ?? { holder: null, leaseDurationMs: null },
+    atMs: refined(stamp, after.state),
+    acquiredMs: isClockOff ? null : (record?.acquireTime?.at ?? null),
+    isNext: before !== null && after.stampedAt !== null && isSteady(before, after),
+    isClockOff,
+    pod: null,
+    by:
+      before === null || (isHeld && record.leaseDurationMs !== 1_000)
+        ? 'holder'
+        : writerOf(before.state, after.state),
+  };
+  if (before === null || before.holder === after.holder || after.stampedAt === null) return write;
+  const arrival = { at: after.since.max as MonotonicMs, waitedMs: 0, serverMs: nowMs() };
+  return { ...write, wasLive: leaseAt(before, after.state, after.stampedAt, arrival).isLive };
+}
+
+/** Whether another clock agrees with the stamps on the time between two writes. API servers' clocks may differ, and may be set. */
+function isSteady(before: Stored, after: Stored): boolean {
+  const stampedMs = (after.stampedAt ?? NaN) - (before.stampedAt ?? promisedAt(before.state) ?? NaN);
+  const writtenMs = writtenAt(after.state) - writtenAt(before.state);
+  return agree(after.since.max - before.since.max, stampedMs) || agree(writtenMs, stampedMs);
+}
+
+function stampedEntry(before: LockState | null, after: LockState): StampEntry | undefined {
+  const known = new Map(before?.stamps.entries.map(({ key, at }) => [key, at]));
+  return writtenEntry(before, after) ?? after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at);
+}
+
+/** The field manager tells programs apart, but not the pods of one program. */
+function writerOf(before: LockState, after: LockState): TenureWrite['by'] {
+  const { manager } = stampedEntry(before, after) ?? {};
+  const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
+  if (manager === undefined || renewers.some((each) => each.manager === manager)) return 'holder';
+  return strangerKindOf(manager);
+}

@@ -1,0 +1,60 @@
+/** A bypass: a write that ended a live lease and was stored, although no replica is known to have allowed it. Pure. */
+import { z } from 'zod';
+import { printable } from '../../text/print/text.ts';
+import type { Period } from './coverage.ts';
+
+/** The message of the log line, and the reason of the Event on the lock. */
+export const bypassMessage = 'lock write bypassed lockwarden';
+export const bypassReason = 'LockwardenBypassed';
+/** The Event's annotation that has the bypass as JSON. */
+export const bypassAnnotation = 'lockwarden.dev/bypass';
+
+const changes = {
+  takeover: 'taken over',
+  release: 'released',
+  shorten: 'cut short',
+  'strip-timing': 'stripped of its times',
+  delete: 'deleted or stripped of its record',
+  create: 'created again',
+} as const;
+
+export type BypassChange = keyof typeof changes;
+
+/** LIMIT: room for a namespace and a name. A tenant chooses the identities. */
+const text = z.string().transform((each) => printable(each, 400));
+
+export const bypassSchema = z.object({
+  /** `lease/NAMESPACE/NAME` */
+  lock: text,
+  change: z.enum(Object.keys(changes) as BypassChange[]),
+  holder: text,
+  newHolder: text.nullable(),
+  /** When the write was made, in the API server's time. LIMIT: up to the year 9999, so that it can be printed. */
+  atMs: z.number().min(0).max(253_402_300_799_000),
+  /** The replicas that might have allowed it, and have not said whether they did. */
+  unconfirmedBy: text.optional(),
+});
+
+export type Bypass = Readonly<z.infer<typeof bypassSchema>>;
+
+/** Null for anything else. Logs and Events are untrusted. */
+export function parseBypass(value: unknown): Bypass | null {
+  return bypassSchema.safeParse(value).data ?? null;
+}
+
+/** The time that counts as not seen because of a bypass. LIMIT: the way may have been open since the canary's last proof. */
+export function unseenBefore(atMs: number): Period {
+  return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };
+}
+
+export function describeBypass({ change, holder, newHolder, unconfirmedBy }: Bypass): string {
+  const taker = newHolder === null || newHolder === holder ? '' : ` by \`${newHolder}\``;
+  const verdict =
+    unconfirmedBy === undefined
+      ? 'no replica of lockwarden had allowed that write'
+      : `no replica of lockwarden is known to have allowed that write (${unconfirmedBy} did not answer, and might have)`;
+  return `it was ${changes[change]}${taker} while the lease of \`${holder}\` was live, and ${verdict}`;
+}
+
+export const bypassRemedy =
+  'An API server stored the write without an answer from lockwarden. Check that the old holder no longer leads, and that every API server reaches its pods within two seconds. One that does not logs "failed calling webhook".';

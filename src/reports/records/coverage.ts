@@ -1,0 +1,145 @@
+/** Which part of a period a report has seen. Every report about a period carries this value, so that silence never passes for health. Pure. */
+import { span } from '../../core/span.ts';
+import { counted, instant } from '../../text/print/words.ts';
+
+/** Unix milliseconds. */
+export interface Period {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+const causes = {
+  NoRecord: 'no record covers it',
+  ReplicaLost: 'the records of a replica are lost',
+  NotSaved: 'a replica has not saved it, and its log was not read',
+  Overflow: 'there were too many records to keep',
+  Bypassed: 'an API server stored writes that lockwarden had not judged',
+  Unreadable: 'a line of the log may be a refusal, and cannot be read',
+} as const;
+
+export interface CoverageGap extends Period {
+  readonly cause: keyof typeof causes;
+}
+
+/** INVARIANT: `seen` and `gaps` are sorted, do not overlap, and together make up the period. */
+export interface Coverage extends Period {
+  readonly seen: readonly Period[];
+  readonly gaps: readonly CoverageGap[];
+}
+
+/** `seen` may overlap, in any order. `lost` counts as not seen even where `seen` covers it: each replica knows only its own calls. */
+export function coverageOf(
+  asked: Period,
+  seen: readonly Period[],
+  lost: readonly CoverageGap[] = [],
+): Coverage {
+  const unseen: CoverageGap[] = without([asked], seen).map((period) => ({ ...period, cause: 'NoRecord' }));
+  const gaps: CoverageGap[] = [];
+  // A gate tolerates a short time without records, so these two must not be hidden in one.
+  const lostBy = (cause: CoverageGap['cause']) => lost.filter((gap) => gap.cause === cause);
+  const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
+  for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
+    for (const period of without(within(asked, periods), gaps)) gaps.push({ ...period, cause });
+  gaps.sort((a, b) => a.fromMs - b.fromMs);
+  return { fromMs: asked.fromMs, toMs: asked.toMs, seen: without([asked], gaps), gaps };
+}
+
+/** From the first start to the last end; null if there are no periods. A report without `--since` is about this period. */
+export function extentOf(periods: readonly Period[]): Period | null {
+  const all = joined(periods);
+  const [first, last] = [all[0], all.at(-1)];
+  return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
+}
+
+/** Sorts periods, and joins those that overlap or touch. */
+export function joined(periods: readonly Period[]): readonly Period[] {
+  const result: { fromMs: number; toMs: number }[] = [];
+  for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    const last = result.at(-1);
+    if (last !== undefined && fromMs <= last.toMs) last.toMs = Math.max(last.toMs, toMs);
+    else result.push({ fromMs, toMs });
+  }
+  return result;
+}
+
+/** The parts of `periods` that are inside `bounds`. */
+export function within(bounds: Period, periods: readonly Period[]): readonly Period[] {
+  return joined(periods)
+    .map(({ fromMs, toMs }) => ({
+      fromMs: Math.max(fromMs, bounds.fromMs),
+      toMs: Math.min(toMs, bounds.toMs),
+    }))
+    .filter(({ fromMs, toMs }) => fromMs < toMs);
+}
+
+/** The parts of `periods` that none of `holes` covers. */
+export function without(periods: readonly Period[], holes: readonly Period[]): readonly Period[] {
+  return joined(periods).flatMap((period) => {
+    const rest: Period[] = [];
+    let { fromMs } = period;
+    for (const hole of within(period, holes)) {
+      if (fromMs < hole.fromMs) rest.push({ fromMs, toMs: hole.fromMs });
+      fromMs = hole.toMs;
+    }
+    return fromMs < period.toMs ? [...rest, { fromMs, toMs: period.toMs }] : rest;
+  });
+}
+
+export function lengthOf(periods: readonly Period[]): number {
+  return periods.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
+}
+
+/** A gate may pass only if this is true. */
+export function isComplete({ seen, gaps }: Coverage): boolean {
+  return gaps.length === 0 && seen.length > 0;
+}
+
+type Times = Readonly<Record<'from' | 'to', string>>;
+
+/** The key `coverage` of JSON reports. Times are RFC 3339. */
+export interface CoverageData extends Times {
+  readonly complete: boolean;
+  readonly seenMs: number;
+  readonly seen: readonly Times[];
+  readonly gaps: readonly (Times & Pick<Coverage['gaps'][number], 'cause'>)[];
+}
+
+export function coverageData(coverage: Coverage): CoverageData {
+  const times = ({ fromMs, toMs }: Period) => ({
+    from: new Date(fromMs).toISOString(),
+    to: new Date(toMs).toISOString(),
+  });
+  return {
+    ...times(coverage),
+    complete: isComplete(coverage),
+    seenMs: Math.round(lengthOf(coverage.seen)),
+    seen: coverage.seen.map(times),
+    gaps: coverage.gaps.map((gap) => ({ ...times(gap), cause: gap.cause })),
+  };
+}
+
+/** LIMIT: the longest gaps tell the story. JSON has all of them. */
+const gapsShown = 3;
+
+/** One sentence, and an indented line for each of the longest gaps. */
+export function coverageLines(coverage: Coverage): readonly string[] {
+  const { fromMs, toMs, seen, gaps } = coverage;
+  const period = `the ${duration([coverage])} from ${instant(fromMs)} to ${instant(toMs)}`;
+  if (seen.length === 0)
+    return [fromMs < toMs ? `Seen: nothing of ${period}.` : 'Seen: no period, only single records.'];
+  if (gaps.length === 0) return [`Seen: all of ${period}.`];
+  const longest = gaps.toSorted((a, b) => lengthOf([b]) - lengthOf([a])).slice(0, gapsShown);
+  const rest = gaps.filter((gap) => !longest.includes(gap));
+  return [
+    `Seen: ${duration(seen)} of ${period}. Not seen:`,
+    ...gaps
+      .filter((gap) => longest.includes(gap))
+      .map((gap) => `  ${duration([gap])} from ${instant(gap.fromMs)}: ${causes[gap.cause]}`),
+    ...(rest.length === 0 ? [] : [`  ${duration(rest)} in ${counted(rest.length, 'shorter gap')}`]),
+  ];
+}
+
+/** A fraction of a second is rounded up, because `0s` would read as nothing. */
+function duration(periods: readonly Period[]): string {
+  return span(Math.max(1_000, lengthOf(periods)));
+}

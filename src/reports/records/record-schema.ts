@@ -1,0 +1,73 @@
+/**
+ * The schema of a rejection record, as used by the log, Events, the read API and `lockwarden replay`. Keys are stable across versions;
+ * docs/review.md is for people, docs/review-record.schema.json is generated from this file.
+ */
+import { lockKinds } from '../../core/lock.ts';
+import { z } from 'zod';
+import { enforcements, reasons, type Reason } from '../../core/reasons.ts';
+
+/** Version of the record's schema; incremented when a key is removed or changes its meaning, not when one is added. */
+export const recordVersion = 1;
+
+/** LIMIT: names of objects have at most 253 characters; identities are made of them. */
+export const textMaxLength = 256;
+/** LIMIT: as long as the sentence that the client sees. */
+export const detailMaxLength = 1024;
+
+const text = z.string().max(textMaxLength);
+const textOrNull = text.nullable();
+const msOrNull = z.int().min(0).nullable();
+const reason = z.enum(Object.keys(reasons) as Reason[]);
+const instant = z.iso.datetime({ precision: 3 });
+
+/** The record is flat, because log stores index fields. Untrusted text is made printable. Durations are whole milliseconds. */
+export const rejectionRecordSchema = z.strictObject({
+  recordVersion: z.literal(recordVersion).describe('Version of this schema.'),
+  lockKind: z.enum(lockKinds).describe('Kind of the lock object.'),
+  namespace: text.describe('Namespace of the lock object.'),
+  name: text.describe('Name of the lock object.'),
+  lockUid: text.describe('UID of the lock object; empty for a creation.'),
+  operation: z.enum(['CREATE', 'UPDATE', 'DELETE']).describe('Operation of the request.'),
+  transition: text.describe('Type of the requested change to the lock, such as `takeover`.'),
+  enforcement: z
+    .enum(enforcements)
+    .describe('Result: Deny (refused), Warn (allowed with a warning) or Audit (allowed and recorded).'),
+  rule: text.describe('Clause in docs/semantics.md for the most severe violation.'),
+  reason: reason.describe('Reason of the most severe violation.'),
+  alsoViolated: z
+    .array(reason)
+    .max(Object.keys(reasons).length)
+    .describe('Reasons of the other violations of the same write.'),
+  neverRefusedFor: z
+    .array(reason)
+    .max(Object.keys(reasons).length)
+    .optional()
+    .describe(
+      'Reasons that would not refuse this write even if set to Deny, such as a suspicion without proof.',
+    ),
+  policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),
+  detail: z.string().max(detailMaxLength).describe('Message for the client.'),
+  holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),
+  wouldBeHolder: textOrNull.describe('Holder if the write is stored; null if none.'),
+  requester: text.describe('User name of the requester.'),
+  pod: textOrNull.describe('Pod that the requester’s token is bound to; null if none.'),
+  podUid: textOrNull.describe('UID of that pod.'),
+  evidence: z
+    .enum(['observed', 'stamped', 'recorded', 'none'])
+    .describe('Evidence for the time of the last renewal; `none` if there was no lease to enforce.'),
+  elapsedMinMs: msOrNull.describe('Lower bound of the time since the last renewal.'),
+  elapsedMaxMs: msOrNull.describe('Upper bound of the time since the last renewal; null if unbounded.'),
+  leaseDurationMs: msOrNull.describe('Lease duration of the holder.'),
+  remainingMinMs: msOrNull.describe('Lower bound of the remaining lease time.'),
+  remainingMaxMs: msOrNull.describe('Upper bound of the remaining lease time.'),
+  reviewUid: text.describe('UID of the admission review of the first write in this record.'),
+  dryRun: z.boolean().describe('Whether the write was a dry run.'),
+  instance: text.describe('Replica that reviewed the write.'),
+  count: z.int().min(1).describe('Number of writes combined in this record.'),
+  firstSeen: instant.describe(
+    'Review time of the first write, by the API server’s clock if known. It can be about a second early.',
+  ),
+  lastSeen: instant.describe('Review time of the last write.'),
+});
+
+export type RejectionRecord = z.infer<typeof rejectionRecordSchema>;

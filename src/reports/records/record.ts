@@ -1,0 +1,163 @@
+/**
+ * Builds the records of violations and changes of holder for the log, Events and reports. They are flat and have stable keys, because log
+ * stores index fields. Names and identities are untrusted, so they are truncated and made printable.
+ */
+import type { Decision } from '../../core/decision.ts';
+import { isTimed } from '../../core/expiry.ts';
+import type { LockWrite } from '../../core/lock.ts';
+import type { Enforcement } from '../../core/reasons.ts';
+import { detailMaxLength, recordVersion, textMaxLength, type RejectionRecord } from './record-schema.ts';
+import { printable } from '../../text/print/text.ts';
+import { recordOf } from '../../core/stamps.ts';
+
+/** The log message for each enforcement. Messages are constant; the details are in the fields. */
+export const recordMessages: Readonly<Record<Enforcement, string>> = {
+  Deny: 'lock write rejected',
+  Warn: 'lock write warned about',
+  Audit: 'lock write audited',
+};
+
+/** The message of the log line of a write that was refused. */
+export const rejectionMessage = recordMessages.Deny;
+
+/** The message of the log line of a change of holder that was allowed. */
+export const changeMessage = 'lock changed hands';
+
+/** The message of the first log line of a process. */
+export const startMessage = 'health port listening';
+
+export interface Judged {
+  readonly reviewUid: string;
+  readonly instance: string;
+  /** Unix milliseconds. */
+  readonly atMs: number;
+}
+
+/** A change of holder that was allowed. Durations in milliseconds; null if unknown. */
+type ChangeRecord = ReturnType<typeof commonFields> & {
+  /** Null: the lock was released or deleted. */
+  readonly newHolder: string | null;
+  readonly leaseTransitions: number | null;
+  /** The reason given to `lockwarden release`, if that command freed the lock. */
+  readonly releaseReason?: string;
+};
+
+/** The record of the violations that `decision` found in `write`, made from the severest; null if it found none. */
+export function rejectionRecord(
+  write: LockWrite,
+  decision: Decision,
+  judged: Judged,
+): RejectionRecord | null {
+  const [first, ...others] = decision.violations;
+  if (first === undefined) return null;
+  const at = new Date(judged.atMs).toISOString();
+  return {
+    recordVersion,
+    ...commonFields(write, decision, judged),
+    // Empty for a creation, because the API server generates a new uid for each attempt.
+    lockUid: short(write.before?.uid ?? ''),
+    enforcement: first.enforcement,
+    wouldBeHolder: shortOrNull(recordOf(write.after)?.holder),
+    podUid: shortOrNull(write.requester.pod?.uid),
+    rule: first.clause,
+    reason: first.reason,
+    alsoViolated: others.map(({ reason }) => reason),
+    ...neverRefusedFor(decision),
+    policy: short(decision.policy),
+    detail: printable(first.message, detailMaxLength),
+    ...remainingOf(decision),
+    dryRun: write.dryRun,
+    count: 1,
+    firstSeen: at,
+    lastSeen: at,
+  };
+}
+
+/** The record of a change of holder; null if the holder stays, or the write was refused or a dry run. */
+export function changeRecord(write: LockWrite, decision: Decision, judged: Judged): ChangeRecord | null {
+  if (decision.outcome === 'Deny' || write.dryRun) return null;
+  const next = recordOf(write.after);
+  const holder = recordOf(write.before)?.holder ?? null;
+  const newHolder = next?.holder ?? null;
+  if (holder === newHolder) return null;
+  return {
+    ...commonFields(write, decision, judged),
+    holder: shortOrNull(holder),
+    newHolder: shortOrNull(newHolder),
+    leaseTransitions: next?.transitions ?? null,
+    ...(write.releaseReason !== undefined && {
+      releaseReason: printable(write.releaseReason, detailMaxLength),
+    }),
+  };
+}
+
+type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
+
+/**
+ * Merges the counts and times of two similar records. Other fields come from `known`. Either may be older, as in the logs of several API
+ * servers. Timestamps have a fixed format, so they can be compared as text.
+ */
+export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
+  return {
+    ...known,
+    count: known.count + more.count,
+    firstSeen: known.firstSeen < more.firstSeen ? known.firstSeen : more.firstSeen,
+    lastSeen: known.lastSeen > more.lastSeen ? known.lastSeen : more.lastSeen,
+  };
+}
+
+function commonFields(write: LockWrite, decision: Decision, { reviewUid, instance }: Judged) {
+  const { lock, before, after, requester, operation } = write;
+  return {
+    lockKind: lock.kind,
+    namespace: short(lock.namespace),
+    name: short(lock.name),
+    lockUid: short(before?.uid ?? after?.uid ?? ''),
+    operation,
+    transition: decision.transition,
+    holder: shortOrNull('holder' in decision.expiry ? decision.expiry.holder : recordOf(before)?.holder),
+    requester: short(requester.username),
+    pod: shortOrNull(requester.pod?.name),
+    ...elapsedOf(decision),
+    reviewUid: short(reviewUid),
+    instance: short(instance),
+  };
+}
+
+/** An audit-only record does not show by itself whether enforcing would refuse the write. */
+function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'neverRefusedFor'> {
+  const proven = violations.filter(({ isCapped }) => isCapped !== true).map(({ reason }) => reason);
+  const others = new Set(violations.map(({ reason }) => reason).filter((reason) => !proven.includes(reason)));
+  return others.size === 0 ? {} : { neverRefusedFor: [...others] };
+}
+
+type ElapsedFields = Pick<RejectionRecord, 'evidence' | 'elapsedMinMs' | 'elapsedMaxMs' | 'leaseDurationMs'>;
+
+function elapsedOf({ expiry }: Decision): ElapsedFields {
+  if (!isTimed(expiry))
+    return { evidence: 'none', elapsedMinMs: null, elapsedMaxMs: null, leaseDurationMs: null };
+  const { ageMs, leaseDurationMs, source } = expiry;
+  return {
+    evidence: source,
+    elapsedMinMs: Math.round(ageMs.min),
+    elapsedMaxMs: Number.isFinite(ageMs.max) ? Math.round(ageMs.max) : null,
+    leaseDurationMs: Math.round(leaseDurationMs),
+  };
+}
+
+function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinMs' | 'remainingMaxMs'> {
+  if (!isTimed(expiry)) return { remainingMinMs: null, remainingMaxMs: null };
+  const { ageMs, leaseDurationMs } = expiry;
+  return {
+    remainingMinMs: Math.round(Math.max(0, leaseDurationMs - ageMs.max)),
+    remainingMaxMs: Math.round(Math.max(0, leaseDurationMs - ageMs.min)),
+  };
+}
+
+function short(text: string): string {
+  return printable(text, textMaxLength);
+}
+
+function shortOrNull(text: string | null = null): string | null {
+  return text === null ? null : short(text);
+}

@@ -1,0 +1,145 @@
+/** Sorts more lines than fit into memory: a merge sort with compressed runs in one temporary file. */
+import { randomUUID } from 'node:crypto';
+import { open, unlink, type FileHandle } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
+import { LockwardenError, messageOf } from '../../runtime/errors.ts';
+
+/** LIMIT: a log with up to 5,000 writes to locks never touches the disk. */
+const runLengthDefault = 16 * 2 ** 20;
+/**
+ * LIMIT: the merge holds one block of each run that overlaps the current line. These are a few for a log that is sorted, reversed or
+ * joined from sorted parts. Only for shuffled lines are they all runs, which is a 256th of the input.
+ */
+const blocksPerRun = 256;
+
+/** Sorted lines in the file. Each block starts with its length. */
+interface Run {
+  readonly first: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** Yields the lines in ascending order, in batches. They must not contain line feeds. @throws LockwardenError `StorageFailed` */
+export async function* sortLines(
+  batches: AsyncIterable<readonly string[]>,
+  runLength = runLengthDefault,
+): AsyncGenerator<readonly string[], void, void> {
+  const file = new RunFile(runLength / blocksPerRun);
+  let [lines, length] = [[] as string[], 0];
+  try {
+    for await (const batch of batches) {
+      for (const line of batch) {
+        lines.push(line);
+        length += line.length;
+      }
+      if (length < runLength) continue;
+      await file.write(lines.sort());
+      [lines, length] = [[], 0];
+    }
+    if (file.runs.length === 0) yield lines.sort();
+    else {
+      await file.write(lines.splice(0).sort());
+      yield* merge(file);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
+async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, void> {
+  // `lines` is the unread part of a run's current block, in descending order. `line` does not sort after any unread line of the run.
+  const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
+  // Descending, so that the next line is in the last entry, which is usually put back there.
+  heads.sort((a, b) => (a.line < b.line ? 1 : -1));
+  const merged: string[] = [];
+  for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+    const taken = head.lines.pop();
+    if (taken !== undefined) merged.push(taken);
+    if (head.lines.length === 0) {
+      yield merged.splice(0);
+      head.lines = (await head.blocks.next()).value?.reverse() ?? [];
+    }
+    const next = head.lines.at(-1);
+    if (next === undefined) continue;
+    head.line = next;
+    heads.splice(heads.findLastIndex(({ line }) => line >= next) + 1, 0, head);
+  }
+}
+
+const fastest = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const headerBytes = 4;
+/** LIMIT: enough to order the runs. A prefix never sorts after its line. */
+const firstMax = 128;
+
+class RunFile {
+  readonly runs: Run[] = [];
+  readonly #blockLength: number;
+  #handle: FileHandle | null = null;
+
+  constructor(blockLength: number) {
+    this.#blockLength = Math.ceil(blockLength);
+  }
+
+  async write(sorted: readonly string[]): Promise<void> {
+    if (sorted[0] === undefined) return;
+    const parts: Buffer[] = [];
+    let [from, length] = [0, 0];
+    for (const [index, line] of sorted.entries()) {
+      length += line.length;
+      if (length < this.#blockLength && index < sorted.length - 1) continue;
+      const block = zstdCompressSync(sorted.slice(from, index + 1).join('\n'), fastest);
+      const header = Buffer.alloc(headerBytes);
+      header.writeUInt32BE(block.length);
+      parts.push(header, block);
+      [from, length] = [index + 1, 0];
+    }
+    const bytes = Buffer.concat(parts);
+    await this.#use((handle) => handle.appendFile(bytes));
+    const start = this.runs.at(-1)?.end ?? 0;
+    // A slice would keep the whole line alive, so the prefix is copied.
+    this.runs.push({
+      first: structuredClone(sorted[0].slice(0, firstMax)),
+      start,
+      end: start + bytes.length,
+    });
+  }
+
+  async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
+    let length = (await this.#bytesAt(start, headerBytes)).readUInt32BE();
+    for (let position = start + headerBytes; position < end;) {
+      // One read gets a block and the length of the next.
+      const bytes = await this.#bytesAt(position, length + headerBytes);
+      const block = bytes.subarray(0, length);
+      position += bytes.length;
+      length = bytes.readUInt32BE(length);
+      yield zstdDecompressSync(block, { chunkSize: 2 * this.#blockLength + 64 })
+        .toString()
+        .split('\n');
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#handle?.close();
+  }
+
+  async #bytesAt(position: number, length: number): Promise<Buffer> {
+    return (await this.#use((handle) => handle.read(Buffer.alloc(length), 0, length, position))).buffer;
+  }
+
+  async #use<Result>(action: (handle: FileHandle) => Promise<Result>): Promise<Result> {
+    try {
+      if (this.#handle === null) {
+        const path = join(tmpdir(), `lockwarden-${randomUUID()}`);
+        this.#handle = await open(path, 'ax+', 0o600);
+        // Without a name, the file disappears with the process, however that ends.
+        await unlink(path);
+      }
+      return await action(this.#handle);
+    } catch (cause) {
+      const message = `the log is too large to sort in memory, and \`${tmpdir()}\` cannot be used (${messageOf(cause)}); set TMPDIR to a folder with free space`;
+      throw new LockwardenError('StorageFailed', message, { cause });
+    }
+  }
+}

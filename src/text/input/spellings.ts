@@ -1,0 +1,52 @@
+/** Numbers and times as log shippers, databases and cloud consoles write them. */
+import { instantOf } from '../../core/locks/recorded-time.ts';
+
+/** A number, also if it is written as text. Null for anything else. */
+export function numberOf(value: unknown): number | null {
+  const number = typeof value === 'string' && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
+  return typeof number === 'number' && Number.isFinite(number) ? number : null;
+}
+
+export interface Time {
+  /** As the API server writes it: in UTC, with six digits. Such texts sort by time. */
+  readonly text: string;
+  /** Whether it had no offset, and was taken as UTC. */
+  readonly isAssumed: boolean;
+}
+
+const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/;
+const yearFirst =
+  /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(?:(Z|UTC|GMT)|(?:UTC|GMT)?([+-]\d\d):?(\d\d)?(?: [A-Z]{2,5})?)?$/i;
+/** The Azure portal in American English. Other dates with slashes are ambiguous, and are not read. */
+const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
+
+/** Reads a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
+export function timeOf(value: unknown): Time | null {
+  if (typeof value !== 'string' && typeof value !== 'number') return null;
+  const text = String(value).trim();
+  if (microTime.test(text)) return instantOf(text) === null ? null : { text, isAssumed: false };
+  const match = yearFirst.exec(fromAmerican(text));
+  if (match === null) return fromUnix(text);
+  const [, year = '', month = '', day = '', time = '', fraction = '', utc, hours, minutes = '00'] = match;
+  const ms = instantOf(`${year}-${month}-${day}T${time}${hours ?? '+00'}:${minutes}`);
+  return ms === null ? null : { text: textOf(ms, fraction), isAssumed: (utc ?? hours) === undefined };
+}
+
+function fromAmerican(text: string): string {
+  const [, month = '', day = '', year, hour, rest = '', half] = american.exec(text) ?? [];
+  if (year === undefined) return text;
+  const hours = String((Number(hour) % 12) + (half === 'P' ? 12 : 0));
+  return `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}T${hours.padStart(2, '0')}${rest}`;
+}
+
+/** From 2001 to 2286, the seconds have ten digits. So the unit follows from the length. */
+function fromUnix(text: string): Time | null {
+  const [, seconds, smaller = '', fraction = ''] =
+    /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/.exec(text) ?? [];
+  if (seconds === undefined) return null;
+  return { text: textOf(Number(seconds) * 1_000, smaller + fraction), isAssumed: false };
+}
+
+function textOf(wholeSecondsMs: number, fraction: string): string {
+  return `${new Date(wholeSecondsMs).toISOString().slice(0, -5)}.${fraction.padEnd(6, '0').slice(0, 6)}Z`;
+}

@@ -1,0 +1,116 @@
+/** Parses YAML (and thus JSON) with source positions, so that errors have line numbers. */
+import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
+import type { Document } from 'yaml';
+import { messageOf } from '../../runtime/errors.ts';
+import { spaceFaults } from './odd-spaces.ts';
+import { YamlValues, type Dialect } from './yaml-values.ts';
+
+/** A position in a file. Lines and columns start at 1. */
+export interface Place {
+  readonly line: number;
+  readonly column: number;
+}
+
+/** An error in a file. The message is a lower-case clause. */
+export interface Fault extends Place {
+  readonly message: string;
+}
+
+/** Keys and indices from the root. */
+export type Path = readonly PropertyKey[];
+
+/** An error at a path. The message is a lower-case clause. */
+export interface PathFault {
+  readonly path: Path;
+  readonly message: string;
+}
+
+/** One document of a file. */
+export interface YamlDocument {
+  readonly value: unknown;
+  /** The position of a path's key or list item. For a missing path, the position of its nearest existing parent. */
+  readonly placeOf: (path: Path) => Place;
+}
+
+/** LIMIT: many errors usually have one cause, and the first few show it. */
+export const faultsMax = 20;
+
+/** `uniqueKeys` is off because the library's check is quadratic: it takes minutes for a megabyte of keys. */
+const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
+
+/** Reads all non-empty documents of a file. Never throws: any text gives documents or faults. */
+export function readYaml(
+  text: string,
+  dialect: Dialect = 'yaml-1.2',
+): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly Fault[] } {
+  const lines = new LineCounter();
+  lines.lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)];
+  const faults: Fault[] = [];
+  const documents: YamlDocument[] = [];
+  const values = new YamlValues(dialect);
+  try {
+    for (const { start, part } of partsOf(text)) {
+      const place = (offset: number): Place => placeAt(lines, start + offset);
+      const parsed: readonly Document[] = parseAllDocuments(part, options);
+      const spaces = spaceFaults(part, parsed);
+      for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
+      // The parser's own errors would only be consequences of these.
+      if (spaces.length > 0) continue;
+      for (const document of parsed) {
+        for (const { pos, message } of document.errors)
+          faults.push({ ...place(pos[0]), message: asClause(message) });
+        const { value, errors } = values.convert(document.contents);
+        for (const [node, message] of errors) faults.push({ ...place(offsetOf(node)), message });
+        if (value !== null)
+          documents.push({ value, placeOf: (path) => place(offsetAt(document, path, values)) });
+      }
+    }
+  } catch (error) {
+    faults.push({ line: 1, column: 1, message: asClause(messageOf(error)) });
+  }
+  return faults.length > 0 ? { faults: faults.slice(0, faultsMax) } : { documents };
+}
+
+/** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is one part. */
+function partsOf(text: string): readonly { readonly start: number; readonly part: string }[] {
+  const starts = [0];
+  if (/^\s*\{/.test(text)) {
+    for (const { 0: found, index } of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|\}\s*(?=\{)/g))
+      if (found.startsWith('}')) starts.push(index + found.length);
+  }
+  return starts.map((start, index) => ({ start, part: text.slice(start, starts[index + 1]) }));
+}
+
+function offsetAt(document: Document, path: Path, { targets }: YamlValues): number {
+  let node: unknown = document.contents;
+  let offset = offsetOf(node);
+  for (const step of path) {
+    const child = childOf(isAlias(node) ? targets.get(node) : node, step);
+    if (child === undefined) break;
+    offset = offsetOf(child.key);
+    node = child.value;
+  }
+  return offset;
+}
+
+/** A list item is its own key. */
+function childOf(node: unknown, step: PropertyKey): { key: unknown; value: unknown } | undefined {
+  if (isMap(node)) return node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
+  const item = isSeq(node) && typeof step === 'number' ? node.items[step] : undefined;
+  return item === undefined ? undefined : { key: item, value: item };
+}
+
+function offsetOf(node: unknown): number {
+  return isNode(node) ? (node.range?.[0] ?? 0) : 0;
+}
+
+function placeAt(lineCounter: LineCounter, offset: number): Place {
+  const { line, col } = lineCounter.linePos(offset);
+  return { line: Math.max(1, line), column: Math.max(1, col) };
+}
+
+/** The first line of a library's message, beginning in lower case. */
+export function asClause(message: string): string {
+  const first = message.split('\n')[0] ?? message;
+  return `${first.charAt(0).toLowerCase()}${first.slice(1)}`;
+}

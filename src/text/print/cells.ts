@@ -1,0 +1,31 @@
+/** Cells of tables. */
+import { seconds } from '../../core/message.ts';
+import { hostOf } from '../../core/pod-names.ts';
+import type { Interval } from '../../core/time.ts';
+
+/** LIMIT: the maximum width of a column. */
+export const cellMax = 60;
+export const nothing = '-';
+
+/** For narrow tables. A host name says more than the UUID after it. */
+export function holderCell(holder: string): string {
+  return hostOf(holder) ?? holder;
+}
+
+/** `1.5s`. */
+export function durationCell(ms: number | null): string {
+  return ms === null ? nothing : seconds(ms).replace(' ', '');
+}
+
+/** LIMIT: a smaller offset could be request latency. */
+const inStepMs = 100;
+
+/** Formats a clock offset, such as `+3.2s ±0.5s`. Positive means ahead of the API server. */
+export function clockCell(bounds: Interval | null): string {
+  if (bounds === null) return nothing;
+  if (bounds.min <= inStepMs && bounds.max >= -inStepMs) return 'in step';
+  const middle = (bounds.min + bounds.max) / 2;
+  const sign = middle < 0 ? '-' : '+';
+  const half = Math.round((bounds.max - bounds.min) / 200) / 10;
+  return `${sign}${durationCell(Math.abs(middle))} ±${half}s`;
+}
