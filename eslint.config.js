@@ -16,7 +16,7 @@ export default tseslint.config(
       '.stryker-tmp',
       'node_modules',
       'test/fixtures',
-      'test/client-go',
+      'test/programs/client-go',
     ],
   },
   {

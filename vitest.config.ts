@@ -7,7 +7,7 @@ import { mayShareProcess, unitTests } from './tools/test/selection.ts';
 // nothing beside it, because it counts calls that must be answered within two seconds while several replicas run.
 // tools/test/selection.ts says which files `npm test` runs.
 const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
-  (name) => `test/conformance/${name}.test.ts`,
+  (name) => `test/integration/${name}.test.ts`,
 );
 
 // In `npm test`, most unit tests form a fourth project that imports the source once for each core, and not once for each file.
@@ -30,14 +30,14 @@ export default defineConfig({
           ...unit,
           name: 'unit',
           include: ['test/**/*.test.ts'],
-          exclude: ['test/conformance/**', 'test/packed/**', 'test/kind/**', ...shared],
+          exclude: ['test/integration/**', 'test/packed/**', 'test/kind/**', ...shared],
         },
       },
       { test: { ...unit, name: 'shared', include: shared, isolate: false } },
       {
         test: {
           name: 'integration',
-          include: ['test/conformance/**/*.test.ts', 'test/packed/**/*.test.ts'],
+          include: ['test/integration/**/*.test.ts', 'test/packed/**/*.test.ts'],
           exclude: alone,
           globalSetup: ['test/support/integration-setup.ts'],
           // LIMIT: the demonstration takes 40 s, and up to 100 s on a machine that is busy ten times over.

@@ -4,8 +4,8 @@ import { defineConfig } from 'vitest/config';
 // thousands of cases would run for every mutant, and a mutant that only they kill shows a gap in the named tests.
 export default defineConfig({
   test: {
-    include: ['test/semantics/**/*.test.ts', 'test/core/**/*.test.ts', 'test/bypass/**/*.test.ts'],
-    exclude: ['test/core/*properties.test.ts'],
+    include: ['test/unit/core/{,semantics/,thefts/}*.test.ts'],
+    exclude: ['test/unit/core/*properties.test.ts'],
     // The core has no state, and starting a worker for each file takes longer than the tests.
     isolate: false,
   },

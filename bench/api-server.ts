@@ -24,8 +24,8 @@ import { parseArgs } from 'node:util';
 
 import { stampEntriesMax } from '../src/core/lock.ts';
 import { objectAt, type JsonObject } from '../src/core/locks/json.ts';
-import type { ServeProcess } from '../test/conformance/support/serve-process.ts';
-import { microTime, Namespace, withRecord, type Plural } from '../test/api-server/support/cluster.ts';
+import type { ServeProcess } from '../test/integration/support/serve-process.ts';
+import { microTime, Namespace, withRecord, type Plural } from '../test/unit/api-server/support/cluster.ts';
 import { callsBetween, callCounts, type CallCounts } from './support/call-counts.ts';
 import { median, quantile } from './support/statistics.ts';
 import { enforceByHand, untilEnforcedByHand } from './support/hand-written.ts';

@@ -8,8 +8,8 @@ import { parseArgs } from 'node:util';
 
 import { createKubeClient } from '../src/api-server/client.ts';
 import { fenceObjects, policyNameOf } from '../src/enforcement/fence/objects.ts';
-import { Namespace } from '../test/api-server/support/cluster.ts';
-import { createFencedTeam, install, podNames } from '../test/conformance/support/fenced-team.ts';
+import { Namespace } from '../test/unit/api-server/support/cluster.ts';
+import { createFencedTeam, install, podNames } from '../test/integration/support/fenced-team.ts';
 import { allRights, createTestNamespace } from '../test/support/identities.ts';
 import { startPlane } from './support/control-plane.ts';
 import { startControllerRuntime } from './support/peer.ts';

@@ -17,7 +17,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
 import { buildProgram } from '../tools/image/program.ts';
-import { root } from '../test/style/tree.ts';
+import { root } from '../test/project/style/tree.ts';
 import { program } from './support/replica.ts';
 import { writeResult } from './support/result.ts';
 import { drawChart, type Series } from './support/scale/chart.ts';

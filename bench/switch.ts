@@ -21,9 +21,9 @@ import {
   installSwitch,
   ownNamespace,
   scopeOfTenants,
-} from '../test/conformance/support/switch.ts';
+} from '../test/integration/support/switch.ts';
 import { standInObjects } from '../src/enforcement/stand-in/policies.ts';
-import { failureOf, microTime, Namespace, withSpec } from '../test/api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../test/unit/api-server/support/cluster.ts';
 import { startPlane } from './support/control-plane.ts';
 import { auditOnly, untilSwitchSkips } from './support/audit-only.ts';
 import { median } from './support/statistics.ts';

@@ -11,7 +11,7 @@ import { PolicyStore } from '../../src/policy/store.ts';
 import { createLogging } from '../../src/reports/records/logger.ts';
 import { createMetrics } from '../../src/replica/metrics/metrics.ts';
 import { createContext } from '../../src/replica/serve/context.ts';
-import { testConfig } from '../../test/serve/context.ts';
+import { testConfig } from '../../test/unit/replica/serve/context.ts';
 import { allowed } from '../../src/enforcement/judge/response.ts';
 import { toLockWrite } from '../../src/core/locks/write.ts';
 import { createHttpsListener, type WebhookListener } from '../../src/replica/serve/platform.ts';

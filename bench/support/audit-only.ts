@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { until } from '../../src/api-server/until.ts';
 import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
-import { failureOf } from '../../test/api-server/support/cluster.ts';
+import { failureOf } from '../../test/unit/api-server/support/cluster.ts';
 
 const binding = `/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings/${standInNames.locks}`;
 const { signal } = new AbortController();

@@ -1,6 +1,6 @@
 /** AdmissionReviews as API servers send them, with realistic sizes. */
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { leaderAnnotation, microTime } from '../../test/api-server/support/cluster.ts';
+import { leaderAnnotation, microTime } from '../../test/unit/api-server/support/cluster.ts';
 
 /** A review, and the decision that lockwarden must make. */
 export interface Body {

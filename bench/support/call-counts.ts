@@ -1,5 +1,5 @@
 /** Reads from the metrics how often each webhook was called, to verify that a benchmark measured what it should. */
-import type { ServeProcess } from '../../test/conformance/support/serve-process.ts';
+import type { ServeProcess } from '../../test/integration/support/serve-process.ts';
 import { conditionalEntryName, leasesEntryName as leases, peerEntryName } from './registration.ts';
 import type { Plane } from './planes.ts';
 

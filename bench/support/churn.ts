@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { failureOf, withSpec } from '../../test/api-server/support/cluster.ts';
-import { createCandidate, type Candidate } from '../../test/conformance/support/candidate.ts';
+import { failureOf, withSpec } from '../../test/unit/api-server/support/cluster.ts';
+import { createCandidate, type Candidate } from '../../test/integration/support/candidate.ts';
 import type { TestNamespace } from '../../test/support/identities.ts';
 
 /** LIMIT: about 1,000 locks and 2,000 pods an hour, with five requests a second. */

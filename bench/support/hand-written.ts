@@ -5,7 +5,7 @@
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { any, literal } from '../../src/enforcement/cel/cel.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { leaderAnnotation, withRecord, type Namespace } from '../../test/api-server/support/cluster.ts';
+import { leaderAnnotation, withRecord, type Namespace } from '../../test/unit/api-server/support/cluster.ts';
 import { enforceIn } from './policy.ts';
 import { untilRefused } from './refusal.ts';
 import { recordOf } from './writes.ts';

@@ -1,5 +1,5 @@
 /** The operations of bench/api-server.ts, with the webhook calls that each must cause. */
-import type { Namespace } from '../../test/api-server/support/cluster.ts';
+import type { Namespace } from '../../test/unit/api-server/support/cluster.ts';
 import type { CallCounts } from './call-counts.ts';
 import { configMapWrites, leaseRenewals, leaseTakeovers, recordRenewals, type Write } from './writes.ts';
 

@@ -13,8 +13,8 @@ import {
   failure,
   kubeconfigText,
   startFakeApiServer,
-} from '../../test/api-server/support/fake-api-server.ts';
-import type { Asked, FakeApiServer } from '../../test/api-server/support/fake-api-server.ts';
+} from '../../test/unit/api-server/support/fake-api-server.ts';
+import type { Asked, FakeApiServer } from '../../test/unit/api-server/support/fake-api-server.ts';
 import { bodies } from './bodies.ts';
 import { ensureNpmProgram } from './npm-program.ts';
 import { peerFile, startPeer, type Peer, type Endpoint } from './peer.ts';

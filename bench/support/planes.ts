@@ -1,15 +1,15 @@
 /** Embedded control planes for benchmarks, with and without lockwarden. */
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { type KubeClient } from '../../src/api-server/client.ts';
-import { Applier, objectsOf } from '../../test/conformance/support/manifests.ts';
+import { Applier, objectsOf } from '../../test/integration/support/manifests.ts';
 import {
   startServe,
   sumOf,
   untilCalled,
   type ServeProcess,
-} from '../../test/conformance/support/serve-process.ts';
-import { ownNamespace } from '../../test/conformance/support/switch.ts';
-import { Namespace, textOf } from '../../test/api-server/support/cluster.ts';
+} from '../../test/integration/support/serve-process.ts';
+import { ownNamespace } from '../../test/integration/support/switch.ts';
+import { Namespace, textOf } from '../../test/unit/api-server/support/cluster.ts';
 import { startPlane, type ConnectedPlane } from './control-plane.ts';
 import { auditOnly, untilSwitchSkips } from './audit-only.ts';
 import { apiServerAt } from './processes.ts';

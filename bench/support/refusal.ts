@@ -2,7 +2,7 @@
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { until } from '../../src/api-server/until.ts';
-import { failureOf, type Namespace, type Plural } from '../../test/api-server/support/cluster.ts';
+import { failureOf, type Namespace, type Plural } from '../../test/unit/api-server/support/cluster.ts';
 
 /** A held lock, and a write to it that must be refused. */
 export interface Violation {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { microTime, withSpec, type Namespace } from '../../test/api-server/support/cluster.ts';
+import { microTime, withSpec, type Namespace } from '../../test/unit/api-server/support/cluster.ts';
 import { StoredObject, recordOf } from './writes.ts';
 
 /** Writes that are sent at a fixed rate, without waiting for earlier answers. */

@@ -8,7 +8,7 @@ import {
   withSpec,
   type Namespace,
   type Plural,
-} from '../../test/api-server/support/cluster.ts';
+} from '../../test/unit/api-server/support/cluster.ts';
 
 /** Resolves to the latency in milliseconds. @throws KubeError if the write is refused */
 export type Write = () => Promise<number>;

@@ -17,7 +17,7 @@ const nameMax = 260;
 
 /**
  * Every user may read `/api`, and it does not involve etcd.
- * SOURCE: test/conformance/api-servers.test.ts shows that each API server names itself there.
+ * SOURCE: test/integration/api-servers.test.ts shows that each API server names itself there.
  *
  * @throws KubeError
  */

@@ -3,7 +3,7 @@
  *
  * The code is pure and never throws: no clock, no I/O, no state. State changes are returned as an `effect`, and lookups as a `question`.
  * The same input always gives the same decision, so any decision can be replayed.
- * The specification is docs/semantics.md; test/semantics has a test for each of its clauses.
+ * The specification is docs/semantics.md; test/unit/core/semantics has a test for each of its clauses.
  */
 import { tracesOf } from './admitted.ts';
 import { awaitsProcess, contextOf, isPermitted, isSuspicious, type Context } from './context.ts';

@@ -1,6 +1,6 @@
 /**
  * The programs that break the rules of leases by design. Each is recognised by names alone, never by anything that a writer can put into a
- * lock. A `*` at the end of a name stands for any text. test/bypass/known-programs.test.ts checks each entry.
+ * lock. A `*` at the end of a name stands for any text. test/unit/core/thefts/known-programs.test.ts checks each entry.
  */
 
 interface Program {

@@ -1,7 +1,7 @@
 /**
  * Classifies the API server's response to a canary attempt, and suggests a remedy. Pure.
  *
- * SOURCE: test/conformance/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
+ * SOURCE: test/integration/canary.test.ts gets most of these messages from an API server. Those that need a cluster network come from
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
 import { KubeError } from '../api-server/errors.ts';

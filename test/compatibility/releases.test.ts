@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
 import { publicInterface, type PublicInterface } from '../../tools/interface/list.ts';
-import { files, read } from '../style/tree.ts';
+import { files, read } from '../project/style/tree.ts';
 
 const present = await publicInterface();
 const lists = files('test/compatibility/releases/*.json').map(

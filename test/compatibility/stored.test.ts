@@ -21,7 +21,7 @@ import { parsePolicy } from '../../src/policy/policy.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { readReplicas } from '../../src/stored/presence.ts';
 import { parseSummary } from '../../src/stored/summary.ts';
-import { files, read } from '../style/tree.ts';
+import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
 
 /** Rotations were recorded within minutes of this. */

@@ -8,8 +8,8 @@ import type { Cause } from '../../src/reports/diagnosis/evidence.ts';
 import type { Incident } from '../../src/reports/diagnosis/incident.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { resultOf } from '../cli/support/io.ts';
-import { Applier } from '../conformance/support/manifests.ts';
+import { resultOf } from '../unit/commands/cli/support/io.ts';
+import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 

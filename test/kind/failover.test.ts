@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { writeResult } from '../../bench/support/result.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { Applier } from '../conformance/support/manifests.ts';
+import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates } from './support/electors.ts';
 

@@ -10,7 +10,7 @@ import { collectionOf, nameOf } from '../../src/enforcement/cel/admission-paths.
 import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { Applier } from '../conformance/support/manifests.ts';
+import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 

@@ -5,12 +5,12 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
-import { failureOf, microTime, Namespace } from '../api-server/support/cluster.ts';
+import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
 import { root } from '../../tools/kind/engine.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
-import { ClusterAuthority } from '../conformance/support/authority.ts';
-import { Applier } from '../conformance/support/manifests.ts';
-import { runLockwarden, untilCalled } from '../conformance/support/serve-process.ts';
+import { ClusterAuthority } from '../integration/support/authority.ts';
+import { Applier } from '../integration/support/manifests.ts';
+import { runLockwarden, untilCalled } from '../integration/support/serve-process.ts';
 import { KindCluster, ownNamespace, replicaSelector } from './support/cluster.ts';
 import { EarlyLeaders } from './support/early-leaders.ts';
 import { exerciseFloor } from './support/floor-example.ts';
@@ -206,7 +206,7 @@ describe('an installation', () => {
     expect(await refused()).toBe(0);
   });
 
-  // test/conformance/suites.test.ts runs all suites against an API server.
+  // test/integration/suites.test.ts runs all suites against an API server.
   test('passes a suite of the bundled policies', { timeout: 900_000 }, async () => {
     const { kubeconfig } = cluster.state;
     const ran = await runLockwarden([

@@ -6,8 +6,8 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
 import { at, listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
-import { resultOf } from '../cli/support/io.ts';
-import { Applier } from '../conformance/support/manifests.ts';
+import { resultOf } from '../unit/commands/cli/support/io.ts';
+import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 

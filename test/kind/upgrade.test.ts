@@ -10,15 +10,15 @@ import { root, run } from '../../tools/kind/engine.ts';
 import { images } from '../../tools/kind/images.ts';
 import { findKind } from '../../tools/kind/kind-program.ts';
 import { stateFolder } from '../../tools/kind/state.ts';
-import { Applier } from '../conformance/support/manifests.ts';
-import { runLockwarden } from '../conformance/support/serve-process.ts';
+import { Applier } from '../integration/support/manifests.ts';
+import { runLockwarden } from '../integration/support/serve-process.ts';
 import { buildRelease, lastRelease } from '../support/releases.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { underLoad } from './support/under-load.ts';
 
-/** It takes ten minutes, so it is a trial that CI leaves out. test/conformance/upgrade.test.ts covers the replicas. */
+/** It takes ten minutes, so it is a trial that CI leaves out. test/integration/upgrade.test.ts covers the replicas. */
 const isAsked = process.env['LOCKWARDEN_UPGRADE'] === '1';
 const timeout = 1_200_000;
 const [namespace, lock] = ['upgrade', 'orders'];

@@ -11,8 +11,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 import { isObject } from '../../src/core/locks/json.ts';
 import { bundle } from '../../tools/image/bundle.ts';
-import { eventOf, linesOf, withTheft } from '../history/support/audit-events.ts';
-import { root } from '../style/tree.ts';
+import { eventOf, linesOf, withTheft } from '../unit/commands/history/support/audit-events.ts';
+import { root } from '../project/style/tree.ts';
 import { buildRelease, isInHistory, lastRelease, type BuiltRelease } from '../support/releases.ts';
 import { run } from './support.ts';
 

@@ -13,7 +13,7 @@ import { createKubeClient } from '../../src/api-server/client.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
-import { root } from '../style/tree.ts';
+import { root } from '../project/style/tree.ts';
 import { run, type ExitResult } from './support.ts';
 
 let folder: string;

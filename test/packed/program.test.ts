@@ -15,9 +15,9 @@ import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { buildProgram } from '../../tools/image/program.ts';
-import { createOwnNamespace } from '../conformance/support/replica-set.ts';
-import { onAnyPort } from '../conformance/support/serve-process.ts';
-import { read, root } from '../style/tree.ts';
+import { createOwnNamespace } from '../integration/support/replica-set.ts';
+import { onAnyPort } from '../integration/support/serve-process.ts';
+import { read, root } from '../project/style/tree.ts';
 import { run, type ExitResult } from './support.ts';
 
 let folder: string;

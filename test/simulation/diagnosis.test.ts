@@ -4,7 +4,7 @@ import { describeLock } from '../../src/core/lock.ts';
 import type { Cause } from '../../src/reports/diagnosis/evidence.ts';
 import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
 import type { Incident } from '../../src/reports/diagnosis/incident.ts';
-import { scoreOf } from '../diagnosis/recording/score.ts';
+import { scoreOf } from '../unit/reports/diagnosis/recording/score.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause, type FaultName } from './faults.ts';
 import type { Pod } from './pod.ts';

@@ -1,6 +1,6 @@
 /** The checks excuse only what the manual tells its readers. */
 import { expect, test } from 'vitest';
-import { files, read } from '../style/tree.ts';
+import { files, read } from '../project/style/tree.ts';
 import { exceptions } from './excuses.ts';
 
 /** The text from the heading with this anchor to the next heading. Empty if there is none. */

@@ -1,4 +1,4 @@
-/** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/bypass. */
+/** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/unit/core/thefts. */
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { secondTime } from '../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';

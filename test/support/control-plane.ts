@@ -14,7 +14,7 @@ export interface IntegrationEnvironment {
 }
 
 /** The Go module of client-go's elector. */
-export const clientGo = fileURLToPath(new URL('../client-go', import.meta.url));
+export const clientGo = fileURLToPath(new URL('../programs/client-go', import.meta.url));
 
 /** Obtains missing binaries, with progress on standard error, and starts the control plane. */
 export async function startIntegration(): Promise<IntegrationEnvironment> {

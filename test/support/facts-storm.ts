@@ -7,7 +7,7 @@ import type { Registry } from 'prom-client';
 import type { LockRef } from '../../src/core/lock.ts';
 import { SharedFacts } from '../../src/replica/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { testContext, untilListed } from '../serve/context.ts';
+import { testContext, untilListed } from '../unit/replica/serve/context.ts';
 
 /** Times are in milliseconds. */
 export interface Storm {

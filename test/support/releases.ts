@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
 import { runCommand } from '../../src/commands/sandbox/run-command.ts';
-import { root } from '../style/tree.ts';
+import { root } from '../project/style/tree.ts';
 
 export interface Release {
   /** Also names its folder in `test/fixtures/stored` and its list in `test/compatibility`. */

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 
 import ts from 'typescript';
 
-import { files, root } from '../../test/style/tree.ts';
+import { files, root } from '../../test/project/style/tree.ts';
 
 /** Reads all files of `src`. */
 export function readSource(): ts.Program {

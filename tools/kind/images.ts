@@ -29,8 +29,8 @@ export async function buildImages({ env, base }: Engine): Promise<void> {
 }
 
 const clients = [
-  { name: 'elector', moduleDir: join(root, 'test/client-go'), packagePath: './elector' },
-  { name: 'manager', moduleDir: join(root, 'test/controller-runtime'), packagePath: '.' },
+  { name: 'elector', moduleDir: join(root, 'test/programs/client-go'), packagePath: './elector' },
+  { name: 'manager', moduleDir: join(root, 'test/programs/controller-runtime'), packagePath: '.' },
 ];
 
 /** Static binaries and nothing else. */

@@ -1,6 +1,6 @@
 /**
  * `npm run test:oldest`: the integration tests on the oldest Kubernetes that lockwarden supports, whose kube-apiserver is built
- * from Go modules, once. Arguments go to vitest: `npm run test:oldest -- test/conformance/serve.test.ts`.
+ * from Go modules, once. Arguments go to vitest: `npm run test:oldest -- test/integration/serve.test.ts`.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 /** Chooses the test files of `npm test` and `npm run test:all`. */
-import { files, imports, read } from '../../test/style/tree.ts';
+import { files, imports, read } from '../../test/project/style/tree.ts';
 
 /**
  * The tests on a real API server that `npm test` runs: good clients pass and thieves are refused, whether lockwarden runs or not,
@@ -15,7 +15,7 @@ export const mainJob = [
   'cases/records-and-deletion',
   'policies',
   'switch-end-to-end',
-].map((name) => `test/conformance/${name}.test.ts`);
+].map((name) => `test/integration/${name}.test.ts`);
 
 /** All test files but those that need kind. */
 export function allTests(): string[] {
@@ -24,7 +24,7 @@ export function allTests(): string[] {
 
 /** The tests that need only Node. */
 export function unitTests(): string[] {
-  return allTests().filter((path) => !/^test\/(?:conformance|packed)\//.test(path));
+  return allTests().filter((path) => !/^test\/(?:integration|packed)\//.test(path));
 }
 
 /** The unit tests and the main job. Of the simulation, the seeds are part of it, and the scripts are not. */
@@ -52,7 +52,7 @@ export function needsGo(test: string): boolean {
 
 /** Whether it may build kustomize, Helm or promtool. */
 export function buildsTools(test: string): boolean {
-  return test.startsWith('test/conformance/') && uses(test, /\b(?:ensureGoProgram|installedProgram)\(/);
+  return test.startsWith('test/integration/') && uses(test, /\b(?:ensureGoProgram|installedProgram)\(/);
 }
 
 function uses(test: string, pattern: RegExp): boolean {

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { root } from '../../../test/style/tree.ts';
+import { root } from '../../../test/project/style/tree.ts';
 import { drawCurves, type Curve, type Panel } from './curve.ts';
 import type { Row } from './steps.ts';
 

@@ -15,8 +15,8 @@ import {
   withFacts,
   type FactsOfLock,
 } from '../../../src/stored/fact-shard.ts';
-import { ownNamespace } from '../../../test/conformance/support/switch.ts';
-import { microTime, Namespace, withSpec } from '../../../test/api-server/support/cluster.ts';
+import { ownNamespace } from '../../../test/integration/support/switch.ts';
+import { microTime, Namespace, withSpec } from '../../../test/unit/api-server/support/cluster.ts';
 import { StoredObject, recordOf } from '../writes.ts';
 
 /** The namespaces that locks and policies are spread over. */

@@ -1,7 +1,7 @@
 /** The measurements of a replica that watches many locks. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { ownNamespace } from '../../../test/conformance/support/switch.ts';
+import { ownNamespace } from '../../../test/integration/support/switch.ts';
 import { quantile, median } from '../statistics.ts';
 import { cpuSecondsOf, peakResidentMiBOf, residentMiBOf } from '../processes.ts';
 import { metricOf } from '../replica.ts';

@@ -3,7 +3,7 @@ import { assertionsMax } from '../../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import { LockMemories, locksThatFit } from '../../../src/enforcement/judge/lock-memories.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
-import { microTime } from '../../../test/api-server/support/cluster.ts';
+import { microTime } from '../../../test/unit/api-server/support/cluster.ts';
 import { heapKeptBy } from '../../../test/support/heap.ts';
 import { heapMiBOf, memoryLimitMiB } from '../production.ts';
 import { recordOf } from '../writes.ts';

@@ -1,5 +1,5 @@
 /** The steps of bench/scale.ts. Each starts a new replica, so that earlier steps do not affect it. */
-import { collectedHeapMiB } from '../../../test/conformance/support/heap.ts';
+import { collectedHeapMiB } from '../../../test/integration/support/heap.ts';
 import { median } from '../statistics.ts';
 import { peakResidentMiBOf } from '../processes.ts';
 import { metricOf, stopReplica } from '../replica.ts';

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { type KubeClient } from '../../../src/api-server/client.ts';
 import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
-import { usesIn } from '../../../test/conformance/support/rights.ts';
-import { inspectable } from '../../../test/conformance/support/heap.ts';
-import { ownNamespace } from '../../../test/conformance/support/switch.ts';
-import { failureOf, Namespace } from '../../../test/api-server/support/cluster.ts';
+import { usesIn } from '../../../test/integration/support/rights.ts';
+import { inspectable } from '../../../test/integration/support/heap.ts';
+import { ownNamespace } from '../../../test/integration/support/switch.ts';
+import { failureOf, Namespace } from '../../../test/unit/api-server/support/cluster.ts';
 import { startPlane, type ConnectedPlane } from '../control-plane.ts';
 import { LoadBalancer } from '../../../test/support/load-balancer.ts';
 import { installCrds } from '../planes.ts';

@@ -4,8 +4,8 @@ import { createKubeClient, type KubeClient, type KubeRequest } from '../../../sr
 import { grant, requestToken, withToken } from '../../../src/api-server/identity.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { failureOf, microTime } from '../../api-server/support/cluster.ts';
-import { Applier } from '../../conformance/support/manifests.ts';
+import { failureOf, microTime } from '../../unit/api-server/support/cluster.ts';
+import { Applier } from '../../integration/support/manifests.ts';
 import type { KindCluster } from './cluster.ts';
 import { candidates, holderOf } from './electors.ts';
 

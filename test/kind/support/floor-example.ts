@@ -4,7 +4,7 @@ import { expect, vi } from 'vitest';
 
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
 import { root } from '../../../tools/kind/engine.ts';
-import { runLockwarden } from '../../conformance/support/serve-process.ts';
+import { runLockwarden } from '../../integration/support/serve-process.ts';
 
 async function jsonOf(...args: readonly string[]): Promise<unknown> {
   const ran = await runLockwarden([...args, '-o', 'json']);

@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { helm } from '../../../tools/helm.ts';
 import { root, run } from '../../../tools/kind/engine.ts';
-import { runLockwarden } from '../../conformance/support/serve-process.ts';
-import { read } from '../../style/tree.ts';
+import { runLockwarden } from '../../integration/support/serve-process.ts';
+import { read } from '../../project/style/tree.ts';
 import type { KindCluster } from './cluster.ts';
 
 /** Runs the commands of the section "Uninstall", in their order. */

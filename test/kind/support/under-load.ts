@@ -3,10 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
 import { listAt, textAt } from '../../../src/core/locks/json.ts';
-import { Namespace } from '../../api-server/support/cluster.ts';
-import { configurationPath } from '../../conformance/support/authority.ts';
-import { Load } from '../../conformance/support/load.ts';
-import { Applier } from '../../conformance/support/manifests.ts';
+import { Namespace } from '../../unit/api-server/support/cluster.ts';
+import { configurationPath } from '../../integration/support/authority.ts';
+import { Load } from '../../integration/support/load.ts';
+import { Applier } from '../../integration/support/manifests.ts';
 import type { KindCluster } from './cluster.ts';
 
 const polling = { timeout: 120_000, interval: 500 };

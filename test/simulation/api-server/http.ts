@@ -5,7 +5,7 @@ import {
   startFakeApiServer,
   type Asked,
   type FakeApiServer,
-} from '../../api-server/support/fake-api-server.ts';
+} from '../../unit/api-server/support/fake-api-server.ts';
 import { ApiServer, type ApiServerOptions } from './api-server.ts';
 import { Fixtures } from './fixtures.ts';
 

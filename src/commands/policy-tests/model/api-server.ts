@@ -1,6 +1,6 @@
 /**
  * A model of how an API server handles writes to one lock: it decodes, stamps, calls webhooks, stores, and sends watch events.
- * Time is virtual, so nothing waits. test/conformance compares the model with a real API server.
+ * Time is virtual, so nothing waits. test/integration compares the model with a real API server.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { secondTime } from '../../../core/locks/recorded-time.ts';

@@ -40,7 +40,7 @@ export interface ElectorOptions {
 const eventTimeoutMs = 30_000;
 
 /**
- * A candidate of a leader election: the demo's (candidate.ts), or client-go's (test/client-go/elector). It exits with 0 if it is
+ * A candidate of a leader election: the demo's (candidate.ts), or client-go's (test/programs/client-go/elector). It exits with 0 if it is
  * stopped, and with 1 if it loses the lock.
  */
 export class Elector extends Subprocess {

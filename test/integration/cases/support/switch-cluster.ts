@@ -1,0 +1,92 @@
+/** A cluster that only the dead man's switch protects. There are no logs and no warnings. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { expect, vi } from 'vitest';
+
+import { createKubeClient } from '../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
+import type { Reason } from '../../../../src/core/reasons.ts';
+import { PolicyStore } from '../../../../src/policy/store.ts';
+import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { failureOf, microTime, Namespace } from '../../../unit/api-server/support/cluster.ts';
+import type { InProcessServer } from '../../support/in-process-server.ts';
+import { installSwitch, ownNamespace } from '../../support/switch.ts';
+import { startTestCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';
+import { isRefusedBySwitch, TestLock, type Expected, type Rule } from './test-lock.ts';
+import { messageOf, type Answer } from './writer.ts';
+
+/** As `startTestCluster`, with the switch in place of lockwarden, under the built-in defaults. */
+export function startSwitchCluster(
+  prefix: string,
+  flags?: Parameters<typeof startTestCluster>[1],
+  options: TestClusterOptions = {},
+): Promise<TestCluster> {
+  return startTestCluster(`${prefix}-switch`, flags, {
+    ...options,
+    protectWith: startSwitch,
+    createLock: (place, ports) => new SwitchLock(place, ports),
+  });
+}
+
+async function startSwitch(kubeconfig: string): Promise<InProcessServer> {
+  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  const store = new PolicyStore(ownNamespace);
+  await installSwitch(client, standInScope(store, ownNamespace));
+  const probes = new Namespace(client, 'default');
+  await vi.waitUntil(() => isSwitchActive(probes), { timeout: 30_000, interval: 100 });
+  return {
+    lines: () => [],
+    rejections: () => [],
+    shown: () => null,
+    stop: () => {
+      client.close();
+      return Promise.resolve();
+    },
+  };
+}
+
+let probed = 0;
+
+async function isSwitchActive(probes: Namespace): Promise<boolean> {
+  probed += 1;
+  const name = `probe-${probed}`;
+  const spec = (holderIdentity: string) => ({
+    spec: { holderIdentity, leaseDurationSeconds: 60, renewTime: microTime() },
+  });
+  await probes.post('leases', name, spec('a'));
+  return (await failureOf(probes.patch('leases', name, 'merge', spec('b')))) !== null;
+}
+
+/** The assertions that apply while lockwarden is down. */
+class SwitchLock extends TestLock {
+  #writtenAt = 0;
+
+  override async allows(write: () => Promise<Answer>, expected: Expected = {}): Promise<Answer> {
+    const answer = await super.allows(write, { ...expected, warns: [] });
+    this.#writtenAt = performance.now();
+    return answer;
+  }
+
+  override async refuses(write: () => Promise<Answer>, rule: Rule): Promise<void> {
+    const stored = await this.stored();
+    const answer = await write();
+    expect(answer.status, `${rule}: ${messageOf(answer)}`).toBe(403);
+    expect(isRefusedBySwitch(answer, rule.split(' ')[1] as Reason), messageOf(answer)).toBe(true);
+    expect(await this.stored()).toEqual(stored);
+  }
+
+  /** The switch has no log. */
+  override logged(): void {
+    expect(this.rejections()).toEqual([]);
+  }
+
+  /** The switch has no watch to wait for. */
+  override async seen(): Promise<void> {
+    await Promise.resolve();
+  }
+
+  /** NB: stamps are rounded down to seconds, so the lease has also expired by its stamp. */
+  override async untilExpired(durationS: number): Promise<void> {
+    await sleep(Math.max(0, this.#writtenAt + durationS * 1_000 - performance.now()));
+  }
+}

@@ -1,0 +1,199 @@
+/** One lock, with assertions on the response to a write, the stored object and the log. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { expect, vi } from 'vitest';
+
+import type { Clause } from '../../../../src/core/decision.ts';
+import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
+import { reasons, type Reason } from '../../../../src/core/reasons.ts';
+import { builtInDefaults } from '../../../../src/core/settings.ts';
+import { recordOf } from '../../../../src/core/stamps.ts';
+import type { Shown } from '../../../../src/enforcement/judge/lock-table.ts';
+import { readLock } from '../../../../src/core/locks/registry.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
+import { requestLimits } from '../../../../src/replica/webhook/limits.ts';
+import { leaderAnnotation, type Plural } from '../../../unit/api-server/support/cluster.ts';
+import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
+
+/** A rule as messages name it: clause and reason. */
+export type Rule = `${Clause} ${Reason}`;
+
+/** The expected result of an allowed write. */
+export interface Expected {
+  /** Fields of the stored record (null: absent), or null if the object is gone. */
+  readonly record?: Readonly<Record<string, unknown>> | null;
+  /** The warnings, in header order. */
+  readonly warns?: readonly Rule[];
+}
+
+export interface TestLockPorts {
+  readonly admin: Writer;
+  readonly rejections: () => readonly RejectionRecord[];
+  readonly shown: (lock: LockRef) => Shown | null;
+}
+
+/** LIMIT: the watch delivers within milliseconds, but takes much longer on a busy machine. */
+const timeoutMs = 10_000;
+const pollMs = 20;
+
+const absent = {
+  holderIdentity: null,
+  leaseDurationSeconds: null,
+  acquireTime: null,
+  renewTime: null,
+  leaseTransitions: null,
+};
+
+const kinds: Readonly<Record<Plural, LockKind>> = {
+  leases: 'Lease',
+  configmaps: 'ConfigMap',
+  endpoints: 'Endpoints',
+};
+
+export class TestLock implements Place {
+  readonly plural: Plural;
+  readonly namespace: string;
+  readonly name: string;
+  readonly #ports: TestLockPorts;
+  #writtenAt = 0;
+  #knownAt = 0;
+
+  constructor({ plural, namespace, name }: Place, ports: TestLockPorts) {
+    this.plural = plural;
+    this.namespace = namespace;
+    this.name = name;
+    this.#ports = ports;
+  }
+
+  /** The object as stored, or null. */
+  async stored(): Promise<JsonObject | null> {
+    const { status, body } = await this.#ports.admin.get(this);
+    return status === 404 ? null : body;
+  }
+
+  /** The stored record, with null for what is absent. Null if there is no object. */
+  async record(): Promise<JsonObject | null> {
+    const stored = await this.stored();
+    if (stored === null) return null;
+    if (this.plural === 'leases') return { ...absent, ...objectAt(stored, 'spec') };
+    const text = textAt(objectAt(objectAt(stored, 'metadata'), 'annotations'), leaderAnnotation);
+    return { ...absent, ...(JSON.parse(text === '' ? '{}' : text) as JsonObject) };
+  }
+
+  /** The write succeeds, is stored, and leaves no line in the log. */
+  async allows(write: () => Promise<Answer>, { record, warns = [] }: Expected = {}): Promise<Answer> {
+    const before = this.rejections();
+    const answer = await this.#judged(write, (each) => rulesIn(each).join() === warns.join());
+    this.#writtenAt = performance.now();
+    expect([200, 201], `${answer.status} ${messageOf(answer)}`).toContain(answer.status);
+    expect(rulesIn(answer)).toEqual(warns);
+    expect(this.rejections()).toEqual(before);
+    if (record === null) expect(await this.stored()).toBeNull();
+    else expect(versionOf(await this.stored())).toBe(versionOf(answer.body));
+    if (record != null) expect(await this.record()).toMatchObject(record);
+    return answer;
+  }
+
+  /** The write is refused for this one reason, changes nothing, and leaves one line in the log, unless it only repeats one. */
+  async refuses(write: () => Promise<Answer>, rule: Rule): Promise<void> {
+    const [clause, reason] = rule.split(' ') as [Clause, Reason];
+    await this.#untilCached();
+    const stored = await this.stored();
+    const logged = this.rejections().length;
+    const answer = await this.#judged(write, ({ status }) => status === 403);
+    const { status, body, warnings } = answer;
+    expect({ status, reason: body['reason'], message: messageOf(answer) }, warnings.join()).toEqual({
+      status: 403,
+      reason: 'Forbidden',
+      message: expect.stringContaining(`: ${reasons[reason]}`) as string,
+    });
+    expect(messageOf(answer)).toMatch(
+      new RegExp(`\\[lockwarden ${rule}, ${builtInDefaults.policy}\\]$`, 'u'),
+    );
+    expect(await this.stored()).toEqual(stored);
+    const [line, ...others] = this.rejections().slice(logged);
+    expect(others).toEqual([]);
+    const expected = { rule: clause, reason, lockKind: kinds[this.plural], dryRun: false };
+    if (line === undefined) expect(this.rejections()).toContainEqual(expect.objectContaining(expected));
+    else {
+      expect(line).toMatchObject(expected);
+      expect(messageOf(answer)).toContain(line.detail);
+    }
+  }
+
+  /** The log has one refusal of this lock, with these fields. */
+  logged(fields: Partial<RejectionRecord>): void {
+    expect(this.rejections()).toMatchObject([fields]);
+  }
+
+  /** The log's refusals of real writes to this lock. */
+  rejections(): readonly RejectionRecord[] {
+    return this.#lines().filter((line) => !line.dryRun);
+  }
+
+  /** Waits until the server's watch has delivered the stored lease, if somebody holds it. */
+  async seen(): Promise<void> {
+    const lock = { kind: kinds[this.plural], namespace: this.namespace, name: this.name };
+    const stored = readLock(lock.kind, (await this.stored()) ?? {});
+    const isShown = (): boolean => (this.#ports.shown(lock)?.state.version ?? 0) >= (stored.version ?? 0);
+    if (recordOf(stored)?.holder != null)
+      await vi.waitUntil(isShown, { timeout: timeoutMs, interval: pollMs });
+    this.#knownAt = performance.now();
+  }
+
+  /** Waits until the lease of the last allowed write has expired, also from the server's point of view. */
+  async untilExpired(durationS: number): Promise<void> {
+    await this.seen();
+    const dueAt = Math.max(this.#writtenAt, this.#knownAt - builtInDefaults.toleranceMs) + durationS * 1000;
+    await sleep(Math.max(0, dueAt - performance.now()));
+  }
+
+  /** lockwarden fails open if it is starved. That fails the case too, but with a message that does not blame a rule. */
+  async #judged(write: () => Promise<Answer>, isExpected: (answer: Answer) => boolean): Promise<Answer> {
+    const sentAt = performance.now();
+    const answer = await write();
+    const tookMs = Math.round(performance.now() - sentAt);
+    if (answer.status >= 300 || isExpected(answer) || tookMs < requestLimits.judgeTimeoutMs) return answer;
+    throw new Error(`the write passed too late to have been judged, after ${tookMs} ms`);
+  }
+
+  #lines(): readonly RejectionRecord[] {
+    const { namespace, name } = this;
+    return this.#ports
+      .rejections()
+      .filter(
+        (line) => line.namespace === namespace && line.name === name && line.lockKind === kinds[this.plural],
+      );
+  }
+
+  /**
+   * The API server may first judge a write by an object from its cache, and again by the one that is stored. Reading
+   * "not older than" makes the cache catch up, so that what is refused is refused once.
+   * SOURCE: https://kubernetes.io/docs/reference/using-api/api-concepts/#semantics-for-get-and-list
+   */
+  async #untilCached(): Promise<void> {
+    const stored = await this.stored();
+    if (stored === null) return;
+    await this.#ports.admin.get(this, { resourceVersion: versionOf(stored) });
+  }
+}
+
+/**
+ * Whether the switch refused for this reason. NB: the clause is not compared. Depending on the second in which the
+ * requester's own stamp falls, the switch sees two changed entries (U19) or one (U18).
+ */
+export function isRefusedBySwitch(answer: Answer, reason: Reason): boolean {
+  return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
+}
+
+/** The rules in a response's warnings. Ignores the API server's own warnings, such as the deprecation of Endpoints. */
+export function rulesIn({ warnings }: Answer): readonly string[] {
+  return warnings.flatMap(
+    (warning) => /\[lockwarden (?<rule>\w+ \w+), /u.exec(warning)?.groups?.['rule'] ?? [],
+  );
+}
+
+function versionOf(object: JsonObject | null): string {
+  return textAt(objectAt(object, 'metadata'), 'resourceVersion');
+}

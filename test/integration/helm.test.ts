@@ -1,0 +1,124 @@
+/** The life of a Helm release on a real API server, with a leader that writes to the release's objects. It runs with the `helm` in PATH. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import type { KubeClient } from '../../src/api-server/client.ts';
+import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { helm } from '../../tools/helm.ts';
+import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
+import { root } from '../project/style/tree.ts';
+import { startCluster } from './support/cluster.ts';
+import { ReplicaSet } from './support/replica-set.ts';
+import { configurationPath, getObject } from './support/requests.ts';
+import { runLockwarden } from './support/serve-process.ts';
+
+const chart = join(root, 'charts/lockwarden');
+const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
+/** LIMIT: Helm may have to be built, which takes some minutes on a busy machine. */
+const timeout = 900_000;
+const patience = { timeout: 60_000, interval: 250 };
+
+let controlPlane: ControlPlane;
+let client: KubeClient;
+let replicas: ReplicaSet | undefined;
+
+beforeAll(async () => ({ controlPlane, client } = await startCluster()));
+
+afterAll(async () => {
+  await replicas?.close();
+  client.close();
+  await controlPlane.stop();
+});
+
+function release(command: string, namespace: string, ...args: readonly string[]): Promise<string> {
+  const image = args.includes(chart) ? ['--set=image.repository=registry.example/lockwarden'] : [];
+  return helm(
+    command,
+    'lockwarden',
+    ...args,
+    ...image,
+    '-n',
+    namespace,
+    `--kubeconfig=${controlPlane.kubeconfig}`,
+  );
+}
+
+function policy(name: string): string {
+  return `--set-json=policies=${JSON.stringify([{ name, spec: { match: { namespaces: [name] } } }])}`;
+}
+
+async function policyNames(): Promise<readonly string[]> {
+  return listAt(await getObject(client, policies), 'items').map((each) => textAt(each, 'metadata', 'name'));
+}
+
+/** Starts a replica with the flags of the Deployment, because no kubelet runs here. */
+async function startReplica(namespace: string): Promise<void> {
+  const deployment = await getObject(client, `/apis/apps/v1/namespaces/${namespace}/deployments/lockwarden`);
+  const given = listAt(listAt(deployment, 'spec', 'template', 'spec', 'containers')[0], 'args').map(String);
+  const args = [`--namespace=${namespace}`, ...given.slice(1).filter((each) => !each.includes('$('))];
+  replicas = await ReplicaSet.create({ ...controlPlane, client, args, withNamespace: false });
+  await replicas.start(1);
+  const status = await runLockwarden(['status', '--wait', `--kubeconfig=${controlPlane.kubeconfig}`]);
+  expect(status, status.stdout + status.stderr).toMatchObject({ code: 0 });
+}
+
+test(
+  'a release is installed in its own namespace, upgraded, rolled back and removed',
+  { timeout },
+  async () => {
+    await release(
+      'install',
+      'platform',
+      chart,
+      '--create-namespace',
+      '--set=auditOnly=true',
+      policy('first'),
+    );
+    expect(await policyNames()).toEqual(['first']);
+    await startReplica('platform');
+
+    const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime: microTime() };
+    const team = await Namespace.create(client, 'team');
+    await team.post('leases', 'lock', { spec });
+    await vi.waitFor(async () => {
+      await team.patch('leases', 'lock', 'merge', {
+        spec: { holderIdentity: microTime(), renewTime: microTime() },
+      });
+      expect(replicas?.replicas[0]?.process.output).toContain('lock write audited');
+    }, patience);
+
+    await new Namespace(client, 'platform').post('leases', 'neighbour', { spec });
+    const webhooks = listAt(await getObject(client, configurationPath), 'webhooks');
+    const notes = await release('upgrade', 'platform', chart, policy('first'));
+    expect(notes).toContain('these Leases are not protected: neighbour.');
+    await release('upgrade', 'platform', chart, policy('second'));
+    expect(await policyNames()).toEqual(['second']);
+    await release('rollback', 'platform');
+    expect(await policyNames()).toEqual(['first']);
+    expect(listAt(await getObject(client, configurationPath), 'webhooks')).toEqual(webhooks);
+    expect(replicas?.replicas[0]?.process.output).not.toContain('put back');
+
+    await expect(release('upgrade', 'platform', chart, '--set=namespaceOverride=team')).rejects.toThrow(
+      'cannot move it',
+    );
+    await replicas?.close();
+    await release('uninstall', 'platform');
+    expect(await failureOf(getObject(client, configurationPath))).toMatchObject({ kind: 'not-found' });
+    expect(await findOwnNamespace(client)).toBeNull();
+  },
+);
+
+test('a release stays where it is, and owns only a namespace that it has created', { timeout }, async () => {
+  await release('install', 'platform', chart, '--set=namespaceOverride=lockwarden-system');
+  await release('upgrade', 'platform', chart, '--reset-values');
+  expect(await findOwnNamespace(client)).toBe('lockwarden-system');
+  const own = await getObject(client, '/api/v1/namespaces/lockwarden-system');
+  expect(textAt(own, 'metadata', 'labels', 'pod-security.kubernetes.io/enforce')).toBe('restricted');
+  expect(textAt(own, 'status', 'phase')).toBe('Active');
+  await release('uninstall', 'platform');
+
+  await release('install', 'platform', chart, '--set=namespaceOverride=team');
+  await release('uninstall', 'platform');
+  expect(textAt(await getObject(client, '/api/v1/namespaces/team'), 'status', 'phase')).toBe('Active');
+});

@@ -1,0 +1,259 @@
+/** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
+import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
+
+import { findOlderKind } from '../../src/commands/inspect/cluster/one-lock.ts';
+import { explain } from '../../src/commands/cli/explain/explain.ts';
+import { release, type ReleaseOptions } from '../../src/commands/cli/release/release.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
+import { listAt, objectAt } from '../../src/core/locks/json.ts';
+import { readLock } from '../../src/core/locks/registry.ts';
+import { PolicyStore } from '../../src/policy/store.ts';
+import { changeMessage } from '../../src/reports/records/record.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
+import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
+import { failureOf, microTime, Namespace, withRecord, withSpec } from '../unit/api-server/support/cluster.ts';
+import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
+import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
+import { startCluster } from './support/cluster.ts';
+import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
+import { untilShared } from './support/shared-lock.ts';
+import { installSwitch, ownNamespace } from './support/switch.ts';
+import { testIo } from '../unit/commands/cli/support/io.ts';
+
+let controlPlane: ControlPlane;
+let admin: KubeClient;
+let namespace: TestNamespace;
+let locks: Namespace;
+let server: InProcessServer;
+let leader: Candidate;
+let next: Candidate;
+
+/** A lease that does not run out while the test runs. */
+const longSeconds = 600;
+
+beforeAll(async () => {
+  ({ controlPlane, client: admin } = await startCluster());
+  const { kubeconfig } = controlPlane;
+  namespace = await createTestNamespace(kubeconfig, 'release');
+  locks = new Namespace(admin, namespace.name);
+  await namespace.serviceAccount('candidate');
+  await installSwitch(admin, standInScope(new PolicyStore(ownNamespace), ownNamespace));
+  leader = await createCandidate(namespace, 'candidate', 'leader-0');
+  next = await createCandidate(namespace, 'candidate', 'next-0');
+});
+
+afterAll(async () => {
+  for (const each of [leader, next]) each.close();
+  admin.close();
+  await controlPlane.stop();
+});
+
+interface Result {
+  readonly exitCode: number;
+  readonly text: string;
+  readonly errors: string;
+}
+
+async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promise<Result> {
+  let text = '';
+  let errors = '';
+  const common = { force: false, dryRun: false, output: 'text', reason: 'it hangs' } as const;
+  const place = { kubeconfig: controlPlane.kubeconfig, namespace: namespace.name };
+  const exitCode = await release(
+    { lock, ...place, ...common, lockwardenNamespace: ownNamespace, ...options },
+    {
+      ...testIo(),
+      stdout: { write: (part) => (text += part) },
+      stderr: { write: (part) => (errors += part) },
+      clock: systemClock(),
+    },
+  );
+  return { exitCode, text, errors };
+}
+
+test('it works while lockwarden is down, and the switch guards the locks', async () => {
+  expect(await leader.create('unwatched', longSeconds)).toBeNull();
+  await vi.waitFor(async () => {
+    const taken = withSpec(await locks.get('leases', 'unwatched'), {
+      holderIdentity: 'x',
+      renewTime: microTime(),
+    });
+    const failure = await failureOf(
+      admin.request({
+        method: 'PUT',
+        path: locks.path('leases', 'unwatched'),
+        query: { dryRun: 'All' },
+        body: taken,
+      }),
+    );
+    expect(failure?.message).toContain('PrematureTakeover');
+  }, 30_000);
+  expect((await free('lease/unwatched')).exitCode).toBe(3);
+  expect((await free('lease/unwatched', { force: true })).exitCode).toBe(0);
+  expect(await next.take('unwatched')).toBeNull();
+});
+
+describe('with lockwarden', () => {
+  beforeAll(async () => {
+    server = await startInProcessServer(controlPlane.kubeconfig);
+  });
+
+  afterAll(() => server.stop());
+
+  test('a live leader loses its lock only with --force, and other releases are refused', async () => {
+    expect(await leader.create('live', longSeconds)).toBeNull();
+    const { kubeconfig } = await namespace.pod('waiting-0', 'candidate');
+    const waiting = new Elector({
+      binary: inject('elector'),
+      kubeconfig,
+      namespace: namespace.name,
+      name: 'live',
+      identity: 'waiting-0',
+    });
+    const kept = await free('lease/live');
+    expect(kept).toMatchObject({ exitCode: 3, errors: '' });
+    expect(kept.text).toContain('holder   `leader-0`');
+    expect(kept.text).toMatch(/renewed {2}\d+s ago; its lease is 600 s/);
+    expect(kept.text).toContain('not freed: its holder has renewed it within its lease');
+    // Even the administrator is refused.
+    const byHand = await failureOf(
+      locks.patch('leases', 'live', 'merge', { spec: { holderIdentity: '' } }, 'lockwarden-release'),
+    );
+    expect(byHand?.message).toContain('[lockwarden U11 ForeignRelease');
+    expect(byHand?.message).toContain(`lockwarden release lease/live -n ${namespace.name} --reason TEXT`);
+
+    const tried = await free('lease/live', { force: true, dryRun: true });
+    expect(tried).toMatchObject({ exitCode: 0 });
+    expect(await holderOf(locks, 'live')).toBe('leader-0');
+
+    // The candidate would otherwise take the lock before the test has read the released record.
+    await waiting.untilFollowing('leader-0');
+    waiting.pause();
+    const freed = await free('lease/live', { force: true, output: 'json' });
+    expect(freed.exitCode).toBe(0);
+    expect(freed.errors).toContain('[lockwarden U11 ForeignRelease');
+    expect(JSON.parse(freed.text)).toMatchObject({
+      outcome: 'Released',
+      why: null,
+      reason: 'it hangs',
+      force: true,
+      dryRun: false,
+      was: { holder: 'leader-0', pod: { name: 'leader-0' }, lease: 'live', leaseDurationMs: 600_000 },
+    });
+    expect(objectAt(await locks.get('leases', 'live'), 'spec')).toMatchObject({
+      holderIdentity: '',
+      leaseDurationSeconds: 1,
+      leaseTransitions: 0,
+    });
+    // This unmodified client-go candidate would otherwise have waited for ten minutes.
+    waiting.resume();
+    await waiting.until('started-leading');
+    await waiting.kill();
+  });
+
+  test('the log and an Event say who freed it, and why', async () => {
+    const { user } = JSON.parse((await free('lease/live', { output: 'json' })).text) as { user: string };
+    await vi.waitFor(() =>
+      expect(
+        server.lines().filter(({ msg, name }) => msg === changeMessage && name === 'live'),
+      ).toContainEqual(
+        expect.objectContaining({
+          holder: 'leader-0',
+          newHolder: null,
+          requester: user,
+          releaseReason: 'it hangs',
+        }),
+      ),
+    );
+    const { body } = await admin.request({
+      method: 'GET',
+      path: `/api/v1/namespaces/${namespace.name}/events`,
+      query: { fieldSelector: 'involvedObject.name=live,reason=LockReleased' },
+    });
+    expect(listAt(body, 'items')).toMatchObject([
+      { message: `${user} freed it by hand: it hangs (it was held by leader-0)` },
+    ]);
+  });
+
+  test('a lock whose holder’s process has ended is freed without --force, long before its lease runs out', async () => {
+    const dead = await createCandidate(namespace, 'candidate', 'dead-0');
+    expect(await dead.create('orphan', longSeconds)).toBeNull();
+    // The pod was never scheduled, so no process can outlive it.
+    await namespace.admin.core.deleteNamespacedPod({
+      namespace: namespace.name,
+      name: 'dead-0',
+      gracePeriodSeconds: 0,
+    });
+    await vi.waitFor(
+      async () => expect((await free('lease/orphan', { dryRun: true })).text).toContain('process  has ended'),
+      20_000,
+    );
+    expect(await free('lease/orphan')).toMatchObject({ exitCode: 0, errors: '' });
+    expect(await next.take('orphan')).toBeNull();
+    dead.close();
+  });
+
+  test('a lock that a non-holder deleted stays protected, and `explain` does not call it free', async () => {
+    expect(await leader.create('deleted', longSeconds)).toBeNull();
+    await untilShared(admin, { kind: 'Lease', namespace: namespace.name, name: 'deleted' });
+    await next.locks.delete('leases', 'deleted');
+    expect((await next.create('deleted', 15))?.message).toContain('[lockwarden C3 PrematureRecreation');
+    await vi.waitFor(async () => {
+      const io = testIo();
+      const about = { lock: 'lease/deleted', namespace: namespace.name, output: 'table' } as const;
+      const { kubeconfig } = controlPlane;
+      await explain({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, io);
+      expect(io.text).toContain('Acquiring it now would be refused');
+    }, 10_000);
+  });
+
+  test('`explain` finds the older lock that the holder of a Lease holds too', async () => {
+    const spec = { holderIdentity: 'both-0', leaseDurationSeconds: longSeconds, renewTime: microTime() };
+    const lock = { kind: 'Lease', namespace: namespace.name, name: 'dual' } as const;
+    const state = readLock('Lease', await locks.post('leases', 'dual', { spec }));
+    const holding = (holderIdentity: string) => withRecord({}, JSON.stringify({ ...spec, holderIdentity }));
+    await locks.post('configmaps', 'dual', holding('another-0'));
+    expect(await findOlderKind(admin, lock, state)).toBeNull();
+    await locks.post('endpoints', 'dual', holding('both-0'));
+    expect(await findOlderKind(admin, lock, state)).toBe('Endpoints');
+  });
+
+  test('an expired lock is freed without --force', async () => {
+    const spec = {
+      holderIdentity: 'gone-0',
+      leaseDurationSeconds: 1,
+      renewTime: microTime(),
+      leaseTransitions: 7,
+    };
+    await leader.locks.post('leases', 'expired', { spec });
+    await vi.waitFor(
+      async () => expect((await free('lease/expired', { dryRun: true })).exitCode).toBe(0),
+      10_000,
+    );
+    expect(await free('lease/expired')).toMatchObject({ exitCode: 0, errors: '' });
+    expect(objectAt(await locks.get('leases', 'expired'), 'spec')).toMatchObject({ leaseTransitions: 7 });
+    expect((await free('lease/expired')).text).toContain('nobody holds');
+  });
+
+  test('locks in annotations are freed as well', async () => {
+    const record = { holderIdentity: 'old-0', leaseDurationSeconds: 600, leaderTransitions: 3 };
+    const renewed = { ...record, acquireTime: microTime(), renewTime: microTime() };
+    await leader.locks.post(
+      'configmaps',
+      'legacy',
+      withRecord({ data: { kept: 'yes' } }, JSON.stringify(renewed)),
+    );
+    expect((await free('cm/legacy')).exitCode).toBe(3);
+    expect((await free('cm/legacy', { force: true })).exitCode).toBe(0);
+    const object = await locks.get('configmaps', 'legacy');
+    expect(object['data']).toEqual({ kept: 'yes' });
+    const { annotations } = objectAt(object, 'metadata') as { annotations: Record<string, string> };
+    expect(JSON.parse(annotations['control-plane.alpha.kubernetes.io/leader'] ?? '')).toMatchObject({
+      holderIdentity: '',
+      leaseDurationSeconds: 1,
+      leaderTransitions: 3,
+    });
+  });
+});

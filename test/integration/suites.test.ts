@@ -1,0 +1,457 @@
+/** Policy test suites must give the same results on a real cluster as offline. */
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
+import { parse } from 'yaml';
+import { test, type TestIo, type TestOptions } from '../../src/commands/cli/policies/test.ts';
+import { systemClock } from '../../src/runtime/clock.ts';
+import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { LiveCluster } from '../../src/commands/policy-tests/live/cluster.ts';
+import { Session } from '../../src/commands/policy-tests/live/session.ts';
+import { ApiServerModel, type LockRequest } from '../../src/commands/policy-tests/model/api-server.ts';
+import type { Actor } from '../../src/commands/policy-tests/test-case.ts';
+import { files, read, root } from '../project/style/tree.ts';
+import { FaultyProxy } from '../support/faulty-proxy.ts';
+import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
+
+const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
+const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
+/** LIMIT: a new kind is served and watched within seconds, or later on a busy machine. */
+const eventually = { timeout: 30_000, interval: 100 };
+
+let plane: ControlPlane;
+let admin: KubeClient;
+let server: InProcessServer;
+
+beforeAll(async () => {
+  plane = await startControlPlane({ binaries: inject('binaries') });
+  admin = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
+  for (const path of files('manifests/crds/lockwarden.dev_*.yaml')) {
+    await admin.request({ method: 'POST', path: definitions, body: parse(read(path)) });
+  }
+  await vi.waitFor(() => admin.request({ method: 'GET', path: policies }), eventually);
+  server = await startInProcessServer(plane.kubeconfig);
+});
+
+afterAll(async () => {
+  await server.stop();
+  admin.close();
+  await plane.stop();
+});
+
+interface Report {
+  readonly passed: number;
+  readonly suites: readonly {
+    readonly name: string;
+    readonly tests: readonly {
+      readonly name: string;
+      readonly why: string | null;
+      readonly steps: readonly { readonly got: string | null; readonly message: string | null }[];
+    }[];
+  }[];
+}
+
+interface RunResult {
+  readonly code: number;
+  readonly report: Report;
+  readonly progress: string;
+}
+
+async function run(
+  options: Partial<TestOptions>,
+  signal = new AbortController().signal,
+  onProgress: (line: string) => void = () => undefined,
+): Promise<RunResult> {
+  let [stdout, stderr] = ['', ''];
+  const io: TestIo = {
+    stdin: process.stdin,
+    stdout: { write: (text) => (stdout += text) },
+    stderr: {
+      write: (text) => {
+        onProgress(text);
+        return (stderr += text);
+      },
+    },
+    env: {},
+    clock: systemClock(),
+    signal,
+  };
+  const code = await test(
+    { paths: [], output: 'json', watch: false, cluster: false, scale: '1', ...options },
+    io,
+  );
+  return { code, report: JSON.parse(stdout === '' ? '{}' : stdout) as Report, progress: stderr };
+}
+
+function onCluster(paths: readonly string[], signal?: AbortSignal): Promise<RunResult> {
+  return run({ paths, cluster: true, kubeconfig: plane.kubeconfig, scale: '0.2' }, signal);
+}
+
+/** The outcome of each step, by suite and test. To a client, an audited write looks like an allowed one. */
+function outcomes({ suites }: Report): ReadonlyMap<string, readonly unknown[]> {
+  return new Map(
+    suites.flatMap((suite) =>
+      suite.tests.map(({ name, why, steps }): [string, readonly unknown[]] => [
+        `${suite.name}/${name}`,
+        [why, ...steps.map(({ got }) => (got?.startsWith('audit') === true ? 'allow' : got))],
+      ]),
+    ),
+  );
+}
+
+async function names(path: string): Promise<readonly string[]> {
+  const { body } = await admin.request({ method: 'GET', path });
+  return listAt(body, 'items').map((item) => textAt(objectAt(item, 'metadata'), 'name'));
+}
+
+const shipped = files('policies/*/*.locktest.yaml').map((path) => `${root}/${path}`);
+
+describe('the shipped suites', () => {
+  it('cover every shipped policy', () => {
+    const folders = files('policies/*/policy.yaml').map((path) => path.split('/')[1] ?? '');
+    expect(folders.length).toBeGreaterThan(5);
+    for (const folder of folders) expect(files(`policies/${folder}/suite.locktest.yaml`)).toHaveLength(1);
+  });
+
+  it(
+    'give the same results on a cluster as offline, and leave nothing behind',
+    { timeout: 400_000 },
+    async () => {
+      const offline = await run({ paths: shipped });
+      const live = await onCluster(shipped);
+      expect(outcomes(live.report)).toEqual(outcomes(offline.report));
+      expect([offline.code, live.code]).toEqual([0, 0]);
+      expect(live.report.passed).toBeGreaterThan(30);
+      expect(live.progress).not.toContain('could not be removed');
+      expect(await names(policies)).toEqual([]);
+      expect(await names('/api/v1/pods')).toEqual([]);
+      const left = await names('/apis/coordination.k8s.io/v1/namespaces/kube-system/leases');
+      expect(left.filter((name) => !name.startsWith('apiserver-'))).toEqual([]);
+    },
+  );
+});
+
+describe('a suite on a cluster', () => {
+  let folder: string;
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'suites-'));
+  });
+
+  afterAll(() => rm(folder, { recursive: true, force: true }));
+
+  async function suite(name: string, text: string): Promise<readonly string[]> {
+    const path = join(folder, `${name}.locktest.yaml`);
+    await writeFile(path, `apiVersion: lockwarden.dev/v1alpha1\nkind: LockTest\n${text}`);
+    return [path];
+  }
+
+  const leases = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
+  const policyText = (spec: string): string =>
+    `policies: [{ apiVersion: lockwarden.dev/v1alpha1, kind: ClusterLockPolicy, metadata: { name: mine }, spec: ${spec} }]\n`;
+  const early = `tests:
+  - name: early
+    lock: { start: { holder: a } }
+    steps: [{ at: 5s, actor: b, action: takeOver, expect: allow }, { at: 6s, actor: a, action: renew, expect: allow }]
+`;
+
+  it('fails with lockwarden’s message if a step has another outcome', async () => {
+    const { code, report } = await onCluster(await suite('early', early));
+    expect(code).toBe(1);
+    expect(report.suites[0]?.tests[0]?.steps).toMatchObject([
+      {
+        got: 'deny PrematureTakeover',
+        message: expect.stringMatching(
+          /^lease\/locktest-\S+\/lock: .*\[lockwarden U15 PrematureTakeover/,
+        ) as string,
+      },
+      { got: null },
+    ]);
+  });
+
+  it('repeats a test if the cluster was too slow', { timeout: 120_000 }, async () => {
+    const network = await FaultyProxy.start(admin.server);
+    const kubeconfig = join(folder, 'slow.kubeconfig');
+    const direct = await readFile(plane.kubeconfig, 'utf8');
+    const { port } = new URL(admin.server);
+    await writeFile(kubeconfig, direct.replace(`:${port}`, `:${network.port}`));
+    const runs: string[] = [];
+    // Delay the first run, so that its premature takeover arrives after the lease has expired.
+    const delayFirstRun = (line: string): void => {
+      const [, done] = /playing early \((\d) of 1 tests/.exec(line) ?? [];
+      if (done === undefined || done === runs.at(-1)) return;
+      if (runs.push(done) === 1) network.delay(1_000);
+      else network.pass();
+    };
+    try {
+      const paths = await suite(
+        'early',
+        early.replace('expect: allow', 'expect: { deny: PrematureTakeover }'),
+      );
+      const signal = new AbortController().signal;
+      const options = { paths, cluster: true, kubeconfig, scale: '0.2' };
+      expect(await run(options, signal, delayFirstRun)).toMatchObject({ code: 0, report: { passed: 1 } });
+      // On a busy machine the second time may be too late as well.
+      expect(runs.slice(0, 4)).toEqual(['0', '1', '0', '1']);
+    } finally {
+      await network.close();
+    }
+  });
+
+  it('does not touch a lock that it did not create', async () => {
+    const spec = { holderIdentity: 'somebody', leaseDurationSeconds: 60 };
+    await admin.request({ method: 'POST', path: leases, body: { metadata: { name: 'theirs' }, spec } });
+    const text = early.replace('lock: {', 'lock: { namespace: default, name: theirs,');
+    const { code, report } = await onCluster(await suite('theirs', text));
+    expect(code).toBe(1);
+    expect(report.suites[0]?.tests[0]?.why).toBe(
+      'lease/default/theirs is in the cluster already, and may be in use',
+    );
+    const { body } = await admin.request({ method: 'GET', path: `${leases}/theirs` });
+    expect(objectAt(body, 'spec')).toMatchObject(spec);
+  });
+
+  it('keeps other locks protected while its policy only audits', async () => {
+    const now = () => new Date().toISOString().replace('Z', '000Z');
+    const spec = (holderIdentity: string) => ({
+      holderIdentity,
+      leaseDurationSeconds: 600,
+      renewTime: now(),
+    });
+    await admin.request({
+      method: 'POST',
+      path: leases,
+      body: { metadata: { name: 'real' }, spec: spec('leader') },
+    });
+    const steal = () =>
+      admin
+        .request({
+          method: 'PATCH',
+          path: `${leases}/real`,
+          contentType: 'application/merge-patch+json',
+          body: { spec: spec('thief') },
+        })
+        .then(() => 'stolen', String);
+    const paths = await suite(
+      'beside',
+      `${policyText('{ enforcement: Audit }')}lock: { namespace: default, start: { holder: a } }
+tests: [{ name: t, steps: [{ at: 2s, actor: b, action: takeOver, expect: audit }] }]`,
+    );
+    const thefts: Promise<string>[] = [];
+    const ran = await run({ paths, cluster: true, kubeconfig: plane.kubeconfig }, undefined, (line) => {
+      if (line.includes('(0 of 1 tests')) thefts.push(steal());
+    });
+    expect(ran.code, JSON.stringify(ran)).toBe(0);
+    expect(await thefts[0]).toContain('PrematureTakeover');
+  });
+
+  it(
+    'runs twice in a row, also after a test has deleted a live lock, and beside an invalid suite',
+    { timeout: 120_000 },
+    async () => {
+      const deleting = (holder: string): string => `lock: { leaseDuration: 10m, start: { holder: ${holder} } }
+tests:
+  - { name: existing, lock: { namespace: default }, steps: &steps [{ actor: c, action: delete, expect: audit }] }
+  - { name: created, lock: { namespace: twice }, steps: *steps }`;
+      const first = await onCluster([
+        ...(await suite('invalid', '')),
+        ...(await suite('first', deleting('a'))),
+      ]);
+      expect(first, JSON.stringify(first)).toMatchObject({ code: 2, report: { passed: 2, failed: 1 } });
+      const second = await onCluster(await suite('second', deleting('b')));
+      expect(second.code, JSON.stringify(second)).toBe(0);
+    },
+  );
+
+  it('neither overwrites nor deletes an existing policy', async () => {
+    // The API server adds `holder: Any`, which the suite below does not say.
+    const spec = { enforcement: 'Warn', candidates: {} };
+    const body = {
+      apiVersion: 'lockwarden.dev/v1alpha1',
+      kind: 'ClusterLockPolicy',
+      metadata: { name: 'mine' },
+    };
+    await admin.request({ method: 'POST', path: policies, body: { ...body, spec } });
+    try {
+      const paths = await suite('mine', policyText('{ enforcement: Audit }') + early);
+      expect((await onCluster(paths)).report.suites[0]?.tests[0]?.why).toContain(
+        'clusterlockpolicy/mine already exists with another spec',
+      );
+      const same = await suite(
+        'same',
+        policyText('{ enforcement: Warn, candidates: {} }') +
+          early.replace('allow }', '{ warn: PrematureTakeover } }'),
+      );
+      expect(await onCluster(same)).toMatchObject({
+        code: 1,
+        report: { suites: [{ tests: [{ why: null }] }] },
+      });
+      expect(await names(policies)).toEqual(['mine']);
+    } finally {
+      await admin.request({ method: 'DELETE', path: `${policies}/mine` });
+    }
+  });
+
+  it('leaves nothing behind if it is interrupted', async () => {
+    const stopping = new AbortController();
+    const paths = await suite(
+      'ended',
+      policyText('{ deletion: Deny }') + early.replace('5s', '50s').replace('6s', '60s'),
+    );
+    const running = onCluster(paths, stopping.signal);
+    await vi.waitFor(async () => expect(await names('/api/v1/pods')).toEqual(['a', 'b']), eventually);
+    expect(await names(policies)).toEqual(['mine']);
+    stopping.abort();
+    expect(await running).toMatchObject({
+      code: 1,
+      progress: expect.stringContaining('interrupted') as string,
+    });
+    expect(await names(policies)).toEqual([]);
+    expect(await names('/api/v1/pods')).toEqual([]);
+    const { body } = await admin.request({ method: 'GET', path: '/api/v1/namespaces' });
+    const own = listAt(body, 'items')
+      .map((item) => objectAt(item, 'metadata'))
+      .filter((metadata) => textAt(metadata, 'name').startsWith('locktest-'));
+    expect(own.length).toBeGreaterThan(0);
+    expect(own.filter((metadata) => textAt(metadata, 'deletionTimestamp') === '')).toEqual([]);
+  });
+});
+
+/** The webhook is not called for this namespace. */
+const lock = { kind: 'Lease', namespace: 'kube-system', name: 'model' } as const;
+
+const bare = {
+  apiVersion: 'coordination.k8s.io/v1',
+  kind: 'Lease',
+  metadata: { name: lock.name, namespace: lock.namespace },
+};
+const planted = (count: number): readonly JsonObject[] =>
+  Array.from({ length: count }, (_, index) => ({
+    manager: `planted-${String(index).padStart(2, '0')}`,
+    operation: 'Update',
+    apiVersion: 'coordination.k8s.io/v1',
+    time: `2026-01-01T00:00:${String(index).padStart(2, '0')}Z`,
+    fieldsType: 'FieldsV1',
+    fieldsV1: {
+      'f:spec': { [`f:${['holderIdentity', 'renewTime', 'leaseTransitions'][index % 3] ?? ''}`]: {} },
+    },
+  }));
+
+const time = (second: number): string => `2026-01-01T00:00:0${second}.000000Z`;
+const merge = (patch: JsonObject): LockRequest => ({ method: 'PATCH', body: patch });
+
+/** Writes in order, each by a field manager. */
+const writes: readonly (readonly [what: string, manager: string, request: LockRequest])[] = [
+  ['a patch of a missing object', 'a', merge({ spec: { holderIdentity: 'a' } })],
+  [
+    'a creation',
+    'a',
+    {
+      method: 'POST',
+      body: {
+        ...bare,
+        spec: { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: time(0), leaseTransitions: 0 },
+      },
+    },
+  ],
+  ['a second creation', 'b', { method: 'POST', body: bare }],
+  ['a renewal', 'a', merge({ spec: { renewTime: time(1) } })],
+  ['a takeover', 'b', merge({ spec: { holderIdentity: 'b', renewTime: time(2) } })],
+  [
+    'labels and annotations',
+    'c',
+    merge({ metadata: { labels: { x: 'y', z: '1' }, annotations: { n: 'm' } } }),
+  ],
+  ['one label less, another value', 'b', merge({ metadata: { labels: { x: null, z: '2' } } })],
+  ['no annotations', 'b', merge({ metadata: { annotations: null } })],
+  ['a time in another zone', 'b', merge({ spec: { renewTime: '2026-01-01T02:00:03.000000+02:00' } })],
+  ['a time without a fraction', 'b', merge({ spec: { renewTime: '2026-01-01T00:00:04Z' } })],
+  ['the zero time', 'b', merge({ spec: { acquireTime: '0001-01-01T00:00:00.000000Z' } })],
+  ['a duration of zero', 'b', merge({ spec: { leaseDurationSeconds: 0 } })],
+  ['a text for a number', 'b', merge({ spec: { leaseDurationSeconds: '15' } })],
+  ['an unknown field', 'b', merge({ spec: { colour: 'red' } })],
+  ['nobody as the holder', 'c', merge({ spec: { holderIdentity: '' } })],
+  ['no holder', 'c', merge({ spec: { holderIdentity: null } })],
+  ['planted stamps', 'd', merge({ spec: { holderIdentity: 'd' }, metadata: { managedFields: planted(9) } })],
+  [
+    'stamps of an unknown operation',
+    'd',
+    merge({ metadata: { managedFields: [{ manager: 'x', operation: 'Steal' }] } }),
+  ],
+  [
+    'too many stamps',
+    'd',
+    merge({ spec: { holderIdentity: 'e' }, metadata: { managedFields: planted(14) } }),
+  ],
+  ['another uid', 'd', merge({ metadata: { uid: 'other' } })],
+  ['another version', 'd', merge({ metadata: { resourceVersion: '1' } })],
+  ['no stamps', 'd', merge({ metadata: { managedFields: [] } })],
+  ['a write without stamps', 'd', merge({ spec: { renewTime: time(5) } })],
+  ['a finalizer', 'd', merge({ metadata: { finalizers: ['example.com/hold'] } })],
+  ['a deletion', 'd', { method: 'DELETE' }],
+  ['a change of what is being deleted', 'd', merge({ spec: { renewTime: time(6) } })],
+  ['the end of the finalizer', 'd', merge({ metadata: { finalizers: null } })],
+  [
+    'a creation with an empty entry',
+    'a',
+    {
+      method: 'POST',
+      body: { ...bare, metadata: { ...bare.metadata, managedFields: [{}] }, spec: { holderIdentity: 'a' } },
+    },
+  ],
+  ['another deletion', 'a', { method: 'DELETE' }],
+  ['a creation with an empty spec', 'a', { method: 'POST', body: { ...bare, spec: {} } }],
+  ['a write to what was created empty', 'a', merge({ spec: { holderIdentity: 'a', renewTime: time(7) } })],
+  ['the last deletion', 'a', { method: 'DELETE' }],
+];
+
+/** Removes the fields that depend on the server or the time. */
+function stableFields(object: JsonObject | null): unknown {
+  if (object === null) return null;
+  const { managedFields, deletionTimestamp, ...metadata } = objectAt(object, 'metadata');
+  const changing = ['uid', 'resourceVersion', 'creationTimestamp', 'deletionGracePeriodSeconds'];
+  const entries = listAt({ managedFields }, 'managedFields').filter(isObject);
+  return {
+    ...object,
+    metadata: {
+      ...Object.fromEntries(Object.entries(metadata).filter(([key]) => !changing.includes(key))),
+      isTerminating: deletionTimestamp !== undefined,
+      isTracked: managedFields !== undefined,
+      managedFields: entries.map((entry) => JSON.stringify(sorted({ ...entry, time: '' }))).sort(),
+    },
+  };
+}
+
+function sorted(object: JsonObject): readonly unknown[] {
+  return Object.entries(object).sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+describe('the model of the API server', () =>
+  it('stores, stamps and refuses writes like a real one', async () => {
+    const { signal } = new AbortController();
+    const session = new Session(loadKubeconfig({ file: plane.kubeconfig }), systemClock(), signal);
+    onTestFinished(() => session.admin.close());
+    await session.measureTime();
+    const live = new LiveCluster(lock, session, { clientOf: () => admin });
+    const model = new ApiServerModel(lock, {
+      nowMs: () => session.nowMs(),
+      admit: () => Promise.resolve([]),
+      onEvent: () => undefined,
+    });
+    for (const [what, manager, request] of writes) {
+      const { status } = await live.write(actorOf(manager), request);
+      const handled = await model.handle(request, { userInfo: {}, fieldManager: manager });
+      // A real one distinguishes 400 from 422, and 201 from 200, which does not matter to a suite.
+      expect([what, handled.status < 300]).toEqual([what, status < 300]);
+      expect([what, stableFields(model.object)]).toEqual([what, stableFields(await live.read())]);
+    }
+  }));
+
+function actorOf(fieldManager: string): Actor {
+  const as = { kind: 'user', name: 'admin', groups: [] } as const;
+  return { name: 'admin', as, identity: 'admin', clockMs: 0, leaseDurationMs: 15_000, fieldManager };
+}

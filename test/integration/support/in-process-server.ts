@@ -1,0 +1,114 @@
+/** Runs the server of `lockwarden serve` in the test's own process and records its log. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { pino } from 'pino';
+
+import { systemClock } from '../../../src/runtime/clock.ts';
+import { serveConfigOf, type ServeOptions } from '../../../src/replica/config.ts';
+import { Server } from '../../../src/replica/serve/server.ts';
+import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import type { RejectionRecord } from '../../../src/reports/records/record-schema.ts';
+import { failureOf, leaderAnnotation } from '../../unit/api-server/support/cluster.ts';
+import { reachesWebhook, staleRecord } from './webhook-probe.ts';
+import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
+
+export interface LogLine {
+  readonly level: number;
+  readonly msg: string;
+  readonly [key: string]: unknown;
+}
+
+export interface InProcessServer {
+  /** Every line of its log so far. */
+  lines(): readonly LogLine[];
+  /** The refusals in its log so far. */
+  rejections(): readonly RejectionRecord[];
+  readonly shown: Server['shown'];
+  stop(): Promise<void>;
+}
+
+/** LIMIT: an API server applies a new configuration within a second, or later on a busy machine. */
+const patienceMs = 20_000;
+const pollMs = 50;
+
+/** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */
+export async function startInProcessServer(
+  kubeconfig: string,
+  options: Partial<ServeOptions> = {},
+): Promise<InProcessServer> {
+  await ensureOwnNamespace(kubeconfig);
+  const { server, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
+  try {
+    await server.start();
+    await untilCalled(kubeconfig, server);
+  } catch (error) {
+    await server.stop();
+    throw error;
+  }
+  return {
+    lines: () => lines,
+    rejections: () => lines.filter(isRejection),
+    shown: (lock) => server.shown(lock),
+    stop: () => server.stop(),
+  };
+}
+
+function isRejection(line: LogLine): line is LogLine & RejectionRecord {
+  return line.msg === rejectionMessage;
+}
+
+/** Creates a server that records its log, by default on free loopback ports. The caller starts it. */
+export function createRecordedServer(
+  options: Partial<ServeOptions> & { readonly kubeconfig: string },
+  { clock = systemClock(), level = 'debug' } = {},
+): { readonly server: Server; readonly lines: readonly LogLine[] } {
+  const lines: LogLine[] = [];
+  const write = (line: string): void => {
+    lines.push(JSON.parse(line) as LogLine);
+  };
+  const log = pino({ level, base: null }, { write });
+  const config = serveConfigOf({
+    namespace: ownNamespace,
+    port: '0',
+    healthPort: '0',
+    bindAddress: '127.0.0.1',
+    inspectRenewals: false,
+    logLevel: level,
+    ...options,
+  });
+  return { server: new Server(config, { log, clock }), lines };
+}
+
+/** The canary needs this namespace. Another test may have created it already. */
+async function ensureOwnNamespace(kubeconfig: string): Promise<void> {
+  const client = clientFor(kubeconfig);
+  try {
+    await failureOf(createOwnNamespace(client));
+  } finally {
+    client.close();
+  }
+}
+
+async function untilCalled(kubeconfig: string, server: Server): Promise<void> {
+  const client = clientFor(kubeconfig);
+  const deadline = AbortSignal.timeout(patienceMs);
+  const name = 'asks-whether-it-is-guarded';
+  const annotations = { [leaderAnnotation]: JSON.stringify(staleRecord) };
+  try {
+    for (;;) {
+      const called = await Promise.all([
+        reachesWebhook(client, '/apis/coordination.k8s.io/v1/namespaces/default/leases', {
+          metadata: { name },
+          spec: staleRecord,
+        }),
+        reachesWebhook(client, '/api/v1/namespaces/default/configmaps', { metadata: { name, annotations } }),
+      ]);
+      if (server.readiness.ready && called.every((each) => each)) return;
+      if (deadline.aborted)
+        throw new Error(`not called, or not ready: ${JSON.stringify(server.readiness.states())}`);
+      await sleep(pollMs);
+    }
+  } finally {
+    client.close();
+  }
+}

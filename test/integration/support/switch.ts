@@ -1,0 +1,58 @@
+/** The dead man's switch on a control plane where no lockwarden runs. */
+import type { KubeClient } from '../../../src/api-server/client.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { ownName } from '../../../src/api-server/own-user.ts';
+import { collectionOf, isPolicy, pathOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { heartbeatLeaseName, standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
+import type { StandInScope } from '../../../src/enforcement/stand-in/scope.ts';
+import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { PolicyStore } from '../../../src/policy/store.ts';
+import { microTime, Namespace } from '../../unit/api-server/support/cluster.ts';
+import { ownNamespace } from './requests.ts';
+
+export { ownNamespace };
+
+/** Puts the policies in force, with a guard Lease of a minute ago. Returns lockwarden's namespace. */
+export async function installSwitch(client: KubeClient, scope: StandInScope): Promise<Namespace> {
+  const own = await Namespace.create(client, ownNamespace);
+  const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-60_000) };
+  await own.post('leases', heartbeatLeaseName, { spec });
+  for (const object of await objectsFor(client, scope))
+    await client.request({ method: 'POST', path: collectionOf(object), body: object });
+  return own;
+}
+
+/** Updates the installed policies for another scope. */
+export async function changeSwitch(client: KubeClient, scope: StandInScope): Promise<void> {
+  const contentType = 'application/merge-patch+json';
+  for (const object of await objectsFor(client, scope))
+    await client.request({
+      method: 'PATCH',
+      path: pathOf(object),
+      contentType,
+      body: object,
+      timeoutMs: 60_000,
+    });
+}
+
+/** The scope for `count` tenants with a namespace and a policy each. Anybody may take the lock `known-N` of tenant N. */
+export function scopeOfTenants(count: number): StandInScope {
+  const store = new PolicyStore(ownNamespace);
+  for (let index = 0; index < count; index += 1) {
+    const ref = { kind: 'LockPolicy', namespace: `tenant-${index}`, name: 'locks' } as const;
+    const spec = { match: { names: [`known-${index}`] }, enforcement: 'Audit' };
+    store.put({ ref, generation: 1, spec });
+  }
+  return standInScope(store, ownNamespace);
+}
+
+async function objectsFor(client: KubeClient, scope: StandInScope): Promise<readonly JsonObject[]> {
+  const username = await ownName(client);
+  return standInObjects({ scope, ownNamespace, username }).map(strict);
+}
+
+/** Makes a failing expression refuse the write. The shipped policies would silently allow it. */
+function strict(object: JsonObject): JsonObject {
+  if (!isPolicy(object)) return object;
+  return { ...object, spec: { ...objectAt(object, 'spec'), failurePolicy: 'Fail' } };
+}

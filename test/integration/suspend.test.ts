@@ -1,0 +1,274 @@
+/** `suspend`, `resume`, and the reports of protection, against real thefts. The tests build on each other. */
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+
+import { createKubeClient } from '../../src/api-server/client.ts';
+import { configurationPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import type { ClusterStatus } from '../../src/commands/inspect/status/report.ts';
+import { listAt, textAt } from '../../src/core/locks/json.ts';
+import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
+import { allRights, createTestNamespace } from '../support/identities.ts';
+import { createFencedTeam, createWork, podNames, work } from './support/fenced-team.ts';
+import { Installation, patience } from './support/installation.ts';
+import { createPolicy, getObject, mergePatch } from './support/requests.ts';
+
+vi.setConfig({ testTimeout: 180_000 });
+
+const own = '/api/v1/namespaces/lockwarden-system';
+let installation: Installation;
+/** Held Leases: one without a policy, and one in the namespace `closed`, whose policy fails closed. */
+let plain: string;
+let closed: string;
+let closedPolicy: string;
+/** A pod that does not hold the lock of its LockFence. */
+let oldLeader: Namespace;
+
+const replica = () => installation.replicas.replicas[0]!.process;
+
+beforeAll(async () => {
+  installation = await Installation.start();
+  const { client, controlPlane } = installation.cluster;
+  await Namespace.create(client, 'closed');
+  [plain, closed] = [await installation.hold('default'), await installation.hold('closed')];
+  closedPolicy = await createPolicy(
+    client,
+    { namespace: 'closed', name: 'p' },
+    { enforcement: 'Deny', failurePolicy: 'Fail' },
+  );
+
+  const team = await createTestNamespace(controlPlane.kubeconfig, 'fenced');
+  await team.serviceAccount('operator', allRights);
+  await createWork(installation.namespace(team.name));
+  const spec = {
+    lock: await installation.hold(team.name, podNames[0]),
+    candidates: { serviceAccount: 'operator' },
+    writes: [{ resources: ['configmaps'], namespaces: [team.name] }],
+  };
+  const body = {
+    apiVersion: 'lockwarden.dev/v1alpha1',
+    kind: 'LockFence',
+    metadata: { name: 'operator' },
+    spec,
+  };
+  await client.request({
+    method: 'POST',
+    path: `/apis/lockwarden.dev/v1alpha1/namespaces/${team.name}/lockfences`,
+    body,
+  });
+  oldLeader = new Namespace(createKubeClient((await team.pod(podNames[1], 'operator')).config), team.name);
+  await vi.waitFor(async () => expect(await work(oldLeader)).toContain('NotTheHolder'), patience);
+}, 180_000);
+
+afterAll(() => installation[Symbol.asyncDispose]());
+
+async function status(
+  ...flags: readonly string[]
+): Promise<ClusterStatus & { readonly code: number | null }> {
+  const { stdout, code } = await installation.lockwarden('status', '-o', 'json', ...flags);
+  return { ...(JSON.parse(stdout) as ClusterStatus), code };
+}
+
+function untilCondition(type: string, expected: string): Promise<void> {
+  return vi.waitFor(async () => {
+    const conditions = listAt(
+      await getObject(installation.cluster.client, closedPolicy),
+      'status',
+      'conditions',
+    );
+    const found = conditions.find((each) => textAt(each, 'type') === type);
+    expect(`${textAt(found, 'status')} ${textAt(found, 'reason')}`).toBe(expected);
+  }, patience);
+}
+
+async function expectAllToPass(): Promise<void> {
+  const refusals = [
+    installation.steal('default', plain),
+    installation.steal('closed', closed),
+    work(oldLeader),
+  ];
+  expect(await Promise.all(refusals)).toEqual([null, null, null]);
+}
+
+test('while takeovers are refused, every report says so', async () => {
+  // Each theft has a new identity. After sixteen, the log would no longer report later ones by themselves.
+  await vi.waitFor(async () => {
+    const configuration = await getObject(installation.cluster.client, configurationPath);
+    expect(JSON.stringify(configuration)).toContain('"fail.leases.lockwarden.dev"');
+  }, patience);
+  await installation.untilRefused('closed', closed, '"fail.leases.lockwarden.dev" denied');
+  // The administrator holds these locks, and has no pod. claims.test.ts has locks that are fully protected.
+  expect(await status('--enforcing')).toMatchObject({
+    code: 0,
+    protection: { isEnforced: true, locks: { Partial: 3 } },
+  });
+  await untilCondition('Enforcing', 'False Partial');
+  await replica().untilMetric('lockwarden_locks_by_protection', { state: 'Partial' }, (value) => value === 3);
+});
+
+test('suspend in the namespace of a lock changes nothing', async () => {
+  const { code, stderr } = await installation.lockwarden('suspend', '--reason', 'slip', '-n', 'closed');
+  expect([code, stderr]).toEqual([2, expect.stringContaining('installed in `lockwarden-system`')]);
+  expect(await installation.steal('closed', closed)).toContain('PrematureTakeover');
+});
+
+test('suspend stops the webhook, a policy that fails closed and a fence, and every report says so', async () => {
+  const suspended = await installation.lockwarden('suspend', '--reason', 'INC-42');
+  expect(suspended.stdout).toContain('Nothing refuses any more');
+  expect(suspended.code).toBe(0);
+  await expectAllToPass();
+
+  for (const name of [plain, closed]) {
+    const record = await replica().untilLine(
+      'lock write audited',
+      (line) => line['name'] === name && line['dryRun'] === false,
+    );
+    expect(record['detail']).toContain('lockwarden is suspended');
+  }
+  const { by } = await replica().untilLine('lockwarden suspended', ({ reason }) => reason === 'INC-42');
+  expect(await status()).toMatchObject({
+    code: 1,
+    protected: false,
+    suspension: { by, reason: 'INC-42', until: null },
+    protection: { locks: { Partial: 0, Suspended: 3 } },
+  });
+  const explained = await installation.lockwarden('explain', `lease/default/${plain}`, '-o', 'json');
+  expect(JSON.parse(explained.stdout)).toMatchObject({
+    protection: 'Suspended',
+    whileDown: 'Nothing',
+    takeover: { outcome: 'Allow' },
+  });
+  await untilCondition('Enforcing', 'False Suspended');
+  expect(await replica().metric('lockwarden_suspension_info', { reason: 'INC-42' })).toBe(1);
+  const events = await getObject(installation.cluster.client, `${own}/events`);
+  expect(JSON.stringify(events)).toMatch(/is suspended by .*INC-42/u);
+});
+
+test('a suspension outlasts the replicas, a new apply and a restart, and resume waits for a refusal', async () => {
+  await installation.killReplicas();
+  await installation.applyManifests();
+  await vi.waitFor(async () => expect((await status()).switch).toBe('Awake'), patience);
+  await expectAllToPass();
+
+  await installation.replicas.start(1);
+  await replica().untilLine('canary proven');
+  await expectAllToPass();
+
+  expect(await installation.lockwarden('resume')).toMatchObject({ code: 0 });
+  expect(await installation.steal('default', plain)).toContain('PrematureTakeover');
+  expect(await work(oldLeader)).toContain('NotTheHolder');
+});
+
+test('a frozen replica is noticed at once, and does not keep a suspension from working', async () => {
+  replica().signal('SIGSTOP');
+  try {
+    expect(await status()).toMatchObject({
+      code: 1,
+      protected: false,
+      protection: { locks: { FailingClosed: 1 } },
+    });
+    expect(await installation.lockwarden('suspend', '--reason', 'frozen')).toMatchObject({ code: 0 });
+    await expectAllToPass();
+  } finally {
+    replica().signal('SIGCONT');
+  }
+});
+
+test('a second suspend sets an end, at which a replica resumes', async () => {
+  await installation.lockwarden('suspend', '--reason', 'short', '--for', '2s');
+  await replica().untilLine(
+    'lockwarden suspended',
+    ({ reason, until }) => reason === 'short' && until !== null,
+  );
+  await installation.untilRefused('default', plain, 'denied the request');
+  await replica().untilMetric('lockwarden_suspended', {}, (value) => value === 0);
+});
+
+test('suspend names a fence that was applied by hand, also if it has lost its labels', async () => {
+  const { controlPlane, client } = installation.cluster;
+  const team = await createFencedTeam(controlPlane.kubeconfig, client, 'by-hand');
+  const name = `lockwarden-fence-${team.namespace.name}.operator`;
+  for (const kind of ['validatingadmissionpolicies', 'validatingadmissionpolicybindings'])
+    await mergePatch(client, `/apis/admissionregistration.k8s.io/v1/${kind}/${name}`, {
+      metadata: { labels: null },
+    });
+  const { code, stdout } = await installation.lockwarden('suspend', '--reason', 'fence');
+  expect(code).toBe(3);
+  expect(stdout.match(/^But .*/gmu)).toEqual([expect.stringContaining(name)]);
+  expect(await installation.lockwarden('resume')).toMatchObject({ code: 0 });
+});
+
+test('audit by a label is not called protection, and status says how to enforce', async () => {
+  const { client } = installation.cluster;
+  await mergePatch(client, own, { metadata: { labels: { 'lockwarden.dev/enforcement': 'Audit' } } });
+  await installation.applyManifests();
+  await vi.waitFor(async () => expect(await installation.steal('default', plain)).toBeNull(), patience);
+  const audited = await status('--wait');
+  expect(audited).toMatchObject({
+    code: 0,
+    protected: false,
+    protection: { answer: 'partly', locks: { AuditOnly: 2 } },
+  });
+  expect((await status('--enforcing')).code).toBe(1);
+
+  await installation.shell(/kubectl .*/u.exec(audited.why ?? '')?.[0] ?? 'false');
+  expect((await status('--wait', '--enforcing')).code).toBe(0);
+  expect(await installation.steal('default', plain)).toContain('PrematureTakeover');
+});
+
+test('a lock that a mistyped policy keeps without a leader is the first line of status', async () => {
+  const { client } = installation.cluster;
+  await Namespace.create(client, 'typo');
+  const policy = await createPolicy(
+    client,
+    { namespace: 'typo', name: 'p' },
+    { candidates: { serviceAccounts: ['oprator'] } },
+  );
+  await replica().untilLine('lock policy in force', (line) => line['policy'] === 'lockpolicy/typo/p');
+  const acquire = () => {
+    const spec = { holderIdentity: 'operator', leaseDurationSeconds: 60, renewTime: microTime() };
+    return failureOf(installation.namespace('typo').post('leases', 'operator', { spec }));
+  };
+  expect((await acquire())?.message).toContain('CandidateNotAllowed');
+  await vi.waitFor(async () => {
+    const { code, stdout } = await installation.lockwarden('status');
+    expect(stdout).toMatch(
+      /^No leader: lease\/typo\/operator .*CandidateNotAllowed,\s+lockpolicy\/typo\/p/su,
+    );
+    expect(code).toBe(1);
+  }, patience);
+  expect(await replica().metric('lockwarden_locked_out_locks')).toBe(1);
+
+  await client.request({ method: 'DELETE', path: policy });
+  await vi.waitFor(async () => expect(await acquire()).toBeNull(), patience);
+  await replica().untilMetric('lockwarden_locked_out_locks', {}, (value) => value === 0);
+  expect((await status()).code).toBe(0);
+});
+
+test('a deleted stand-in is reported as missing', async () => {
+  await mergePatch(installation.cluster.client, closedPolicy, { spec: { failurePolicy: 'Ignore' } });
+  await untilCondition('StandIn', 'True Switch');
+  await installation.shell(
+    'kubectl delete validatingadmissionpolicybindings -l app.kubernetes.io/component=switch',
+  );
+  expect((await status()).switch).toBe('Missing');
+  await untilCondition('StandIn', 'False Nothing');
+  // The next check of the leader must not forget it.
+  await mergePatch(installation.cluster.client, closedPolicy, { spec: { message: 'changed' } });
+  await replica().untilLine('lock policy in force', ({ generation }) => generation === 3);
+  await untilCondition('StandIn', 'False Nothing');
+});
+
+test('deleting the webhook configuration also stops managed fences, until the manifests are applied', async () => {
+  await installation.shell('kubectl delete validatingwebhookconfiguration lockwarden');
+  await vi.waitFor(expectAllToPass, patience);
+  await untilCondition('Enforcing', 'False Nothing');
+  await installation.applyManifests();
+  await installation.untilRefused('default', plain, 'denied the request');
+  await vi.waitFor(async () => expect(await work(oldLeader)).toContain('NotTheHolder'), patience);
+});
+
+test('resume proves protection also in a cluster without a live lock', async () => {
+  await installation.shell(
+    'lockwarden suspend --reason empty || true; kubectl delete leases -A --field-selector metadata.namespace!=lockwarden-system,metadata.namespace!=kube-system',
+  );
+  expect(await installation.lockwarden('resume', '--timeout', '20s')).toMatchObject({ code: 0 });
+});

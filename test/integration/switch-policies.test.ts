@@ -1,0 +1,400 @@
+/** How `lockwarden serve` creates, updates and repairs the objects of the dead man's switch. */
+import { setTimeout as sleep } from 'node:timers/promises';
+
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+
+import { render } from '../../src/commands/cli/policies/render.ts';
+import type { KubeClient } from '../../src/api-server/client.ts';
+import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { specDrift } from '../../src/enforcement/cel/webhook-drift.ts';
+import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { heartbeatLeaseName, inertObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
+import { read } from '../project/style/tree.ts';
+import { objectsIn } from '../../tools/render.ts';
+import { startCluster } from './support/cluster.ts';
+import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
+import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { configurationPath, findObject, mergePatch, nameOf } from './support/requests.ts';
+import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { testIo } from '../unit/commands/cli/support/io.ts';
+
+const objects = inertObjects;
+const install = objectsIn(read('manifests/install.yaml'));
+const isSwitchObject = (object: JsonObject): boolean =>
+  textAt(object, 'kind').startsWith('ValidatingAdmission');
+/** LIMIT: what takes a second on an idle machine takes many on one that runs everything else too. */
+const patience = { timeout: 30_000, interval: 50 };
+const timeout = 180_000;
+
+let controlPlane: ControlPlane;
+let client: KubeClient;
+
+async function beginControlPlane(): Promise<void> {
+  ({ controlPlane, client } = await startCluster());
+}
+
+async function endControlPlane(): Promise<void> {
+  client.close();
+  await controlPlane.stop();
+}
+
+beforeAll(beginControlPlane);
+afterAll(endControlPlane);
+
+const found = (object: JsonObject): Promise<JsonObject | null> => findObject(client, pathOf(object));
+
+/** The state of each object by name; null if it does not exist. */
+async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
+  const entries = objects.map(async (object) => {
+    const stored = await found(object);
+    const isInert = stored !== null && specDrift(stored, object).length === 0;
+    return [describeObject(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
+  });
+  return Object.fromEntries(await Promise.all(entries));
+}
+
+const allAre = (state: 'active' | 'inert' | null): object =>
+  Object.fromEntries(objects.map((object) => [describeObject(object), state]));
+
+async function untilAll(state: 'active' | 'inert' | null): Promise<void> {
+  await vi.waitFor(async () => expect(await states()).toEqual(allAre(state)), patience);
+}
+
+const policyNamed = (name: string): JsonObject =>
+  objects.find((object) => pathOf(object).endsWith(`validatingadmissionpolicies/${name}`)) ?? {};
+
+const bindingNamed = (name: string): JsonObject =>
+  objects.find((object) => pathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`)) ?? {};
+
+const versionOf = (object: JsonObject | null): string =>
+  textAt(objectAt(object, 'metadata'), 'resourceVersion');
+
+const versions = async (): Promise<readonly string[]> =>
+  Promise.all(objects.map(async (object) => versionOf(await found(object))));
+
+/** Expects that the objects are not written needlessly. */
+async function expectQuiet(): Promise<void> {
+  await sleep(1_500);
+  const before = await versions();
+  await sleep(2_000);
+  expect(await versions()).toEqual(before);
+}
+
+const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
+const lockPolicy = (name: string, spec: JsonObject): JsonObject => ({
+  apiVersion: 'lockwarden.dev/v1alpha1',
+  kind: 'ClusterLockPolicy',
+  metadata: { name },
+  spec,
+});
+
+/** Writes a policy, and returns the milliseconds until the object reflects it. */
+async function timePolicyChange(
+  body: JsonObject,
+  object: JsonObject,
+  reflectsPolicy: (text: string) => boolean,
+): Promise<number> {
+  const name = nameOf(body);
+  const exists = (await failureOf(client.request({ method: 'GET', path: `${policies}/${name}` }))) === null;
+  const beganAt = performance.now();
+  if (exists) await mergePatch(client, `${policies}/${name}`, body);
+  else await client.request({ method: 'POST', path: policies, body });
+  await vi.waitFor(
+    async () => expect(reflectsPolicy(JSON.stringify(await found(object)))).toBe(true),
+    patience,
+  );
+  return performance.now() - beganAt;
+}
+
+async function createReplicas(...args: readonly string[]): Promise<ReplicaSet> {
+  const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
+  return ReplicaSet.create({ kubeconfig, client, args, withNamespace: false });
+}
+
+describe('several replicas, with the manifests and their rights', () => {
+  let applier: Applier;
+  let replicas: ReplicaSet | null = null;
+  const linesOf = (message: string): readonly unknown[] =>
+    (replicas?.history ?? []).flatMap(({ process }) => process.lines).filter(({ msg }) => msg === message);
+
+  beforeAll(async () => {
+    applier = new Applier(client);
+    for (const object of install) await applier.apply(object);
+  }, timeout);
+
+  beforeEach(async () => {
+    replicas = await createReplicas();
+  });
+
+  afterEach(async () => {
+    await replicas?.close();
+    for (const object of install.filter(isSwitchObject)) {
+      await failureOf(applier.delete(object));
+      await applier.apply(object);
+    }
+  });
+
+  async function start(): Promise<void> {
+    await replicas?.start(2);
+    await replicas?.untilReady();
+    await untilCalled(client);
+  }
+
+  test('the installed objects are inert', async () => expect(await states()).toEqual(allAre('inert')));
+
+  test(
+    'the leader activates the objects without needless writes, and a second apply changes nothing',
+    { timeout },
+    async () => {
+      await start();
+      await untilAll('active');
+      await expectQuiet();
+      const before = await versions();
+      for (const object of install.filter(isSwitchObject)) await applier.apply(object);
+      expect(before).toHaveLength(4);
+      expect(await versions()).toEqual(before);
+      expect(linesOf('switch put back')).toEqual([]);
+      expect(linesOf('switch not written')).toEqual([]);
+    },
+  );
+
+  test(
+    'the switch follows policy changes within two seconds, and is inert if nothing is enforced',
+    { timeout },
+    async () => {
+      await start();
+      await untilAll('active');
+      const takeovers = policyNamed(standInNames.locks);
+      // LIMIT: this time is promised for an idle machine, which the build machine is not.
+      const withinMs = 2_000;
+      const took = [
+        await timePolicyChange(lockPolicy('tolerant', { tolerance: '7s' }), takeovers, (text) =>
+          text.includes('7000'),
+        ),
+        await timePolicyChange(lockPolicy('tolerant', { tolerance: '9s' }), takeovers, (text) =>
+          text.includes('9000'),
+        ),
+        await timePolicyChange(
+          lockPolicy('lenient', { enforcement: 'Audit' }),
+          takeovers,
+          (text) => !text.includes('validations'),
+        ),
+      ];
+      expect(Math.max(...took)).toBeLessThan(withinMs);
+      await untilAll('inert');
+      for (const name of ['lenient', 'tolerant'])
+        await client.request({ method: 'DELETE', path: `${policies}/${name}` });
+      await untilAll('active');
+    },
+  );
+
+  test('an edit is reverted and logged', { timeout }, async () => {
+    await start();
+    await untilAll('active');
+    const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
+    const edits: readonly (readonly [JsonObject, JsonObject])[] = [
+      [policyNamed(standInNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
+      [bindingNamed(standInNames.guard), { validationActions: ['Audit'] }],
+    ];
+    for (const [object, spec] of edits) {
+      await mergePatch(client, pathOf(object), { spec });
+      await vi.waitFor(async () => {
+        const specs = await Promise.all(objects.map(async (each) => objectAt(await found(each), 'spec')));
+        expect(specs).toEqual(before);
+      }, patience);
+      const field = `spec.${Object.keys(spec).join()}`;
+      await vi.waitFor(() => {
+        const entries = linesOf('switch put back').map((line) => JSON.stringify(line));
+        expect(
+          entries.filter((line) => line.includes(field) && line.includes(describeObject(object))),
+        ).toHaveLength(1);
+      }, patience);
+    }
+  });
+
+  test(
+    'deleted objects are logged once, and stay deleted until they are applied again',
+    { timeout },
+    async () => {
+      await start();
+      await untilAll('active');
+      for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
+      await vi.waitFor(
+        () =>
+          expect(JSON.stringify(linesOf('switch missing'))).toContain(
+            'repeat the command that installed lockwarden',
+          ),
+        patience,
+      );
+      await sleep(3_000);
+      expect(await states()).toEqual(allAre(null));
+      // Each deletion may cause one line.
+      expect(linesOf('switch missing').length).toBeLessThanOrEqual(objects.length);
+      for (const object of install.filter(isSwitchObject)) await applier.apply(object);
+      await untilAll('active');
+    },
+  );
+
+  test('--stand-in=false makes the objects inert', { timeout }, async () => {
+    await start();
+    await untilAll('active');
+    await replicas?.close();
+    replicas = await createReplicas('--stand-in=false');
+    await start();
+    await untilAll('inert');
+  });
+
+  test('--generate-policies=false leaves the objects to the user', { timeout }, async () => {
+    await replicas?.close();
+    replicas = await createReplicas('--generate-policies=false');
+    await start();
+    await expectQuiet();
+    expect(await states()).toEqual(allAre('inert'));
+    const io = testIo({ stderr: { write: (line) => expect.fail(line) } });
+    const { kubeconfig } = controlPlane;
+    const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' };
+    await render({ files: [], kubeconfig, ...named }, io);
+    const rendered = objectsIn(io.text);
+    for (const object of rendered) await applier.apply(object);
+    expect(await states()).toEqual(allAre('active'));
+    await replicas.close();
+    replicas = await createReplicas();
+    const before = await versions();
+    await start();
+    await replicas.replicas[0]?.process.untilLine('canary proven');
+    // The rendered objects equal those that the leader would write.
+    await expectQuiet();
+    expect(await versions()).toEqual(before);
+  });
+
+  test(
+    'a missing permission for the objects is logged once, and everything else works',
+    { timeout },
+    async () => {
+      const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden') ?? {};
+      const rules = (role['rules'] as readonly JsonObject[]).filter(
+        (rule) => !JSON.stringify(rule).includes('validatingadmissionpolicies'),
+      );
+      await applier.apply({ ...role, rules });
+      try {
+        await start();
+        const leader = await vi.waitFor(async () => {
+          const leads = await replicas?.leader();
+          if (leads == null) throw new Error('nobody leads');
+          return leads;
+        }, patience);
+        const logged = await leader.process.untilLine('switch not written');
+        expect(logged['reason']).toContain('validatingadmissionpolicies');
+        await sleep(3_000);
+        expect(leader.process.lines.filter(({ msg }) => msg === 'switch not written')).toHaveLength(1);
+        expect(await states()).toEqual(allAre('inert'));
+      } finally {
+        await applier.apply(role);
+      }
+    },
+  );
+});
+
+describe('a standalone process', () => {
+  let process: ServeProcess | null = null;
+  let own: Namespace;
+  let team: Namespace;
+
+  beforeAll(async () => {
+    await endControlPlane();
+    await beginControlPlane();
+    await createOwnNamespace(client);
+    own = new Namespace(client, ownNamespace);
+    team = await Namespace.create(client, 'team');
+  }, timeout);
+
+  afterEach(() => process?.kill());
+
+  const serve = (...args: readonly string[]): ServeProcess => {
+    process = startServe({ kubeconfig: controlPlane.kubeconfig, args: [...onAnyPort, ...args] });
+    return process;
+  };
+
+  const end = async (): Promise<void> => {
+    process?.signal('SIGTERM');
+    expect((await process?.exit)?.code).toBe(0);
+  };
+
+  /** Lets `b` take a lock that `a` has just acquired. Returns the refusal, or null. */
+  async function theft(name: string): ReturnType<typeof failureOf> {
+    const renewTime = microTime();
+    const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime, acquireTime: renewTime };
+    await team.post('leases', name, { spec });
+    const taken = { holderIdentity: 'b', renewTime: microTime(), acquireTime: microTime() };
+    return failureOf(team.put('leases', name, (object) => withSpec(object, taken)));
+  }
+
+  // NB: this test must be first. An API server that has had no binding with a Lease parameter for a while stops seeing changes of
+  // Leases until it restarts: https://github.com/kubernetes/kubernetes/issues/130887
+  test(
+    'leaves the switch active if it is killed, and its successor makes it inert at shutdown',
+    { timeout },
+    async () => {
+      await serve().untilReady();
+      await untilAll('active');
+      // The test and lockwarden are the same user.
+      const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime() };
+      await failureOf(own.post('leases', heartbeatLeaseName, { spec }));
+      await untilCalled(client);
+      expect((await theft('guarded'))?.message).toContain('admission webhook');
+      await process?.kill();
+      // The guard Lease is still fresh, so the switch is asleep, and the webhook does not answer.
+      expect(await theft('unguarded')).toBeNull();
+      // Stamps have whole seconds, so the theft's stamp may be up to a second in the past.
+      await sleep(11_500);
+      const refused = await theft('stood-in-for');
+      expect(refused?.status).toBe(403);
+      expect(refused?.message).toContain('lockwarden is down: lease/team/stood-in-for');
+      await client.request({ method: 'DELETE', path: configurationPath });
+      await serve().untilReady();
+      await untilAll('active');
+      await end();
+      // A binding of an inert policy refuses nothing.
+      const left = objects.map((object) => [describeObject(object), isPolicy(object) ? 'inert' : 'active']);
+      expect(await states()).toEqual(Object.fromEntries(left));
+      let thefts = 0;
+      await vi.waitFor(async () => {
+        thefts += 1;
+        expect(await theft(`nobody-stands-in-${thefts}`)).toBeNull();
+      }, patience);
+      for (const object of objects) await client.request({ method: 'DELETE', path: pathOf(object) });
+    },
+  );
+
+  test('creates the objects once it is registered, and deletes them at shutdown', { timeout }, async () => {
+    await serve().untilReady();
+    await untilAll('active');
+    await expectQuiet();
+    await end();
+    expect(await states()).toEqual(allAre(null));
+  });
+
+  test('creates no objects if the switch is disabled', { timeout }, async () => {
+    await serve('--stand-in=false').untilReady();
+    await sleep(2_000);
+    expect(await states()).toEqual(allAre(null));
+    await end();
+  });
+
+  test('recreates a deleted object', { timeout }, async () => {
+    await serve().untilReady();
+    await untilAll('active');
+    await client.request({ method: 'DELETE', path: pathOf(policyNamed(standInNames.guard)) });
+    await untilAll('active');
+    await end();
+    expect(await states()).toEqual(allAre(null));
+  });
+});
+
+test('the manifests grant access to the resources of all objects', () => {
+  const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden');
+  for (const object of objects)
+    expect(JSON.stringify(role)).toContain(collectionOf(object).split('/').at(-1));
+});

@@ -1,0 +1,77 @@
+/** The image that crane builds without Docker, in a registry on loopback. */
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { version } from '../../../src/runtime/version.ts';
+import { entrypointOf, ownDockerfile } from '../../../tools/image/dockerfile.ts';
+import { imagesIn, pushImage, type PushedImage } from '../../../tools/image/push.ts';
+import { startRegistry, type Registry } from '../../../tools/image/registry.ts';
+import { isInstalled, outputOf, run } from '../../../tools/run.ts';
+
+describe.skipIf(!isInstalled('crane'))('the image without Docker', { timeout: 60_000 }, () => {
+  let registry: Registry;
+  let folder: string;
+
+  const base = (tag: string): string => `${registry.host}/base:${tag}`;
+  const push = (tag: string): PushedImage =>
+    pushImage({
+      program: join(folder, 'program'),
+      repository: `${registry.host}/lockwarden`,
+      base: base(tag),
+    });
+
+  beforeAll(async () => {
+    registry = await startRegistry();
+    folder = mkdtempSync(join(tmpdir(), 'lockwarden-push-'));
+    mkdirSync(join(folder, 'program/bin'), { recursive: true });
+    writeFileSync(join(folder, 'program/bin/lockwarden.js'), '');
+    run('tar', ['-cf', 'base.tar', '-T', '/dev/null'], { cwd: folder });
+    outputOf('crane', ['append', '--oci-empty-base', '-f', join(folder, 'base.tar'), '-t', base('empty')]);
+    const all = ['amd64', 'arm64', 's390x'];
+    for (const each of all)
+      outputOf('crane', [
+        'mutate',
+        base('empty'),
+        `--set-platform=linux/${each}`,
+        '-e',
+        'PATH=/bin',
+        '-t',
+        base(each),
+      ]);
+    outputOf('crane', ['index', 'append', ...all.flatMap((each) => ['-m', base(each)]), '-t', base('all')]);
+  }, 60_000);
+
+  afterAll(() => {
+    registry.stop();
+    rmSync(folder, { recursive: true });
+  });
+
+  it('has both architectures and the settings of the Dockerfile, whenever its files were written', () => {
+    const { index, images } = push('all');
+    expect(imagesIn(index)).toEqual(images);
+    expect([...images.keys()]).toEqual(['amd64', 'arm64']);
+    const arm = images.get('arm64') ?? '';
+    expect(JSON.parse(outputOf('crane', ['config', arm]))).toMatchObject({
+      architecture: 'arm64',
+      config: {
+        Entrypoint: entrypointOf(ownDockerfile()),
+        Cmd: ['serve'],
+        User: '65532:65532',
+        WorkingDir: '/app',
+        Env: expect.arrayContaining(['PATH=/bin:/nodejs/bin', 'MALLOC_ARENA_MAX=1']) as unknown,
+        Labels: { 'org.opencontainers.image.version': version() },
+      },
+    });
+    run('crane', ['export', arm, join(folder, 'image.tar')]);
+    expect(outputOf('tar', ['-tf', join(folder, 'image.tar')])).toContain('app/bin/lockwarden.js');
+
+    utimesSync(join(folder, 'program/bin/lockwarden.js'), 1_000, 1_000);
+    expect(push('all').index).toBe(index);
+  });
+
+  it('claims only the architectures that its base has', () => {
+    expect([...push('arm64').images.keys()]).toEqual(['arm64']);
+    expect(() => push('s390x')).toThrow('has no Linux image');
+  });
+});

@@ -1,0 +1,65 @@
+/** Checks that the documents match the code. */
+import { describe, expect, it } from 'vitest';
+import { compatible, reasons, type Reason } from '../../../src/core/reasons.ts';
+import { files, read } from './tree.ts';
+
+const semantics = read('docs/semantics.md');
+const specified = new Set(
+  [...semantics.matchAll(/\*\*([CUDESWP]\d+)(?:\*\*|[:.])/g)].map(([, clause]) => clause ?? ''),
+);
+const tested = files('test/unit/core/semantics/*.test.ts').map(read).join('\n');
+
+describe('docs/semantics.md', () => {
+  it('has clauses', () => expect(specified.size).toBeGreaterThan(35));
+
+  it.each([...specified])('%s has a test named after it', (clause) =>
+    expect(tested).toMatch(new RegExp(`it(?:\\.each[^\\n]*)?\\(\\s*[\`']${clause}:`)),
+  );
+
+  it('specifies every clause that the code can name', () => {
+    const union = /export type Clause =([\s\S]*?);/.exec(read('src/core/decision.ts'))?.[1] ?? '';
+    const named = [...union.matchAll(/'(\w+)'/g)].map(([, clause]) => clause ?? '');
+    expect(named.length).toBeGreaterThan(15);
+    expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
+  });
+
+  it.each(Object.keys(reasons))('%s is explained', (reason) => expect(semantics).toContain(`\`${reason}\``));
+});
+
+it.each(Object.keys(reasons))('docs/policies.md has a row for %s', (reason) =>
+  expect(read('docs/policies.md')).toContain(`\n| \`${reason}\` | ${compatible[reason as Reason]}`),
+);
+
+describe('docs/dependencies.md', () =>
+  it('gives a reason for each dependency', () => {
+    const { dependencies, devDependencies } = JSON.parse(read('package.json')) as Record<
+      string,
+      Record<string, string>
+    >;
+    const documented = read('docs/dependencies.md');
+    const names = [...Object.keys(dependencies ?? {}), ...Object.keys(devDependencies ?? {})];
+    expect(names.length).toBeGreaterThan(10);
+    expect(names.filter((name) => !documented.includes(`\`${name}\``))).toEqual([]);
+  }));
+
+it('the documents name only source files that exist', () => {
+  const sources = files('{src,test,tools,bench,docs}/**/*.ts');
+  const text = [...files('*.md'), ...files('docs/**/*.md')].map(read).join('\n');
+  const named = text.match(/(?<=`)[\w/.-]+\.ts(?=`)/g) ?? [];
+  expect(named.length).toBeGreaterThan(20);
+  expect(named.filter((name) => !sources.some((path) => `/${path}`.endsWith(`/${name}`)))).toEqual([]);
+});
+
+it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
+  const [, listed = ''] = /## What writes to the cluster([^#]*)/.exec(read('docs/ARCHITECTURE.md')) ?? [];
+  const writers = files('src/**/*.ts')
+    // The client only declares the methods, and a login posts to its provider.
+    .filter((path) => !/^src\/api-server\/(?:client|oidc)\.ts$/.test(path))
+    .filter((path) => !/^src\/commands\/(?:policy-tests|sandbox)\//.test(path))
+    .filter((path) =>
+      /method: [^,\n]*'(?:POST|PUT|PATCH|DELETE)'|patchConfigMap\(|new KeptObject/.test(read(path)),
+    )
+    .map((path) => path.replace('src/', ''));
+  expect(writers.length).toBeGreaterThan(20);
+  expect(writers.filter((path) => !listed.includes(`\`${path}\``))).toEqual([]);
+});

@@ -1,0 +1,101 @@
+/** A checkout leads to no name that somebody else may own, and a release names its own home. */
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { parse } from 'yaml';
+import { version } from '../../../src/runtime/version.ts';
+import { findHome } from '../../../tools/home.ts';
+import { nameManifests, namePackage } from '../../../tools/release/names.ts';
+import { npmPackages } from '../../../tools/release/release.ts';
+import { files, read, root } from '../style/tree.ts';
+
+const home = findHome({ GITHUB_REPOSITORY: 'Jane/fork' })!;
+
+describe('the home of a release', () => {
+  it('is the repository of the workflow, in small letters for registries', () => {
+    expect(home).toMatchObject({ url: 'https://github.com/Jane/fork', prefix: 'ghcr.io/jane' });
+    expect(npmPackages(home).map(({ name }) => name)).toEqual([
+      '@jane/lockwarden-election',
+      '@jane/lockwarden',
+    ]);
+  });
+
+  it('may have another owner, and is unknown in a checkout', () => {
+    const other = findHome({ GITHUB_REPOSITORY: 'Jane/fork', RELEASE_OWNER: 'team' });
+    expect(other).toEqual({ ...home, prefix: 'ghcr.io/team', scope: '@team' });
+    expect(findHome({ GITHUB_REPOSITORY: 'Jane/fork', RELEASE_OWNER: '' })).toEqual(home);
+    expect(findHome({})).toBeNull();
+  });
+
+  it('must be well formed', () => {
+    expect(() => findHome({ GITHUB_REPOSITORY: 'jane' })).toThrow('write OWNER/NAME');
+    expect(() => findHome({ GITHUB_REPOSITORY: 'a/b', RELEASE_OWNER: '@team' })).toThrow('cannot own');
+  });
+});
+
+describe('a checkout', () => {
+  const paths = [
+    ...files('*.{md,json}'),
+    ...files('{src,docs,manifests,charts,policies,certs}/**/*.{ts,md,yaml,json,txt,tpl,html}'),
+    ...files('packages/*/*.{md,json,mjs}'),
+  ];
+
+  it.each([
+    [
+      'installs a package of ours by its name',
+      /\b(?:npx|npm (?:install|i|exec))(?: -[\w-]+)* @?lockwarden\b/,
+    ],
+    ['links to the domain or the GitHub name', /\/\/(?:\w+\.)?lockwarden\.dev\b|github\.com\/lockwarden\b/],
+    ['applies the placeholder image', /apply -[fk] \S*manifests\/(?:install\.yaml|base|overlays)/],
+  ])('has no text that %s', (_, pattern) => {
+    expect(paths).toEqual(expect.arrayContaining(['README.md', 'manifests/install.yaml', 'src/runtime/version.ts']));
+    expect(paths.filter((path) => pattern.test(read(path)))).toEqual([]);
+  });
+
+  it.each(['package.json', 'packages/election/package.json'])('cannot publish %s by mistake', (path) =>
+    expect(JSON.parse(read(path))).toMatchObject({ private: true }),
+  );
+});
+
+describe('a release', () => {
+  function copyOf(...paths: readonly string[]): (path: string) => string {
+    const folder = mkdtempSync(join(tmpdir(), 'lockwarden-names-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    for (const path of paths) cpSync(join(root, path), join(folder, path), { recursive: true });
+    return (path) => join(folder, path);
+  }
+
+  it('has no placeholder left in its manifests and its chart', () => {
+    const at = copyOf('manifests', 'charts');
+    nameManifests(at(''), home);
+    const textAt = (path: string): string => readFileSync(at(path), 'utf8');
+    const all = readdirSync(at(''), { recursive: true, encoding: 'utf8' }).filter((path) =>
+      /\.(?:yaml|json|tpl)$/.test(path),
+    );
+    expect(
+      all.filter((path) => /ghcr\.io\/lockwarden|\.invalid\/|is a placeholder/.test(textAt(path))),
+    ).toEqual([]);
+    expect(textAt('manifests/install.yaml')).toContain(`image: ghcr.io/jane/lockwarden:${version()}\n`);
+    expect(textAt('manifests/monitoring/rules.yaml')).toContain(
+      `/Jane/fork/blob/v${version()}/docs/alerts.md#`,
+    );
+    expect(parse(textAt('charts/lockwarden/values.yaml'))).toMatchObject({
+      image: { repository: 'ghcr.io/jane/lockwarden' },
+    });
+  });
+
+  it('has packages that name the repository, as provenance requires, and import themselves', () => {
+    const at = copyOf('packages/election/package.json', 'packages/election/example.mjs');
+    namePackage(at('packages/election'), '@jane/lockwarden-election', home);
+    const manifest: unknown = JSON.parse(readFileSync(at('packages/election/package.json'), 'utf8'));
+    expect(manifest).toMatchObject({
+      name: '@jane/lockwarden-election',
+      repository: { url: 'git+https://github.com/Jane/fork.git' },
+    });
+    expect(manifest).not.toHaveProperty('private');
+    expect(readFileSync(at('packages/election/example.mjs'), 'utf8')).toContain(
+      "from '@jane/lockwarden-election'",
+    );
+  });
+});

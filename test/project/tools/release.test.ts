@@ -1,0 +1,29 @@
+import { describe, expect, it } from 'vitest';
+import { notesOf } from '../../../tools/release/release.ts';
+import { read } from '../style/tree.ts';
+
+const changelog = '# Changelog\n\n## 0.2.0 (2026-03-01)\n\n### Added\n\n- more\n\n## 0.2.0-rc.1\n\n- less\n';
+
+describe('the notes of a release', () => {
+  it('are its section of the changelog', () => {
+    expect(notesOf('v0.2.0', '0.2.0', changelog)).toBe('### Added\n\n- more');
+    expect(notesOf('v0.2.0-rc.1', '0.2.0-rc.1', changelog)).toBe('- less');
+  });
+
+  it.each([
+    ['v0.2.1', '0.2.0', 'package.json has 0.2.0'],
+    ['', '0.2.0', 'package.json has 0.2.0'],
+    ['v0.3.0-dev', '0.3.0-dev', 'is not a release'],
+    ['v0.3.0', '0.3.0', 'has no section'],
+  ])('are refused for the tag `%s` and the version %s', (tag, version, message) =>
+    expect(() => notesOf(tag, version, changelog)).toThrow(message),
+  );
+});
+
+it('the workflows run only scripts that exist', () => {
+  const { scripts } = JSON.parse(read('package.json')) as { scripts: object };
+  const text = ['test', 'trials', 'release'].map((name) => read(`.github/workflows/${name}.yaml`)).join('');
+  const used = text.match(/(?<=npm run )[\w:]+/g) ?? [];
+  expect(used).toContain('release:publish');
+  expect(Object.keys(scripts)).toEqual(expect.arrayContaining(used));
+});

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest';
+import type { KubeClient } from '../../../src/api-server/client.ts';
+import { listPages, presentVersion } from '../../../src/api-server/list.ts';
+
+const path = '/api/v1/namespaces/team/configmaps';
+const { signal } = new AbortController();
+const ignore = (): void => undefined;
+
+test.each<[string, number, (client: KubeClient) => Promise<unknown>]>([
+  ['the present version', 10_000, (client) => presentVersion(client, { path }, signal)],
+  [
+    'one object',
+    10_000,
+    (client) => listPages(client, { path, fieldSelector: 'metadata.name=a' }, ignore, signal),
+  ],
+  ['a collection', 60_000, (client) => listPages(client, { path }, ignore, signal)],
+])('a list of %s is given up after %i ms', async (_, expectedMs, list) => {
+  const timeoutsMs: unknown[] = [];
+  await list({
+    server: 'https://kubernetes.invalid',
+    request: ({ timeoutMs }) => {
+      timeoutsMs.push(timeoutMs);
+      const body = { metadata: { resourceVersion: '1' }, items: [] };
+      return Promise.resolve({ status: 200, body, warnings: [], dateMs: 0 });
+    },
+    stream: () => Promise.reject(new Error('a list opens no stream')),
+    close: ignore,
+  });
+  expect(timeoutsMs).toEqual([expectedMs]);
+});

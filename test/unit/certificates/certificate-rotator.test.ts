@@ -1,0 +1,203 @@
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { timerSleep } from '../../../src/api-server/ports.ts';
+import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
+import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { secretData } from '../../../src/certificates/authority-state.ts';
+import { CertificateRotator } from '../../../src/certificates/certificate-rotator.ts';
+import { ClusterView } from '../../../src/certificates/observed-bundle.ts';
+import { fenceIn, requestIn, SecretStore } from '../../../src/certificates/secret-store.ts';
+import type { Term } from '../../../src/election/term.ts';
+import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
+import { ManualTime } from '../api-server/support/manual-time.ts';
+import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { bundle, configuration, hosts, lifetimes, serving, stable, t0 } from './support/rotation.ts';
+
+const first = await stable();
+const collection = '/api/v1/namespaces/own/secrets';
+let server: FakeApiServer;
+
+beforeEach(async () => {
+  server = await startFakeApiServer();
+});
+afterEach(() => server.close());
+
+function secret(request: string, data = secretData(first)): JsonObject {
+  const annotations = { 'lockwarden.dev/rotate': request };
+  return {
+    metadata: { name: 'lockwarden-certs', resourceVersion: '7', labels: { a: 'b' }, annotations },
+    data,
+  };
+}
+
+function fenced(fence: unknown): JsonObject {
+  return { metadata: { resourceVersion: '7', annotations: { 'lockwarden.dev/fence': fence } } };
+}
+
+/** Starts a term in the cluster `here`, in which one replica serves `first`. No watch runs. */
+function lead(term: Partial<Term> = {}, isStandalone = false, nowMs: number | null = t0) {
+  const clock = new ManualTime();
+  const logger = new RecordingLogger();
+  const hooks = { onPlan: vi.fn(), onStep: vi.fn(), onFailure: vi.fn(), onChange: vi.fn() };
+  const options = { ...hooks, client: server.client, namespace: 'own', clock, sleep: timerSleep, logger };
+  const store = new SecretStore({ ...options, isStandalone, identity: { cluster: 'here' } });
+  const { replicas } = serving(first);
+  const view = new ClusterView({ clock, hosts, lifetimes, nowMs: () => nowMs, replicas: () => replicas });
+  view.observe(configuration(bundle(first)));
+  const rotator = new CertificateRotator({
+    ...hooks,
+    store,
+    view,
+    issuer: webCryptoIssuer,
+    logger,
+    sleep: clock.sleep,
+  });
+
+  const beginTerm = () => {
+    const ending = new AbortController();
+    const defaults = {
+      signal: ending.signal,
+      fence: 3,
+      token: '3',
+      guard: vi.fn(),
+      remainingMs: () => 7_000,
+    };
+    void rotator.run({ ...defaults, ...term });
+    onTestFinished(() => ending.abort());
+    return ending;
+  };
+  const idle = () => clock.asleep(1_000, 1_000);
+  return { ...hooks, store, clock, logger, idle, beginTerm, term: beginTerm() };
+}
+
+async function answerRead(stored: JsonObject | null): Promise<void> {
+  const read = await server.next();
+  expect([read.method, read.url.pathname]).toEqual(['GET', `${collection}/lockwarden-certs`]);
+  read.reply(stored === null ? 404 : 200, stored ?? failure(404, 'NotFound'));
+}
+
+async function acceptWrite() {
+  const write = await server.next();
+  const metadata = { ...objectAt(write.body, 'metadata'), resourceVersion: '8' };
+  write.reply(200, { ...(write.body as object), metadata });
+  return write;
+}
+
+describe('the rotator', () => {
+  it('creates the Secret, with its fence and cluster', async () => {
+    const { store, logger, idle } = lead();
+    expect(store.secret).toBeUndefined();
+    await answerRead(null);
+    const { method, url, body } = await acceptWrite();
+    await idle();
+    expect([method, url.pathname, body]).toMatchObject(['POST', collection, { type: 'Opaque' }]);
+    expect([fenceIn(null), fenceIn(store.secret!)]).toEqual([-1, 3]);
+    expect(store.authority(t0)).toMatchObject({ state: { cluster: 'here' } });
+    expect([logger.lines, logger.fields]).toMatchObject([
+      ['info authority step'],
+      [{ step: 'create', fence: 3 }],
+    ]);
+  });
+
+  it('replaces the version that it read, keeps foreign fields, and drops its own stale keys', async () => {
+    lead();
+    const before = secret('leaf:1', { ...secretData(first), 'next-ca-cross.crt': 'b2xk', theirs: 'eA==' });
+    await answerRead({ ...before, type: 'kubernetes.io/tls' });
+    const { method, body } = await acceptWrite();
+    expect([method, body]).toMatchObject([
+      'PUT',
+      { type: 'kubernetes.io/tls', metadata: before['metadata'] },
+    ]);
+    expect(body).toHaveProperty(['metadata', 'labels', 'app.kubernetes.io/managed-by'], 'lockwarden');
+    expect(Object.keys(objectAt(body, 'data'))).toEqual([...Object.keys(secretData(first)), 'theirs']);
+  });
+
+  it('replaces the fence of an earlier term, and reports the read and the write', async () => {
+    const { store, idle, onChange } = lead();
+    await answerRead(fenced('2'));
+    await acceptWrite();
+    await idle();
+    expect(fenceIn(store.secret!)).toBe(3);
+    expect(onChange).toHaveBeenCalledTimes(2);
+  });
+
+  it('reads the Secret at the start of each term', async () => {
+    const { idle, term, beginTerm } = lead();
+    await answerRead(secret(''));
+    await idle();
+    term.abort();
+    beginTerm();
+    await answerRead(secret(''));
+  });
+
+  it.each(['Conflict', 'AlreadyExists'])('plans again after %s, which is not a failure', async (reason) => {
+    const { store, clock, idle, onStep, onFailure } = lead();
+    await answerRead(secret('leaf:1'));
+    (await server.next()).reply(409, failure(409, reason));
+    clock.advance(await idle());
+    await answerRead(secret('leaf:2'));
+    await acceptWrite();
+    await idle();
+    expect(onStep.mock.calls).toEqual([['renewLeaf', 'a new leaf was asked for']]);
+    expect(store.authority(t0)).toMatchObject({ state: { rotatedFor: '2', cluster: 'here' } });
+    expect(onFailure).not.toHaveBeenCalled();
+  });
+
+  it('writes nothing if its term ended while it generated keys', async () => {
+    const { clock, logger } = lead({ guard: () => AbortSignal.abort(new Error('ended')).throwIfAborted() });
+    await answerRead(null);
+    await clock.asleep(100, 200);
+    expect(server.waiting).toBe(0);
+    expect(logger.fields).toMatchObject([{ reason: 'ended', err: expect.any(Error) as Error }]);
+  });
+
+  it('abandons a write when leadership is no longer certain', async () => {
+    const { store } = lead();
+    const term = { fence: 3, guard: () => undefined, remainingMs: () => 20 } as Term;
+    await expect(store.write(first, null, term)).rejects.toMatchObject({ kind: 'timeout' });
+  });
+
+  it('logs why it cannot read the Secret, and retries', async () => {
+    const { store, clock, logger, onFailure } = lead();
+    (await server.next()).reply(403, failure(403, 'Forbidden'));
+    const retryInMs = await clock.asleep(100, 200);
+    expect([store.secret, logger.lines]).toEqual([undefined, ['warn a step of the leader failed']]);
+    expect(logger.fields).toEqual([{ reason: expect.any(String) as string, retryInMs }]);
+    expect(onFailure).toHaveBeenCalledOnce();
+    clock.advance(retryInMs);
+    await answerRead(secret(''));
+  });
+
+  it.each([
+    ['garbage', { 'state.json': btoa('{') }],
+    ['the CA of another cluster', secretData({ ...first, cluster: 'there' })],
+  ])('replaces %s, and issues no leaf before the new CA is trusted', async (_, data) => {
+    const { store, logger, idle } = lead();
+    await answerRead(secret('', data));
+    await acceptWrite();
+    await idle();
+    expect(logger.fields).toMatchObject([{ step: 'replaceBroken' }]);
+    expect(store.authority(t0)).toMatchObject({ state: { current: null, leaf: null, cluster: 'here' } });
+  });
+
+  it.each([
+    ['keeps the CA of a standalone process in memory', t0, 'state', 1],
+    ['does nothing until it knows the time', null, 'missing', 0],
+  ])('%s', async (_, nowMs, kind, changes) => {
+    const { store, idle, onChange } = lead({}, true, nowMs);
+    await idle();
+    expect([store.authority(t0).kind, server.waiting]).toEqual([kind, 0]);
+    expect(onChange).toHaveBeenCalledTimes(changes);
+  });
+});
+
+it('parses rotation requests', () => {
+  expect(requestIn(secret('authority:a.b_c:d-1'))).toEqual({ what: 'authority', token: 'a.b_c:d-1' });
+  for (const text of ['', 'authority:', 'leaf', 'root:1', 'leaf:with space', `leaf:${'x'.repeat(101)}`])
+    expect(requestIn(secret(text))).toBeNull();
+});
+
+it('parses fences', () => {
+  expect(fenceIn(fenced('0'))).toBe(0);
+  for (const fence of [undefined, 'twelve', '-3', '9'.repeat(20), 12])
+    expect(fenceIn(fenced(fence))).toBe(-1);
+});

@@ -1,0 +1,162 @@
+import { execFile } from 'node:child_process';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { timerSleep } from '../../../src/api-server/ports.ts';
+import { readExternal, type ExternalFiles } from '../../../src/certificates/read-external.ts';
+import { noOffer } from '../../../src/certificates/source.ts';
+import { secretData } from '../../../src/certificates/authority-state.ts';
+import { secretSource } from '../../../src/certificates/external-source.ts';
+import { startFakeApiServer } from '../api-server/support/fake-api-server.ts';
+import { ManualTime } from '../api-server/support/manual-time.ts';
+import { RecordingLogger } from '../api-server/support/recorder.ts';
+import { bundle, day, factsOf, stable, t0 } from './support/rotation.ts';
+
+const run = promisify(execFile);
+const hosts = ['lockwarden.lockwarden-system.svc'];
+const [own, other] = [await stable(), await stable()];
+const { certificate, keyPem } = own.leaf!;
+const caPem = bundle(own);
+const key = createPrivateKey(keyPem);
+
+/** Reads the files of `own`, with changes. Null removes a file. */
+function read(changed: Record<string, string | Buffer | null>, handshake = { hosts, nowMs: t0 }) {
+  const all: typeof changed = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem, ...changed };
+  const files = Object.entries(all).map(([name, file]) => [name, file ? Buffer.from(file) : undefined]);
+  return readExternal(Object.fromEntries(files) as ExternalFiles, handshake);
+}
+
+describe('an external certificate', () => {
+  it.each([
+    ['comments', { 'ca.crt': `subject=CN = somebody\n${caPem}\n` }],
+    ['DER certificates', { 'tls.crt': certificate.x509.raw, 'ca.crt': new X509Certificate(caPem).raw }],
+    ['a PKCS #8 key in DER', { 'tls.key': key.export({ type: 'pkcs8', format: 'der' }) }],
+    ['a SEC 1 key in DER', { 'tls.key': key.export({ type: 'sec1', format: 'der' }) }],
+  ])('may have %s', (_, changed) => expect(read(changed)).toEqual({ leaf: own.leaf, caPem }));
+
+  it('may have its chain in any order', () => {
+    const intermediates = [other.current!.certificate];
+    expect(read({ 'tls.crt': bundle(other) + certificate.pem }).leaf).toEqual({ ...own.leaf, intermediates });
+  });
+
+  const passphrase = { cipher: 'aes-256-cbc', passphrase: 'secret' };
+  const encrypted =
+    '`tls.key` is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';
+  const noChain = '`tls.crt` is cut short or is not a certificate chain';
+  const noKey = '`tls.key` is cut short or is not a private key';
+
+  it.each([
+    ['there is none of `tls.crt`, `tls.key`, `ca.crt`', { 'tls.crt': null, 'tls.key': null, 'ca.crt': null }],
+    ['`tls.key` missing', { 'tls.key': null }],
+    ['`tls.crt`, `tls.key` missing', { 'tls.crt': null, 'tls.key': null }],
+    ['`ca.crt` is missing: API servers have to be told which authority to trust', { 'ca.crt': null }],
+    ['a file is longer than 256 KB', { 'ca.crt': caPem.repeat(1000) }],
+    [noChain, { 'tls.crt': certificate.pem.slice(0, 200) }],
+    [`${noChain} (it holds: PRIVATE KEY)`, { 'tls.crt': keyPem }],
+    [
+      `${noChain} (a PKCS #12 file has to be taken apart first, with \`openssl pkcs12\`)`,
+      { 'tls.crt': Buffer.from('3082000a020103', 'hex') },
+    ],
+    [encrypted, { 'tls.key': key.export({ type: 'pkcs8', format: 'pem', ...passphrase }) }],
+    [encrypted, { 'tls.key': key.export({ type: 'sec1', format: 'pem', ...passphrase }) }],
+    [encrypted, { 'tls.key': key.export({ type: 'pkcs8', format: 'der', ...passphrase }) }],
+    ['`tls.key` is empty', { 'tls.key': '\n' }],
+    [noKey, { 'tls.key': keyPem.slice(0, 90) }],
+    [`${noKey} (it holds: CERTIFICATE)`, { 'tls.key': certificate.pem }],
+    ['`tls.key` is not the key of `tls.crt`', { 'tls.key': other.leaf!.keyPem }],
+    ['`ca.crt` is cut short or is not a certificate', { 'ca.crt': caPem.slice(0, 200) }],
+    [
+      '`ca.crt` holds a certificate that is not an authority',
+      { 'ca.crt': caPem + other.leaf!.certificate.pem },
+    ],
+    ['`tls.crt` was not signed by what is in `ca.crt`', { 'ca.crt': bundle(other) }],
+  ])('is rejected: %s', (problem, changed) => expect(read(changed)).toEqual(noOffer(problem)));
+
+  it('is rejected if it has expired or does not name the host', () => {
+    expect(read({}, { hosts, nowMs: t0 + 30 * day }).problem).toContain('expired at 2026-02-01T03:04:05Z');
+    expect(read({}, { hosts: ['b.svc'], nowMs: t0 }).problem).toBe('the certificate does not name b.svc');
+  });
+
+  const data = secretData(own);
+  it.each([
+    ['is complete', [data], undefined],
+    ['has an empty value', [{ ...data, 'tls.key': '' }], '`tls.key` missing'],
+    ['does not exist', [], 'the Secret does not exist'],
+  ])('comes from a Secret that %s, and a problem is logged once', async (_, secrets, reason) => {
+    const server = await startFakeApiServer();
+    const logger = new RecordingLogger();
+    const options = {
+      client: server.client,
+      clock: new ManualTime(),
+      sleep: timerSleep,
+      logger,
+      onChange: vi.fn(),
+    };
+    const source = secretSource('tls', { ...options, namespace: 'own' });
+    onTestFinished(() => source.stop().then(() => server.close()));
+    source.start();
+    const metadata = { name: 'tls', resourceVersion: '1' };
+    (await server.next()).reply(200, { metadata, items: secrets.map((data) => ({ metadata, data })) });
+    await vi.waitUntil(() => source.read(factsOf(own, t0)));
+    expect(source.read(factsOf(own, t0))).toEqual(reason ? noOffer(reason) : { leaf: own.leaf, caPem });
+    expect(logger.fields).toEqual(reason ? [{ reason }] : []);
+  });
+});
+
+const openssl = await run('openssl', ['version']).then(
+  () => true,
+  () => false,
+);
+
+describe.skipIf(!openssl)('certs/openssl.sh', () => {
+  let directory: string;
+  beforeAll(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'lockwarden-openssl-'));
+  });
+  afterAll(() => rm(directory, { recursive: true }));
+
+  /** Runs the recipe into `name` and reads what it made. */
+  async function recipe(name: string, ...names: readonly string[]) {
+    await run('sh', ['certs/openssl.sh', join(directory, name), ...names]);
+    const text = (file: string): Promise<string> => readFile(join(directory, name, file), 'utf8');
+    return {
+      'tls.crt': await text('tls.crt'),
+      'tls.key': await text('tls.key'),
+      'ca.crt': await text('ca.crt'),
+    };
+  }
+
+  it('creates a usable certificate, protects its key, and discards the key of the CA', async () => {
+    expect(read(await recipe('a'), { hosts, nowMs: Date.now() }).problem).toBeUndefined();
+    expect((await stat(join(directory, 'a', 'tls.key'))).mode & 0o077).toBe(0);
+    await expect(stat(join(directory, 'a', 'ca.key'))).rejects.toMatchObject({ code: 'ENOENT' });
+  });
+
+  it('names the hosts that it is given, and a new authority each time', async () => {
+    const names = ['127.0.0.1', 'x.ns.svc'];
+    const [one, two] = [await recipe('b', ...names), await recipe('b', ...names)];
+    const handshake = { hosts: names, nowMs: Date.now() };
+    expect(read(one, handshake).problem).toBeUndefined();
+    expect(read({ ...one, 'ca.crt': two['ca.crt'] }, handshake).problem).toContain('was not signed by');
+  });
+});
+
+describe('certs/cert-manager', () =>
+  it('asks for a certificate that lockwarden takes', async () => {
+    const text = await readFile('certs/cert-manager/certificate.yaml', 'utf8');
+    const objects = parseAllDocuments(text).map((each) => each.toJS() as { kind: string; spec: object });
+    expect(objects.map(({ kind }) => kind)).toEqual(['Issuer', 'Certificate', 'Issuer', 'Certificate']);
+    expect(objects.at(-1)).toMatchObject({
+      metadata: { namespace: 'lockwarden-system' },
+      spec: {
+        secretName: 'lockwarden-tls',
+        dnsNames: expect.arrayContaining(hosts) as string[],
+        privateKey: { algorithm: 'ECDSA', size: 256, rotationPolicy: 'Always' },
+        usages: ['digital signature', 'server auth'],
+      },
+    });
+  }));

@@ -1,0 +1,72 @@
+/** States of a rotation, and facts about them. */
+import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import { bundleFor, offerOf, type AuthorityState } from '../../../../src/certificates/authority-state.ts';
+import { carryOut } from '../../../../src/certificates/carry-out.ts';
+import { defaultLifetimes } from '../../../../src/certificates/lifetimes.ts';
+import type { AuthorityFacts, SecretAction } from '../../../../src/certificates/plan.ts';
+import type { Offer } from '../../../../src/certificates/source.ts';
+
+export const second = 1000;
+export const hour = 3600 * second;
+export const day = 24 * hour;
+export const t0 = Date.UTC(2026, 0, 2, 3, 4, 5);
+export const hosts = ['lockwarden.lockwarden-system.svc', '127.0.0.1'];
+export const lifetimes = defaultLifetimes;
+
+export function step(
+  state: AuthorityState | null,
+  kind: SecretAction['kind'],
+  nowMs: number,
+  extra: Partial<SecretAction & Parameters<typeof carryOut>[2]> = {},
+): Promise<AuthorityState> {
+  const action = { writes: 'secret', kind, why: 'test', serveAtOnce: true, ...extra } as const;
+  return carryOut(action, state, { nowMs, hosts, lifetimes, ...extra });
+}
+
+/** A new, confirmed CA. */
+export async function stable(nowMs = t0, own = lifetimes): Promise<AuthorityState> {
+  return step(await step(null, 'create', nowMs, { lifetimes: own }), 'confirm', nowMs);
+}
+
+export async function rotated(state: AuthorityState, nowMs = t0): Promise<AuthorityState> {
+  return step(await step(state, 'prepare', nowMs), 'switch', nowMs);
+}
+
+export const bundle = (...states: AuthorityState[]): string =>
+  states.map((each) => bundleFor(each, t0)).join('');
+
+export const offer = (state: AuthorityState, nowMs = t0): Offer => offerOf({ kind: 'state', state }, nowMs);
+
+/** Replicas `a`, `b` and `c` that serve the leaves of these states. */
+export function serving(...states: (AuthorityState | null)[]): Pick<AuthorityFacts, 'replicas'> {
+  const leaves = states.map((state) => state?.leaf?.certificate.fingerprint ?? null);
+  return { replicas: leaves.map((servesLeaf, index) => ({ name: 'abc'.charAt(index), servesLeaf })) };
+}
+
+export function configuration(...bundles: readonly string[]): JsonObject {
+  const service = { name: 'lockwarden', namespace: 'lockwarden-system' };
+  const webhooks = bundles.map((pem, index) => ({
+    name: `entry-${index}`,
+    clientConfig: { service, caBundle: btoa(pem) },
+  }));
+  return { metadata: { resourceVersion: '7' }, webhooks };
+}
+
+/** By default, `state` was published an hour ago and three replicas serve its leaf. */
+export function factsOf(
+  state: AuthorityState,
+  nowMs: number,
+  changed: Partial<AuthorityFacts> = {},
+): AuthorityFacts {
+  return {
+    nowMs,
+    authority: { kind: 'state', state },
+    bundles: [bundleFor(state, nowMs), bundleFor(state, nowMs)],
+    bundleSinceMs: nowMs - hour,
+    hosts,
+    lifetimes,
+    request: null,
+    ...serving(state, state, state),
+    ...changed,
+  };
+}

@@ -1,0 +1,216 @@
+import 'reflect-metadata';
+import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
+import { connect, createServer } from 'node:tls';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import {
+  GeneralName,
+  GeneralSubtree,
+  GeneralSubtrees,
+  id_ce_nameConstraints,
+  NameConstraints,
+} from '@peculiar/asn1-x509';
+import {
+  BasicConstraintsExtension,
+  ExtendedKeyUsageExtension,
+  Extension,
+  KeyUsagesExtension,
+  KeyUsageFlags,
+  PublicKey,
+  SubjectAlternativeNameExtension,
+} from '@peculiar/x509';
+import { describe, expect, it } from 'vitest';
+import { generateIdentity, sign, type Identity } from '../../../src/certificates/authority.ts';
+import { bundleFor, type AuthorityState } from '../../../src/certificates/authority-state.ts';
+import { chainOf, type Leaf } from '../../../src/certificates/certificate.ts';
+import { anchorsOf, untrusted, whyNotServable } from '../../../src/certificates/verify.ts';
+import { bundle, day, hosts, hour, rotated, stable, t0 } from './support/rotation.ts';
+
+type Issued = Identity & Leaf & { readonly pem: string };
+
+const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
+
+/** A certificate that is signed by `by`, or by itself. */
+async function make(name: string, extensions: readonly Extension[], by: Identity | null): Promise<Issued> {
+  const identity = await generateIdentity(`CN=${name}`);
+  const certificate = await sign(identity, by ?? identity, validity, extensions);
+  return { ...identity, certificate, pem: certificate.pem, intermediates: [] };
+}
+
+const ca = (pathLength?: number): Extension[] => [
+  new BasicConstraintsExtension(true, pathLength, true),
+  new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
+];
+const san = (dns = 'a.svc'): Extension => new SubjectAlternativeNameExtension([{ type: 'dns', value: dns }]);
+const typeOf = (name: string): 'dns' | 'ip' => (/^[0-9.]+$|:/.test(name.split('/')[0] ?? '') ? 'ip' : 'dns');
+const sans = (names: readonly string[]): Extension =>
+  new SubjectAlternativeNameExtension(names.map((value) => ({ type: typeOf(value), value })));
+
+interface Subtrees {
+  readonly permitted?: readonly string[];
+  readonly excluded?: readonly string[];
+}
+
+function nameConstraints({ permitted, excluded }: Subtrees): Extension {
+  const subtrees = (names: readonly string[]): GeneralSubtrees =>
+    new GeneralSubtrees(
+      names.map((name) => {
+        const base = typeOf(name) === 'ip' ? { iPAddress: name } : { dNSName: name };
+        return new GeneralSubtree({ base: new GeneralName(base) });
+      }),
+    );
+  const constraints = new NameConstraints({
+    ...(permitted !== undefined && { permittedSubtrees: subtrees(permitted) }),
+    ...(excluded !== undefined && { excludedSubtrees: subtrees(excluded) }),
+  });
+  return new Extension(id_ce_nameConstraints, true, AsnConvert.serialize(constraints));
+}
+
+const verify = (leaf: Leaf, trusted: string, nowMs = t0) =>
+  whyNotServable(leaf, trusted, { hosts: ['a.svc'], nowMs });
+
+/** A leaf below an intermediate below `root`. */
+async function below(root: Issued, middle: readonly Extension[], leaf: readonly Extension[] = [san()]) {
+  const intermediate = await make('middle', middle, root);
+  return { ...(await make('leaf', leaf, intermediate)), intermediates: [intermediate.certificate] };
+}
+
+describe('a leaf', () => {
+  it('must be valid, name the hosts, and be trusted', async () => {
+    const [state, other] = [await stable(), await stable()];
+    const why = (changed: object, trusted: string | null = bundle(state)) =>
+      whyNotServable(state.leaf!, trusted, { hosts, nowMs: t0, ...changed });
+    const { notAfterMs, notBeforeMs } = state.leaf!.certificate;
+    expect(why({ nowMs: notBeforeMs })).toBeNull();
+    expect(why({ nowMs: notBeforeMs - 1 })).toBe('the certificate is valid only from 2026-01-02T02:04:05Z');
+    expect(why({ nowMs: notAfterMs - 1 })).toBeNull();
+    expect(why({ nowMs: notAfterMs })).toBe('the certificate expired at 2026-02-01T03:04:05Z');
+    expect(why({ hosts: [...hosts, 'b.svc', '::1'] })).toBe('the certificate does not name b.svc, ::1');
+    expect(why({}, '')).toBe('the webhook configuration trusts no authority');
+    expect(why({}, bundle(other))).toBe(untrusted);
+    expect(why({}, null)).toBeNull();
+  });
+
+  it('must have a key that OpenSSL accepts', async () => {
+    const root = await make('root', ca(), null);
+    const short = generateKeyPairSync('rsa', { modulusLength: 1024 });
+    const publicKey = new PublicKey(short.publicKey.export({ type: 'spki', format: 'der' }));
+    const keyPem = short.privateKey.export({ type: 'pkcs8', format: 'pem' });
+    const certificate = await sign({ ...root, publicKey }, root, validity, [san()]);
+    expect(verify({ ...root, certificate, keyPem }, root.pem)).toMatch(
+      /^it cannot be served: .*key too small/,
+    );
+  });
+
+  it('may be self-signed', async () => {
+    const leaf = await make('a.svc', [san()], null);
+    expect(verify(leaf, leaf.pem)).toBeNull();
+  });
+
+  it('is verified through an intermediate, which may itself be the trust anchor', async () => {
+    const root = await make('root', ca(), null);
+    const leaf = await below(root, ca(0));
+    expect(verify(leaf, root.pem)).toBeNull();
+    expect(verify(leaf, leaf.intermediates[0]!.pem)).toBeNull();
+    expect(verify({ ...leaf, intermediates: [] }, root.pem)).toBe(untrusted);
+  });
+
+  it('is rejected if the path is too long, an issuer is no CA, or a signature is forged', async () => {
+    const tight = await make('root', ca(0), null);
+    expect(verify(await below(tight, ca()), tight.pem)).toBe(untrusted);
+    const room = await make('root', ca(1), null);
+    expect(verify(await below(room, ca()), room.pem)).toBeNull();
+    expect(verify(await below(room, [san()]), room.pem)).toBe(untrusted);
+    const cannotSign = [
+      new BasicConstraintsExtension(true, undefined, true),
+      new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
+    ];
+    expect(verify(await below(room, cannotSign), room.pem)).toBe(untrusted);
+    const impostor = await make('root', ca(1), null);
+    expect(verify(await below(impostor, ca()), room.pem)).toBe(untrusted);
+  });
+
+  it('is not verified by an authority that has expired', async () => {
+    const root = await generateIdentity('CN=root');
+    const { pem } = await sign(root, root, { ...validity, notAfterMs: t0 }, ca());
+    const leaf = await make('leaf', [san()], root);
+    expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([null, untrusted]);
+  });
+
+  it.each<[string, Subtrees, readonly string[], string | null]>([
+    ['a permitted domain', { permitted: ['svc'] }, ['a.svc', 'A.SVC'], null],
+    ['the domain itself', { permitted: ['a.svc'] }, ['a.svc'], null],
+    ['another permitted domain', { permitted: ['example.org'] }, ['a.svc'], 'a.svc'],
+    ['one name that is not permitted', { permitted: ['svc'] }, ['a.svc', 'b.example.org'], 'b.example.org'],
+    ['a domain that ends alike', { permitted: ['vc'] }, ['a.svc'], 'a.svc'],
+    ['only what is below a domain', { permitted: ['.a.svc'] }, ['a.svc'], 'a.svc'],
+    ['an excluded domain', { excluded: ['svc'] }, ['a.svc'], 'a.svc'],
+    ['constraints on addresses alone', { permitted: ['10.0.0.0/8'] }, ['a.svc', '10.1.2.3'], null],
+    ['an address outside', { permitted: ['10.0.0.0/8'] }, ['a.svc', '127.0.0.1'], '127.0.0.1'],
+    ['an excluded address', { excluded: ['2001:db8::/32'] }, ['a.svc', '2001:db8::1'], '2001:db8::1'],
+  ])('obeys name constraints: %s', async (_, subtrees, names, forbidden) => {
+    const root = await make('root', [...ca(), nameConstraints(subtrees)], null);
+    const leaf = [sans(names)];
+    const why = forbidden === null ? null : `the name constraints of an authority forbid ${forbidden}`;
+    expect(verify(await below(root, ca(), leaf), root.pem)).toBe(why);
+  });
+
+  it('is for servers, and named in its alternative names', async () => {
+    const root = await make('root', ca(), null);
+    const client = [san(), new ExtendedKeyUsageExtension(['1.3.6.1.5.5.7.3.2'])];
+    expect(verify(await below(root, ca(), client), root.pem)).toBe(
+      'the certificate may not be used by servers',
+    );
+    const any = [san(), new ExtendedKeyUsageExtension(['2.5.29.37.0'])];
+    expect(verify(await below(root, ca(), any), root.pem)).toBeNull();
+    const named = await make('a.svc', [], root);
+    expect(verify(named, root.pem)).toBe('the certificate does not name a.svc');
+  });
+});
+
+describe('a handshake during a rotation', () => {
+  /** Connects with what `trusted` trusts; resolves with null, or with the code of the refusal. */
+  async function handshake(served: AuthorityState, trusted: string): Promise<string | null> {
+    const server = createServer({ cert: chainOf(served.leaf!), key: served.leaf!.keyPem });
+    server.on('tlsClientError', () => undefined);
+    server.listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const socket = connect({ host: '127.0.0.1', port, ca: trusted });
+    try {
+      await once(socket, 'secureConnect');
+      return null;
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code ?? 'unknown';
+    } finally {
+      socket.destroy();
+      server.close();
+    }
+  }
+
+  it('succeeds with the old CA, the new CA, or both', async () => {
+    const nowMs = Date.now();
+    const before = await stable(nowMs);
+    const after = await rotated(before, nowMs);
+    const old = bundleFor(before, nowMs);
+    const now = after.current!.certificate.pem;
+    expect(await handshake(before, old)).toBeNull();
+    expect(await handshake(after, old)).toBeNull();
+    expect(await handshake(after, now)).toBeNull();
+    expect(await handshake(after, old + now)).toBeNull();
+    // What the cross-signature is good for.
+    const bare = { ...after, leaf: { ...after.leaf!, intermediates: [] } };
+    expect(await handshake(bare, old)).not.toBeNull();
+    expect(await handshake(before, now)).not.toBeNull();
+  });
+
+  it('succeeds for a client that has missed two rotations', async () => {
+    const nowMs = Date.now();
+    const first = await stable(nowMs);
+    const last = await rotated(await rotated(first, nowMs), nowMs);
+    expect(last.leaf!.intermediates).toHaveLength(2);
+    expect(await handshake(last, bundleFor(first, nowMs))).toBeNull();
+    expect(anchorsOf(chainOf(last.leaf!), bundleFor(last, nowMs), nowMs)).toHaveLength(3);
+  });
+});

@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { gapLines, nextStep } from '../../../../../src/commands/cli/locks/summary.ts';
+import type { ListedLock } from '../../../../../src/commands/inspect/locks/lock-listing.ts';
+import { orders } from '../../history/support/leases.ts';
+
+it.each([
+  ['MildRule', 'the rules only warn', 'review --may-enforce'],
+  ['NoStamps', 'the lock has no stamps', 'explain lease/team/orders'],
+  ['Exempt', 'a candidate is exempt', 'explain lease/team/orders'],
+] as const)('a lock that is warning only because of %s names that cause', (cause, why, next) => {
+  const known: Partial<ListedLock> = {
+    ...orders,
+    protection: 'WarningOnly',
+    gaps: [{ cause, ways: ['Take'], subjects: [] }],
+    hasLease: true,
+    policies: [],
+    findings: [],
+  };
+  const rows = [known as ListedLock];
+  expect(gapLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
+  expect(nextStep(rows, 'Running', '-A')).toContain(next);
+});

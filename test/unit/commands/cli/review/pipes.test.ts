@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { review } from '../../../../../src/commands/cli/review/review.ts';
+import { reviewTimeline } from '../../../../../src/commands/cli/review/timeline.ts';
+import { changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
+import { fakeIo, sources } from './support/commands.ts';
+
+const names = { name: 'n'.repeat(200), holder: 'h'.repeat(90), pod: 'p'.repeat(70) };
+const lines = [
+  changeLine('03:00:00', null, names.holder, { name: names.name }),
+  refusalLine('03:01:00', names),
+];
+
+it.each([
+  ['table', false],
+  ['wide', false],
+  ['wide', true],
+  ['timeline', false],
+] as const)('shortens no name in a pipe: %s, following: %s', async (output, follow) => {
+  const { io, written } = fakeIo(lines);
+  const piped = { ...io, stdout: { ...io.stdout, columns: undefined } };
+  if (output === 'timeline')
+    await reviewTimeline({ ...sources, lock: names.name, namespace: 'team', output: 'text' }, piped);
+  else await review({ ...sources, output, follow, limit: '9' }, piped);
+  for (const name of Object.values(names)) expect(written.out).toContain(name);
+  expect(written.out).not.toMatch(/[nhp](?:…|\.\.\.|\?)/);
+});

@@ -1,0 +1,213 @@
+/** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
+import { expect, it } from 'vitest';
+import { pathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { configurationPath, desiredConfiguration } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { bundleFor, secretData } from '../../../../../src/certificates/authority-state.ts';
+import { authoritySecretName } from '../../../../../src/certificates/secret-store.ts';
+import { certsStatus } from '../../../../../src/commands/cli/certs/status.ts';
+import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
+import type { Io } from '../../../../../src/commands/cli/io.ts';
+import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { statusTable } from '../../../../../src/commands/cli/status/table.ts';
+import { resume } from '../../../../../src/commands/cli/suspend/resume.ts';
+import { suspend } from '../../../../../src/commands/cli/suspend/suspend.ts';
+import { messageOf } from '../../../../../src/runtime/errors.ts';
+import type { ClusterStatus } from '../../../../../src/commands/inspect/status/report.ts';
+import { suspensionObject, suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { objectAt } from '../../../../../src/core/locks/json.ts';
+import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
+import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
+import { PolicyStore } from '../../../../../src/policy/store.ts';
+import { instant } from '../../../../../src/text/print/words.ts';
+import { heartbeatLeaseName, inertObjects, standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
+import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { electionName } from '../../../../../src/stored/names.ts';
+import { presenceName } from '../../../../../src/stored/presence.ts';
+import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
+import { ManualTime } from '../../../api-server/support/manual-time.ts';
+import { day, stable } from '../../../certificates/support/rotation.ts';
+import { t0 } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { testIo } from '../support/io.ts';
+
+const namespace = 'lockwarden-system';
+const own = `/api/v1/namespaces/${namespace}`;
+const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+const suspension = suspensionPlace(namespace);
+const secret = `${own}/secrets/${authoritySecretName}`;
+const authority = await stable(t0 - day);
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  cluster.objects.delete(configurationPath);
+  cluster.objects.set('/api/v1/namespaces/team', {});
+  cluster.leases('team', { orders: { holder: null } });
+  cluster.leases('kube-system', { 'kube-scheduler': {} });
+  cluster.onWrite = answerWrite;
+});
+
+/** Keeps the suspension, and lets dry runs pass. A replica that enforces warns of a stale creation. */
+function answerWrite(asked: Asked): void {
+  const { method, url, body } = asked;
+  const { objects, forbidden } = cluster;
+  const isSuspension = url.pathname.startsWith(suspension.collection);
+  if (url.pathname.endsWith('/selfsubjectreviews'))
+    asked.reply(201, { status: { userInfo: { username: 'alex' } } });
+  else if (forbidden.size > 0)
+    asked.reply(
+      403,
+      failure(
+        403,
+        'Forbidden',
+        `User "alex" cannot ${method === 'DELETE' ? 'delete' : 'create'} resource "rolebindings" in API group "rbac.authorization.k8s.io" in the namespace "${namespace}"`,
+      ),
+    );
+  else if (isSuspension && (!objects.has(own) || (method === 'DELETE' && !objects.has(suspension.path))))
+    asked.reply(404, failure(404, 'NotFound', 'not found'));
+  else if (isSuspension && method === 'DELETE') {
+    objects.delete(suspension.path);
+    asked.reply(200, {});
+  } else if (isSuspension) {
+    const stored = {
+      ...objectAt(body),
+      metadata: { ...objectAt(body, 'metadata'), creationTimestamp: instant(t0) },
+    };
+    objects.set(suspension.path, stored);
+    asked.reply(201, stored);
+  } else if (url.pathname.endsWith('/subjectaccessreviews'))
+    asked.reply(201, { status: { allowed: true, reason: suspension.name } });
+  else
+    asked.reply(
+      201,
+      {},
+      objects.has(suspension.path) ? {} : { warning: '299 - "[lockwarden S1 StaleRenewTime]"' },
+    );
+}
+
+function apply(): void {
+  cluster.objects.set(own, {}).set(configurationPath, { webhooks: [] });
+  for (const object of inertObjects) cluster.objects.set(pathOf(object), object);
+}
+
+function run(agoMs = 2_000): void {
+  apply();
+  const { objects } = cluster;
+  const classes = { renewals: 'skip', unguarded: ['kube-system', namespace], special: [] } as const;
+  const address = { kind: 'service', namespace, name: 'lockwarden', port: 443, path: '/' } as const;
+  const options = { address, leases: classes, records: classes, ownNamespace: namespace, notLocks: [] };
+  objects.set(configurationPath, {
+    ...desiredConfiguration({ ...options, caBundle: bundleFor(authority, t0) }),
+  });
+  const scope = standInScope(new PolicyStore(namespace), namespace);
+  for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))
+    objects.set(pathOf(object), object);
+  const spec = { holderIdentity: 'lockwarden-0', leaseDurationSeconds: 10, renewTime: microTime(t0 - agoMs) };
+  for (const name of [heartbeatLeaseName, electionName]) objects.set(`${leases}/${name}`, { spec });
+  const { fingerprint: servesLeaf, notAfterMs: leafNotAfterMs } = authority.leaf!.certificate;
+  const report = JSON.stringify({ servesLeaf, leafNotAfterMs, version: '0.1.0', saidAtMs: t0 - agoMs });
+  objects.set(`${own}/configmaps/${presenceName}`, { data: { 'lockwarden-0': report } });
+  objects.set(secret, { data: secretData(authority) });
+}
+
+const states: Readonly<Record<string, () => void>> = {
+  'not-installed': () => undefined,
+  starting: apply,
+  enforcing: () => run(),
+  'partly-protected': () => {
+    run();
+    cluster.leases('team', { orders: { holder: 'laptop' }, billing: { holder: null } });
+  },
+  'audit-only': () => {
+    run();
+    const labelled = { metadata: { name: namespace, labels: { [enforcementLabel]: 'Audit' } } };
+    cluster.objects.set(own, labelled);
+    cluster.lists.set('/api/v1/namespaces', [{ metadata: { ...labelled.metadata, resourceVersion: '1' } }]);
+  },
+  suspended: () => {
+    run();
+    const object = suspensionObject(namespace, { by: 'sam', reason: 'INC-41', until: null });
+    cluster.objects.set(suspension.path, {
+      ...object,
+      metadata: { ...objectAt(object, 'metadata'), creationTimestamp: instant(t0 - day) },
+    });
+  },
+  down: () => run(600_000),
+  'without-rights': () => {
+    run();
+    const lists = [
+      configurationPath,
+      secret,
+      suspension.path,
+      `${own}/configmaps`,
+      `${own}/configmaps/${presenceName}`,
+    ];
+    const names = [heartbeatLeaseName, electionName].map((name) => `${leases}/${name}`);
+    for (const path of [...lists, ...names, ...inertObjects.map(pathOf)]) cluster.forbidden.add(path);
+  },
+};
+
+const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
+  status: (io) => status({ kubeconfig, namespace, output: 'table', wait: false, timeout: '5s' }, io),
+  'explain lease/team/orders': (io) =>
+    explain({ kubeconfig, lock: 'lease/team/orders', lockwardenNamespace: namespace, output: 'table' }, io),
+  'certs status': (io) => certsStatus({ kubeconfig, namespace, output: 'table' }, io),
+  'suspend --reason INC-42': (io) => suspend({ kubeconfig, namespace, reason: 'INC-42' }, io),
+  'resume --timeout 1s': (io) => resume({ kubeconfig, namespace, timeout: '1s' }, io),
+};
+
+it.each(Object.keys(states))('%s', async (state) => {
+  states[state]!();
+  const time = new ManualTime();
+  const sleep = (ms: number): Promise<void> => {
+    time.advance(ms);
+    return Promise.resolve();
+  };
+  const shown: string[] = [];
+  for (const [line, command] of Object.entries(commands)) {
+    const io = testIo({ clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 }, sleep });
+    const end = await command(io).then(
+      (exitCode) => `[exit code ${exitCode}]`,
+      (error: unknown) => `[fails] ${messageOf(error)}`,
+    );
+    shown.push(`$ lockwarden ${line}\n${io.text}${end}\n`);
+  }
+  const { current, leaf } = authority;
+  const random = [
+    leaf!.certificate.fingerprint.slice(0, 16),
+    /CN=(.*)/.exec(current!.certificate.x509.subject)![1]!,
+  ];
+  const text = random.reduce((all, each) => all.replaceAll(each, 'x'.repeat(each.length)), shown.join('\n'));
+  await expect(text).toMatchFileSnapshot(`texts/${state}.txt`);
+});
+
+it('a mistyped lock or namespace is named in the first line', async () => {
+  run();
+  const [ofLock, ofCerts] = [testIo(), testIo()];
+  await explain(
+    { kubeconfig, lock: 'lease/team/oders', lockwardenNamespace: namespace, output: 'table' },
+    ofLock,
+  );
+  expect(ofLock.text).toMatch(
+    /^lease\/team\/oders does not exist\. It would be protected[^]*lockwarden locks -A\n$/,
+  );
+  expect(await certsStatus({ kubeconfig, namespace: 'team', output: 'table' }, ofCerts)).toBe(1);
+  expect(ofCerts.text).toMatch(/^lockwarden is installed in lockwarden-system, not in team\./);
+});
+
+it('a replica that answers without a heartbeat is starting or stopping', async () => {
+  run();
+  const io = testIo();
+  await status({ kubeconfig, namespace, output: 'json', wait: false, timeout: '5s' }, io);
+  const healthy = JSON.parse(io.text) as ClusterStatus;
+  const problems = [
+    { lock: `lease/${namespace}/${heartbeatLeaseName}`, code: 'expired', message: 'it ran out' } as const,
+  ];
+  const text = statusTable(
+    { ...healthy, switch: 'Awake', locks: { ...healthy.locks, problems } },
+    false,
+    100,
+  );
+  expect(text).toMatch(/^Protected: .* But it is starting or stopping\.\n[^]*get pods\n$/);
+  expect(text).not.toContain('it ran out');
+});

@@ -1,0 +1,122 @@
+/** Near misses and shared identities, each beside the nearest healthy rhythm. */
+import { describe, expect, it } from 'vitest';
+import type { Requester } from '../../../../src/core/lock.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
+import { foreseenFindings } from '../../../../src/commands/history/lock-findings.ts';
+import { LockStore } from '../../../../src/commands/history/lock-store.ts';
+import { nobody, watchedWrite } from '../../../../src/commands/history/seen-write.ts';
+import { isObject, textAt } from '../../../../src/core/locks/json.ts';
+import { recordings, writesOf } from '../../../support/recordings.ts';
+import { lease, orders, type Written } from './support/leases.ts';
+
+interface Renewal extends Written {
+  readonly gapMs: number;
+  readonly lagMs?: number;
+  readonly skewMs?: number;
+  readonly pod?: string;
+  readonly isListed?: boolean;
+}
+
+function findingsAfter(renewals: readonly (number | Renewal)[], lock = orders): readonly string[] {
+  const locks = new LockStore();
+  let atMs = 137;
+  for (const [index, each] of [0, ...renewals].entries()) {
+    const {
+      gapMs,
+      lagMs = 0,
+      skewMs = 0,
+      pod,
+      isListed,
+      ...rest
+    } = typeof each === 'number' ? { gapMs: each } : each;
+    atMs += gapMs;
+    const object = lease(lock, {
+      renewedAgoMs: -atMs - skewMs,
+      stampedAgoMs: -atMs,
+      version: index + 1,
+      ...rest,
+    });
+    const requester: Requester = { ...nobody, pod: { name: pod ?? '', uid: pod ?? '' } };
+    const request =
+      pod === undefined ? null : { auditId: '', requester, agent: '', basedOn: '', dryRun: false };
+    if (index === 0 || isListed === true) locks.found(lock, object, monotonicMs(atMs));
+    else locks.wrote({ ...watchedWrite(lock, 'UPDATE', object, monotonicMs(atMs + lagMs)), request });
+  }
+  return foreseenFindings(locks.open(lock), 'lockwarden-system').map(
+    ({ code, message }) => `${code}: ${message}`,
+  );
+}
+
+const times = <T>(count: number, ...cycle: readonly T[]): T[] =>
+  Array.from({ length: count }, () => cycle).flat();
+const steady = times(6, 2_003);
+
+describe('a near miss', () => {
+  it.each([
+    ['after a steady rhythm', [...steady, 10_000]],
+    ['before the rhythm is known', [10_000, ...steady]],
+    ['of a holder that was replaced later', [...steady, 10_000, { gapMs: 1_000, holder: 'b' }]],
+  ])('is found %s', (_, renewals) =>
+    expect(findingsAfter(renewals)).toEqual([
+      'near-miss: its holder kept it, but once did not renew for 10 s of its lease of 15 s; it usually renews every 2 s',
+    ]),
+  );
+
+  it.each<[string, readonly (number | Renewal)[]]>([
+    ['a gap of half the lease', [...steady, 7_500, ...steady]],
+    ['a gap in which the lease ran out', [...steady, 16_000, ...steady]],
+    ['a holder that always renews late', times(8, 10_001)],
+    ['a takeover', [...steady, { gapMs: 10_000, holder: 'b' }]],
+    ['a release by a short lease', [...steady, { gapMs: 10_000, durationS: 1 }]],
+    ['a watch that lags', [...steady, { gapMs: 2_000, lagMs: 8_000 }]],
+    ['renewals that a new list has skipped', [...steady, { gapMs: 10_000, isListed: true }, ...steady]],
+    ['a clock that is set forward', [...steady, { gapMs: 2_000, skewMs: 8_000 }]],
+  ])('is not %s', (_, renewals) => expect(findingsAfter(renewals)).toEqual([]));
+
+  it('is not reported for the heartbeat of a node', () =>
+    expect(findingsAfter([...steady, 10_000], { ...orders, namespace: 'kube-node-lease' })).toEqual([]));
+});
+
+describe('a shared identity', () => {
+  const by = (pod: string): Renewal => ({ gapMs: 2_001, pod });
+
+  it.each<[string, readonly (number | Renewal)[], string]>([
+    ['two series', times(8, 601, 1_402), '2 series, each with a period of 2 s (last gaps: 0.6 s, 1.4 s,'],
+    ['two that started together', times(8, 12, 1_991), '2 series'],
+    ['three series', times(6, 301, 501, 1_201), '3 series'],
+    ['two clocks that disagree', times(9, { gapMs: 1_001, skewMs: 300 }, { gapMs: 1_002 }), '2 series'],
+    ['even gaps that have halved', [...steady, ...times(40, 1_001)], '2 series'],
+    ['pods that take turns in an audit log', ['a', 'b', 'a'].map(by), 'the pods a and b take turns'],
+  ])('shows in %s', (_, renewals, evidence) => {
+    const findings = findingsAfter(renewals);
+    expect(findings).toEqual([expect.stringMatching(/^shared-identity: several processes renew it as `a`/)]);
+    expect(findings[0]).toContain(evidence);
+  });
+
+  it.each<[string, readonly (number | Renewal)[]]>([
+    ['one fast process', times(40, 1_001)],
+    ['a fixed rate with one late renewal', [...times(10, 2_001), 2_901, 1_101, ...times(10, 2_001)]],
+    ['a faster successor', [...steady, ...times(20, { gapMs: 1_001, holder: 'b' })]],
+    ['an API server that becomes a little faster', [...times(8, 2_601), ...times(20, 2_001)]],
+    ['times in whole seconds', [863, ...times(10, 1_000, 2_000)]],
+    ['a pod that is replaced under its name', ['a', 'a', 'b', 'b'].map(by)],
+  ])('does not show in %s', (_, renewals) => expect(findingsAfter(renewals)).toEqual([]));
+
+  it.each([0.04, 0.2, 1.2])('does not show in 3,000 renewals with a jitter of %d', (jitter) => {
+    let state = 1;
+    const random = (): number => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647;
+    const gaps = Array.from({ length: 3_000 }, () => Math.round(2_000 * (1 + jitter * random())));
+    expect(findingsAfter(gaps)).toEqual([]);
+  });
+});
+
+it.each(recordings())('the recording %s has neither', (name) => {
+  const locks = new LockStore();
+  for (const { atMs, stored, request } of writesOf(name)) {
+    const kind = textAt(request.object, 'kind') as typeof orders.kind;
+    if (stored && isObject(request.object))
+      locks.wrote(watchedWrite({ ...orders, kind }, 'UPDATE', request.object, monotonicMs(atMs)));
+  }
+  expect([...locks.all()].some(({ cadence }) => cadence.renewals > 3)).toBe(true);
+  expect([...locks.all()].flatMap((each) => foreseenFindings(each, 'lockwarden-system'))).toEqual([]);
+});

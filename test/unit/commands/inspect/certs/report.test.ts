@@ -1,0 +1,118 @@
+import { describe, expect, it } from 'vitest';
+import { bundleFor } from '../../../../../src/certificates/authority-state.ts';
+import { generateIdentity, sign } from '../../../../../src/certificates/authority.ts';
+import type { Installation } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import { day, hosts, second, t0 } from '../../../certificates/support/rotation.ts';
+import {
+  configurationOf,
+  found,
+  leafOf,
+  leaseOf,
+  missing,
+  nowMs,
+  replicasOf,
+  secretOf,
+  state,
+  status,
+  switched,
+} from '../support/certificates.ts';
+
+describe('the state of certificates', () => {
+  it('has no findings in a healthy cluster', () => {
+    const { ok, findings, leader, rotation, entries, replicas, leaf } = status();
+    expect({ ok, findings }).toEqual({ ok: true, findings: [] });
+    expect(leader).toMatchObject({ replica: 'a', leads: true });
+    expect(rotation).toMatchObject({
+      phase: 'Stable',
+      asked: null,
+      next: { what: 'renewLeaf', saidBy: 'a', old: false },
+    });
+    expect(leaf?.hosts).toEqual(hosts);
+    expect(entries?.map(({ trusts, lacks }) => [trusts.map(({ role }) => role), lacks])).toEqual([
+      [['current'], []],
+      [['current'], []],
+    ]);
+    expect(replicas?.map(({ name, isInSecret, lives, leads }) => [name, isInSecret, lives, leads])).toEqual([
+      ['a', true, true, true],
+      ['b', true, true, false],
+    ]);
+  });
+
+  it.each<[RegExp, Partial<Installation>]>([
+    [
+      /namespace `lockwarden-system` does not exist/,
+      { namespaceExists: false, secret: missing, replicas: missing, lease: missing },
+    ],
+    [/no replica of lockwarden has ever run/, { secret: missing, replicas: missing, lease: missing }],
+    [/does not exist or has no entries, so nothing is guarded/, { configuration: missing }],
+    [
+      /`entry-0` trusts no authority that is valid/,
+      { configuration: configurationOf('', bundleFor(state, nowMs)) },
+    ],
+    [/`secret\/lockwarden-certs` in `lockwarden-system` does not exist/, { secret: missing }],
+    [/cannot be used \(/, { secret: found({ data: { 'ca.crt': 'eA==' } }) }],
+    [/^`u` may not get secrets$/, { secret: { kind: 'refused', why: '`u` may not get secrets' } }],
+    [/nobody leads: `a_uid` has not renewed .* for 1m/, { lease: leaseOf('a_uid', 60 * second) }],
+    [/nobody leads: nobody holds/, { lease: missing }],
+    [/no replica has told of itself .* for 2m/, { replicas: replicasOf({ a: { agoMs: 120 * second } }) }],
+    [
+      /`b` serves nothing: no way/,
+      { replicas: replicasOf({ a: {}, b: { servesLeaf: null, hesitates: 'no way' } }) },
+    ],
+    [
+      /`b` serves the leaf ffffffffffffffff and not/,
+      { replicas: replicasOf({ a: {}, b: { servesLeaf: 'ff'.repeat(32) } }) },
+    ],
+    [
+      /`a` serves a leaf that API servers refuse: nobody vouches/,
+      { replicas: replicasOf({ a: { hesitates: 'nobody vouches' }, b: {} }) },
+    ],
+    [
+      /`prepare` has been due for 2m \(it is due\)/,
+      {
+        replicas: replicasOf({
+          a: {
+            plan: {
+              phase: 'Stable',
+              next: { what: 'prepare', atMs: nowMs - 120 * second, why: 'it is due' },
+            },
+          },
+        }),
+      },
+    ],
+    [/the leaf in the Secret cannot be served.*: the certificate expired/, { nowMs: t0 + 31 * day }],
+  ])('reports %s', (finding, changed) => {
+    const { ok, findings } = status(changed);
+    expect(ok).toBe(false);
+    expect(findings).toContainEqual(expect.stringMatching(finding));
+  });
+
+  it('has no findings during a rotation', () => {
+    const bundle = bundleFor(switched, nowMs);
+    const midway = status({
+      secret: secretOf(switched),
+      configuration: configurationOf(bundle, bundle),
+      replicas: replicasOf({ a: { servesLeaf: leafOf(switched) }, b: {} }),
+    });
+    expect(midway.findings).toEqual([]);
+    expect(midway.rotation.phase).toBe('Switched');
+    expect(midway.authorities?.map(({ role }) => role)).toEqual(['current', 'retired']);
+  });
+
+  it('lists a trusted certificate that has no subject', async () => {
+    const identity = await generateIdentity('');
+    const { pem } = await sign(identity, identity, state.leaf!.certificate, []);
+    expect(status({ configuration: configurationOf(pem) }).entries).toMatchObject([
+      { trusts: [{ name: '' }] },
+    ]);
+  });
+
+  it('recognises an external certificate', () => {
+    const external = status({
+      secret: missing,
+      replicas: replicasOf({ a: { brought: 'secret/lockwarden-tls' } }),
+    });
+    expect(external).toMatchObject({ source: 'secret/lockwarden-tls', rotation: { phase: null } });
+    expect(external.findings).toEqual([]);
+  });
+});

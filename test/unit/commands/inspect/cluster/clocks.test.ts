@@ -1,0 +1,55 @@
+/** The commands talk to one API server, whose clock may be ahead of the one that stamped a lock. */
+import { expect, it, onTestFinished } from 'vitest';
+import { createKubeClient } from '../../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
+import { pathOfLock } from '../../../../../src/api-server/lock-resources.ts';
+import { systemClock } from '../../../../../src/runtime/clock.ts';
+import { ClusterView } from '../../../../../src/commands/inspect/cluster/cluster-view.ts';
+import { readInstallation } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
+import type { ClusterScope } from '../../../../../src/commands/inspect/cluster/read.ts';
+import { readExplanation } from '../../../../../src/commands/inspect/explain/read-explanation.ts';
+import { holdingOf } from '../../../../../src/commands/inspect/release/holding.ts';
+import { withReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
+import { lease, orders, t0 } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { heartbeat, install, ownNamespace, proof } from '../support/installed.ts';
+
+let cluster: Cluster;
+
+const { kubeconfig } = clusterPerTest((started) => install((cluster = started)));
+
+/** The command's API server shows `t0`, and the slowest one `slowestMs`. Null: their clocks agree. */
+function scopeWith(renewedAgoMs: number, slowestMs: number | null): ClusterScope {
+  const clockSkewMs = slowestMs === null ? null : { min: 19_000, max: 21_000 };
+  const report = { count: 2, proven: 2, uncalled: [], isViewStale: false, by: 'replica-a' };
+  cluster.objects.set(heartbeat, withReport(proof(1), { ...report, clockSkewMs, atMs: slowestMs ?? t0 }));
+  cluster.objects.set(pathOfLock(orders), lease(orders, { renewedAgoMs }));
+  cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
+  cluster.leases('team', { orders: { renewedAgoMs } });
+  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  onTestFinished(() => client.close());
+  return { client, clock: systemClock(), namespace: 'team', ownNamespace };
+}
+
+it.for([
+  ['has run out if the clocks agree', 22_000, null, 'expired'],
+  ['is in doubt if only the fast clock says that it has run out', 22_000, t0 - 20_000, 'doubt'],
+  ['has run out if every clock says so', 60_000, t0 - 20_000, 'expired'],
+] as const)('for `locks` and `release`, a lease %s', async ([, renewedAgoMs, slowestMs, verdict]) => {
+  const scope = scopeWith(renewedAgoMs, slowestMs);
+  const view = new ClusterView(scope);
+  await view.load();
+  expect(view.rows()).toMatchObject([{ lease: verdict }]);
+  expect(holdingOf(await findLock(scope, orders))?.lease).toBe(verdict);
+});
+
+it('`explain` promises no refusal that a faster clock prevents', async () => {
+  expect((await readExplanation(scopeWith(1_000, null), orders)).takeover?.outcome).toBe('Deny');
+  expect((await readExplanation(scopeWith(1_000, t0), orders)).takeover?.outcome).toBe('Warn');
+});
+
+it('the reports of replicas are dated by the slowest clock', async () => {
+  const { client } = scopeWith(1_000, t0 - 20_000);
+  expect((await readInstallation(client, ownNamespace)).nowMs).toBe(t0 - 20_000);
+});

@@ -1,0 +1,136 @@
+import { expect, it } from 'vitest';
+import { createKubeClient } from '../../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
+import { systemClock } from '../../../../../src/runtime/clock.ts';
+import { unnamed } from '../../../../../src/reports/diagnosis/lock-names.ts';
+import { diagnosisReport, type DiagnosisReport } from '../../../../../src/commands/inspect/diagnose/report.ts';
+import { suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
+import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { leaseObject, podObject, timeAt } from '../../../reports/diagnosis/objects.ts';
+import { orders } from '../../history/support/leases.ts';
+import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+const [pods, leases] = [
+  '/api/v1/namespaces/team/pods',
+  '/apis/coordination.k8s.io/v1/namespaces/team/leases',
+];
+
+function report(): Promise<DiagnosisReport> {
+  const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
+  return diagnosisReport({
+    scope: { ...unnamed, namespace: 'team' },
+    logs: [],
+    audit: { files: [], stdin: () => process.stdin },
+    cluster: { client, namespace: 'team' },
+    ownNamespace: 'lockwarden-system',
+    sinceAgoMs: null,
+    clock: systemClock(),
+  }).finally(() => client.close());
+}
+
+function configMap(written: number, metadata: JsonObject, data?: JsonObject): void {
+  const managedFields = [{ manager: 'm', operation: 'Update', time: timeAt(written), fieldsV1: {} }];
+  const usual = { namespace: 'team', name: 'orders', uid: 'u', resourceVersion: '1', managedFields };
+  cluster.lists.set('/api/v1/namespaces/team/configmaps', [{ metadata: { ...usual, ...metadata }, data }]);
+}
+
+const record = (text: string): JsonObject => ({ annotations: { [leaderAnnotation]: text } });
+const ambiguous = record('{"holderIdentity":"a","holderidentity":"b"}');
+
+it.each([
+  ['is no JSON', -1, record('{"holderIdentity","a"}'), ['BrokenRecord']],
+  ['has been no JSON for a month', -2_600_000, record('{'), ['BrokenRecord']],
+  ['is ambiguous, and still renewed', -1, ambiguous, []],
+  ['is ambiguous, and no longer renewed', -600, ambiguous, ['BrokenRecord']],
+])('reports a record that %s', async (_, written, metadata, causes) => {
+  configMap(written, metadata);
+  expect((await report()).incidents.map(({ cause }) => cause)).toEqual(causes);
+});
+
+it('leaves out a broken record if its program has moved to a Lease', async () => {
+  configMap(-600, record('{'));
+  cluster.lists.set(leases, [leaseObject(orders, { holder: 'a', renewed: -1, acquired: -500 })]);
+  expect((await report()).incidents).toEqual([]);
+});
+
+const forLife = {
+  name: 'orders-lock',
+  ownerReferences: [{ apiVersion: 'v1', kind: 'Pod', name: 'a', uid: 'a' }],
+};
+const ofSpring = { labels: { provider: 'spring-cloud-kubernetes', kind: 'leaders' } };
+const terminated = { exitCode: 137, finishedAt: timeAt(-52) };
+const stopped = { containerStatuses: [{ name: 'main', state: { terminated } }] };
+
+it.each<[string, number, JsonObject, JsonObject | undefined, JsonObject | null, readonly object[]]>([
+  ['a leader for life that runs', -200_000, forLife, undefined, null, []],
+  [
+    'a leader for life that was evicted',
+    -200_000,
+    forLife,
+    undefined,
+    { ...stopped, phase: 'Failed', reason: 'Evicted' },
+    [
+      {
+        cause: 'PodDeleted',
+        ongoing: true,
+        advice: expect.stringContaining('kubectl -n team delete pod a') as string,
+      },
+    ],
+  ],
+  [
+    'a killed leader of Spring',
+    -600,
+    ofSpring,
+    { 'leader.id.r': 'a' },
+    stopped,
+    [{ cause: 'Crashed', pod: 'team/a' }],
+  ],
+  ['a lock of Spring without a leader', -52, ofSpring, {}, null, [{ cause: 'NoCandidate', ongoing: true }]],
+  ['a handover of Spring', -2, ofSpring, {}, null, []],
+  ['a lock that Spring left long ago', -200_000, ofSpring, {}, null, []],
+])('judges %s', async (_, written, metadata, data, status, incidents) => {
+  configMap(written, metadata, data);
+  cluster.lists.set(pods, [{ ...podObject('a'), ...(status && { status }) }]);
+  expect(await report()).toMatchObject({ incidents, hasLock: 'yes' });
+});
+
+it('takes the flags from the workload, and from the pod if that may not be read', async () => {
+  const pod = podObject('a', { ended: { at: -108, exitCode: 1 } });
+  const containers = [{ name: 'main', args: ['--lease-duration=15s', '--renew-deadline=10s'] }];
+  const owned = {
+    labels: { 'pod-template-hash': '5f6b8c9d77' },
+    ownerReferences: [{ kind: 'ReplicaSet', name: 'shop-5f6b8c9d77', controller: true }],
+  };
+  const path = '/apis/apps/v1/namespaces/team/deployments/shop';
+  cluster.lists.set(leases, [leaseObject(orders, { holder: 'a_1', renewed: -120, acquired: -600 })]);
+  cluster.lists.set(pods, [
+    { ...pod, metadata: { ...objectAt(pod, 'metadata'), ...owned }, spec: { containers } },
+  ]);
+  cluster.objects.set(path, { metadata: { name: 'shop' }, spec: { template: { spec: { containers } } } });
+  const setting = async () => (await report()).incidents[0]?.remedy?.steps[2];
+  expect((await setting())?.command).toMatch(/patch deployment\/shop [^]*--lease-duration=135s/);
+  cluster.forbidden.add(path);
+  expect(await setting()).toEqual({
+    text: expect.stringContaining('--lease-duration=135s (now 15s)') as string,
+    command: null,
+  });
+});
+
+it('checks the early release against the lock, the policies and the suspension of the cluster', async () => {
+  const policies = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies';
+  const remedy = async () => JSON.stringify((await report()).incidents[0]?.remedy);
+  cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
+  cluster.lists.set(leases, [leaseObject(orders, { holder: 'a_1', renewed: -120, acquired: -600 })]);
+  cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
+  expect(await remedy()).toMatch(/after the end of the leader’s pod.*kubectl apply/);
+  const spec = { deadHolder: { action: 'Release' } };
+  cluster.lists.set(policies, [{ metadata: { namespace: 'team', name: 'p', resourceVersion: '1' }, spec }]);
+  expect(await remedy()).toContain('covers this lock already');
+  cluster.objects.set(suspensionPlace('lockwarden-system').path, {});
+  expect(await remedy()).toContain('not released early: lockwarden is suspended');
+  cluster.forbidden.add(policies);
+  expect(await remedy()).toContain('because the policies were not read');
+});

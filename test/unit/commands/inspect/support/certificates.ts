@@ -1,0 +1,76 @@
+/** The objects of an installation, as `certs status` reads them. */
+import { bundleFor, secretData, type AuthorityState } from '../../../../../src/certificates/authority-state.ts';
+import { factsOf } from '../../../../../src/commands/inspect/certs/facts.ts';
+import { statusOf } from '../../../../../src/commands/inspect/certs/report.ts';
+import type { ObjectReadResult, Installation } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import { configuration, day, hour, second, stable, step, t0 } from '../../../certificates/support/rotation.ts';
+
+export const nowMs = t0 + hour;
+export const state = await stable();
+export const prepared = await step(state, 'prepare', nowMs - 60 * second, { token: 'T' });
+export const switched = await step(prepared, 'switch', nowMs - 30 * second);
+
+export const found = (object: JsonObject): ObjectReadResult => ({ kind: 'found', object });
+export const missing: ObjectReadResult = { kind: 'missing' };
+export const leafOf = ({ leaf }: AuthorityState): string => leaf?.certificate.fingerprint ?? '';
+
+export function secretOf(held: AuthorityState, rotate?: string): ObjectReadResult {
+  const annotations = rotate === undefined ? {} : { 'lockwarden.dev/rotate': rotate };
+  const managedFields = [{ manager: 'lockwarden', time: new Date(nowMs - 10 * 60 * second).toISOString() }];
+  return found({ data: secretData(held), metadata: { annotations, managedFields } });
+}
+
+export const configurationOf = (...bundles: readonly string[]): ObjectReadResult =>
+  found(configuration(...bundles));
+
+interface Report {
+  readonly servesLeaf?: string | null;
+  readonly agoMs?: number;
+  readonly hesitates?: string;
+  readonly plan?: object;
+  readonly brought?: string;
+}
+
+export function replicasOf(reports: Readonly<Record<string, Report>>): ObjectReadResult {
+  const lines = Object.entries(reports).map(([name, { servesLeaf = leafOf(state), agoMs = 0, ...rest }]) => {
+    const line = {
+      servesLeaf,
+      leafNotAfterMs: t0 + 30 * day,
+      version: '0.1.0',
+      saidAtMs: nowMs - agoMs,
+      ...rest,
+    };
+    return [name, JSON.stringify(line)] as const;
+  });
+  return found({ data: Object.fromEntries(lines) });
+}
+
+export function leaseOf(holderIdentity: string, agoMs = second): ObjectReadResult {
+  const renewTime = new Date(nowMs - agoMs).toISOString();
+  return found({ spec: { holderIdentity, leaseDurationSeconds: 15, renewTime } });
+}
+
+/** A cluster in which all is in order, but for what is changed. */
+export function installation(changed: Partial<Installation> = {}): Installation {
+  const bundle = bundleFor(state, nowMs);
+  return {
+    namespace: 'lockwarden-system',
+    nowMs,
+    namespaceExists: true,
+    configuration: configurationOf(bundle, bundle),
+    secret: secretOf(state),
+    replicas: replicasOf({
+      a: {
+        plan: { phase: 'Stable', next: { what: 'renewLeaf', atMs: t0 + 20 * day, why: 'it is due then' } },
+      },
+      b: {},
+    }),
+    lease: leaseOf('a_uid'),
+
+    ...changed,
+  };
+}
+
+export const status = (changed: Partial<Installation> = {}): ReturnType<typeof statusOf> =>
+  statusOf(factsOf(installation(changed)));

@@ -1,0 +1,40 @@
+import { expect, it } from 'vitest';
+import { allowed, describeVerdict, meets, outcomeOf, type Verdict } from '../../../../src/commands/policy-tests/outcome.ts';
+
+const ours = 'lease/team/x: it is early [lockwarden U15 PrematureTakeover, clusterlockpolicy/a b]';
+
+it.each([
+  ['a success', {}, 'allow'],
+  ['a refusal by lockwarden', { status: 403, message: ours }, 'deny PrematureTakeover'],
+  ['a warning among others', { warnings: ['v1 Endpoints is deprecated', ours] }, 'warn PrematureTakeover'],
+  ['a warning without a clause', { warnings: ['it passed: x [CouldNotJudge]'] }, 'warn CouldNotJudge'],
+  ['warnings of others only', { warnings: ['unknown field "spec.x"', 'a [b]'] }, 'allow'],
+  ['an audit annotation', { audited: ['LiveLockDeleted'] }, 'audit LiveLockDeleted'],
+  ['a refusal by RBAC', { status: 403, message: 'leases is forbidden: User "x" cannot' }, 'failed'],
+  ['another webhook’s refusal', { status: 403, message: 'denied the request: no [other Reason]' }, 'failed'],
+  ['a conflict', { status: 409, message: ours }, 'failed'],
+])('classifies %s', (_, answer, verdict) => {
+  expect(describeVerdict(outcomeOf({ status: 200, ...answer }))).toBe(verdict);
+});
+
+it('removes the prefixes that client and API server add to a refusal', () => {
+  const message = `refused: admission webhook "leases.lockwarden.dev" denied the request: ${ours}`;
+  expect(outcomeOf({ status: 403, message })).toMatchObject({ kind: 'deny', message: ours });
+});
+
+it.each<Verdict>([
+  { kind: 'audit', reasons: [] },
+  { kind: 'audit', reasons: ['LiveLockDeleted'] },
+])('accepts `allow` for %j only if audit records are not visible', (expected) => {
+  expect(meets(allowed, expected, false)).toBe(true);
+  expect(meets(allowed, expected, true)).toBe(false);
+  expect(meets({ ...expected, kind: 'warn' }, expected, false)).toBe(false);
+  expect(meets({ ...expected, kind: 'deny' }, expected, false)).toBe(false);
+});
+
+it('looks for the expected text in the warning of the expected reason, and ignores the suffix of a generated namespace', () => {
+  const warnings = [ours, 'lease/locktest-0a1b2c-12/x: it is odd [lockwarden W1 RenewTimeSkewed]'];
+  const has = (says: string): boolean =>
+    meets(outcomeOf({ status: 200, warnings }), { kind: 'warn', reasons: ['RenewTimeSkewed'], says }, false);
+  expect([has('lease/locktest/x: it is odd'), has('it is early')]).toEqual([true, false]);
+});

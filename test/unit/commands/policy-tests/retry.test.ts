@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { runWithRetries, type Attempt, type LiveResult } from '../../../../src/commands/policy-tests/live/retry.ts';
+import { resultOf, timeline } from './suites.ts';
+
+const tooSlow =
+  'the cluster is too slow for this test: a write was answered 812 ms after its time, and it was played 3 times';
+
+it.each<[string, Partial<LiveResult>, number[], string | null]>([
+  ['does not retry a failure on time', { delayMs: 500 }, [0.5], null],
+  ['does not retry a late success', { passed: true }, [0.5], null],
+  ['retries a late failure more slowly', {}, [0.5, 0.75, 1], tooSlow],
+  ['keeps the reason of a late failure', { why: 'refused' }, [0.5, 0.75, 1], `refused; ${tooSlow}`],
+])('%s', async (_, changes, expectedScales, why) => {
+  const failure = await resultOf(timeline(['5s b takeOver allow']));
+  const scales: number[] = [];
+  const run = ([attempt]: readonly Attempt[]): Promise<LiveResult[]> => {
+    scales.push(attempt!.scale);
+    return Promise.resolve([{ ...failure, ...attempt, delayMs: 812.4, ...changes }]);
+  };
+  const { signal } = new AbortController();
+  expect(await runWithRetries([{ test: failure.test, scale: 0.5 }], run, signal)).toMatchObject([{ why }]);
+  expect(scales).toEqual(expectedScales);
+});

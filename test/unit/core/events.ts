@@ -1,0 +1,35 @@
+/** Short ways to apply an event to a lock's memory. */
+import type { Effect } from '../../../src/core/decision.ts';
+import { next, type LockMemory } from '../../../src/core/lock-memory.ts';
+import type { LockState } from '../../../src/core/lock.ts';
+import type { LockFacts } from '../../../src/core/shared-facts.ts';
+import type { Interval, MonotonicMs } from '../../../src/core/time.ts';
+
+/** The basis of a write whose object and version are not known. */
+export const anyBasis = { uid: '', replaces: null } as const;
+
+export function afterAdmission(memory: LockMemory, effect: Effect, at: MonotonicMs): LockMemory {
+  return next(memory, { kind: 'admitted', effect, at });
+}
+
+export function afterStored(
+  memory: LockMemory,
+  state: LockState,
+  at: MonotonicMs,
+  isEvent: boolean,
+): LockMemory {
+  return next(memory, { kind: 'shown', state, source: isEvent ? 'watch' : 'list', at, serverNow: null });
+}
+
+export function afterDeleted(
+  memory: LockMemory,
+  state: LockState | null,
+  at: MonotonicMs,
+  serverNow: Interval | null = null,
+): LockMemory {
+  return next(memory, { kind: 'gone', state, at, serverNow });
+}
+
+export function afterFacts(memory: LockMemory, facts: LockFacts, at: MonotonicMs): LockMemory {
+  return next(memory, { kind: 'shared', facts, at });
+}

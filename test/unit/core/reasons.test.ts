@@ -1,0 +1,64 @@
+/** The default enforcement of each reason. */
+import { describe, expect, it } from 'vitest';
+import { compatible, reasons, type Reason } from '../../../src/core/reasons.ts';
+import { builtInDefaults } from '../../../src/core/settings.ts';
+
+const refused: readonly Reason[] = [
+  'PrematureTakeover',
+  'PrematureRecreation',
+  'StaleRenewTime',
+  'StrippedTiming',
+  'StrippedRecord',
+  'ForeignRelease',
+  'ForeignRenewal',
+  'DuplicateIdentity',
+  'EvidenceTampered',
+  // Applies only if a policy sets `deletion: Deny`. By default, a tombstone protects the name instead.
+  'LiveLockDeleted',
+];
+
+const warnedAbout: readonly Reason[] = [
+  'HandedOn',
+  'DeadHolderTakeover',
+  'LockOfAnotherKind',
+  'UncertainExpiry',
+  'UntimedRecord',
+  'UnreadableRecord',
+  'RenewTimeSkewed',
+  'RenewTimeBackward',
+  'TransitionsOdd',
+  'AcquireTimeChanged',
+  'CouldNotJudge',
+];
+
+/** These are only checked if a policy asks for it. */
+const askedForByPolicies: readonly Reason[] = [
+  'LeaseDurationOutOfBounds',
+  'CandidateNotAllowed',
+  'HolderMismatch',
+  'ConditionNotMet',
+];
+
+describe('without a policy', () => {
+  it.each(refused)('%s, which needs proof, is refused', (reason) => expect(compatible[reason]).toBe('Deny'));
+
+  it.each(warnedAbout)('%s, which doubt or an honest client may cause, is warned about', (reason) =>
+    expect(compatible[reason]).toBe('Warn'),
+  );
+
+  it.each(askedForByPolicies)('%s, which only a policy asks for, is refused', (reason) =>
+    expect(compatible[reason]).toBe('Deny'),
+  );
+
+  it('these lists cover every reason', () => {
+    const all = [...refused, ...warnedAbout, ...askedForByPolicies];
+    expect(all.sort()).toEqual(Object.keys(reasons).sort());
+  });
+
+  it('the compatible profile applies, nobody is exempt, and a deletion leaves a tombstone', () =>
+    expect(builtInDefaults).toMatchObject({
+      enforcement: compatible,
+      exempt: { usernames: [], groups: [] },
+      deletion: 'Tombstone',
+    }));
+});

@@ -1,0 +1,191 @@
+/** Properties of replicas that share facts, over random histories of a lock. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { Decision } from '../../../src/core/decision.ts';
+import type { LockFacts } from '../../../src/core/shared-facts.ts';
+import { recordOf } from '../../../src/core/stamps.ts';
+import { pod, type record } from '../../support/locks.ts';
+import { World } from '../../support/world.ts';
+
+/**
+ * Well-behaved candidates: `web-0` keeps its identity across pods, and `dep` has a new identity in each process.
+ * A thief may delete the lock at any time. Every write is judged by one replica, and also by a reference replica
+ * that sees all writes.
+ */
+const step = fc.record({
+  who: fc.constantFrom('web', 'dep'),
+  what: fc.constantFrom('take', 'renew', 'release', 'pod', 'process', 'delete', 'steal', 'wait'),
+  at: fc.constantFrom('A', 'B', 'nobody'),
+});
+type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
+const last = fc.record({
+  who: fc.constantFrom('web', 'dep', 'thief'),
+  what: fc.constantFrom('take', 'renew', 'lengthen', 'release', 'shorten', 'delete'),
+});
+
+class History {
+  readonly world = new World({ replicas: ['A', 'B'] });
+  readonly #processes = { web: 0, dep: 0 };
+  readonly #pods = { web: 0, dep: 0 };
+
+  constructor() {
+    this.world.join('all', false);
+    this.world.livingPods.add('web-pod-0').add('dep-pod-0').add('thief');
+  }
+
+  async play({ who, what, at }: Step): Promise<void> {
+    const { world } = this;
+    world.advance(1000);
+    const mine = this.#holder() === this.identity(who);
+    if (what === 'wait') world.advance(16_000);
+    if (what === 'process' || what === 'pod') this.#processes[who] += 1;
+    if (what === 'pod') {
+      world.livingPods.delete(`${who}-pod-${this.#pods[who]}`);
+      this.#pods[who] += 1;
+      world.livingPods.add(`${who}-pod-${this.#pods[who]}`);
+    }
+    if (what === 'take' && !mine) await this.#write(at, who, this.#taking(who));
+    if (what === 'renew' && mine) await this.#write(at, who, this.#renewal());
+    if (what === 'release' && mine)
+      await this.#write(at, who, { ...this.#renewal(), holder: null, durationS: 1 });
+    if (world.state !== null && ((what === 'delete' && mine) || what === 'steal'))
+      await this.#delete(at, what === 'steal' ? pod('thief') : this.requester(who));
+  }
+
+  /** Lets replica `name` judge a write without storing it. */
+  async end(
+    name: string,
+    { who, what }: typeof last extends fc.Arbitrary<infer T> ? T : never,
+  ): Promise<Decision | null> {
+    const requester = who === 'thief' ? pod('thief') : this.requester(who);
+    if (what === 'take') return this.world.at(name).attempt(requester, this.#taking(who));
+    if (this.#holder() === null) return null;
+    if (what === 'delete') return this.world.at(name).attemptDelete(requester);
+    const changes = {
+      renew: {},
+      lengthen: { durationS: 30 },
+      release: { holder: null, durationS: 1 },
+      shorten: { durationS: 2 },
+    };
+    return this.world.at(name).attempt(requester, { ...this.#renewal(), ...changes[what] });
+  }
+
+  identity(who: 'web' | 'dep' | 'thief'): string {
+    return who === 'dep' ? `dep-${this.#processes.dep}` : who;
+  }
+
+  requester(who: 'web' | 'dep') {
+    return pod(`${who}-0`, `${who}-pod-${this.#pods[who]}`);
+  }
+
+  async #write(
+    at: Step['at'],
+    who: 'web' | 'dep',
+    options: Parameters<typeof record>[0] & object,
+  ): Promise<void> {
+    const decision = await this.world.at('all').attempt(this.requester(who), options);
+    if (decision.outcome === 'Deny') return;
+    if (at === 'nobody') this.world.writeUnjudged(who, options);
+    else await this.world.at(at).write(this.requester(who), options);
+  }
+
+  async #delete(at: Step['at'], requester: ReturnType<typeof pod>): Promise<void> {
+    await this.world.at('all').attemptDelete(requester);
+    if (at === 'nobody') this.world.deleteUnjudged();
+    else await this.world.at(at).delete(requester);
+  }
+
+  #taking(who: 'web' | 'dep' | 'thief') {
+    const before = this.world.state === null ? null : recordOf(this.world.state);
+    return { holder: this.identity(who), transitions: before === null ? 0 : (before.transitions ?? 0) + 1 };
+  }
+
+  #renewal() {
+    const { holder = null, acquireTime, transitions = 0 } = recordOf(this.world.state) ?? {};
+    return { holder, acquired: acquireTime?.at ?? null, transitions };
+  }
+
+  #holder(): string | null {
+    return this.world.state === null ? null : (recordOf(this.world.state)?.holder ?? null);
+  }
+}
+
+describe('replicas that share facts', () => {
+  const deliveries = fc.array(fc.nat(100), { maxLength: 40 });
+  const some = (picks: readonly number[], facts: readonly LockFacts[]): readonly LockFacts[] =>
+    facts.length === 0 ? [] : picks.map((each) => facts[each % facts.length]!);
+
+  it('never refuse what the reference replica allows, even if facts are late, repeated or lost', async () => {
+    let denied = 0;
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 3, maxLength: 14 }),
+        fc.array(last, { minLength: 3, maxLength: 3 }),
+        fc.nat(14),
+        deliveries,
+        deliveries,
+        async (steps, ends, starts, deliveredToB, deliveredToC) => {
+          const history = new History();
+          const { world } = history;
+          for (const [i, each] of steps.entries()) {
+            if (i === starts) world.join('C');
+            await history.play(each);
+            if (i % 3 === 0) world.share('A', (facts) => some(deliveredToB, facts));
+          }
+          if (starts >= steps.length) world.join('C');
+          // A replica forgets its own observations on a deletion, but shared facts still count.
+          world.share('all');
+          world.share('B', (facts) => some(deliveredToB, facts));
+          // A new replica reads the stored facts, which include all but the very latest deletions.
+          world.share('C', (facts) => [
+            ...some(deliveredToC, facts),
+            ...facts.filter((each) => each.deleted !== null),
+          ]);
+          for (const end of ends) {
+            const all = await history.end('all', end);
+            for (const name of ['A', 'B', 'C']) {
+              const decision = await history.end(name, end);
+              if (decision?.outcome === 'Deny') denied += 1;
+              // An early takeover passes only on evidence about the holder's pod, which a replica may lack.
+              const isEarly = all?.violations.some(({ clause }) => clause === 'U20' || clause === 'U21');
+              if (all?.outcome === 'Allow' && isEarly === false)
+                expect(decision?.violations.filter((v) => v.enforcement === 'Deny')).toEqual([]);
+            }
+          }
+        },
+      ),
+      { numRuns: 1500 },
+    );
+    expect(denied).toBeGreaterThan(300);
+  });
+
+  it('decide the same for any order of facts', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 3, maxLength: 14 }),
+        fc.array(last, { minLength: 3, maxLength: 3 }),
+        fc.nat(1000),
+        async (steps, ends, seed) => {
+          const history = new History();
+          for (const each of steps) await history.play(each);
+          const { world } = history;
+          world.join('C');
+          world.join('D');
+          world.share('C');
+          const shuffled = (facts: readonly LockFacts[]): readonly LockFacts[] =>
+            [...facts, ...facts]
+              .map((each, i) => ({ each, key: (i * 7919 + seed) % 101 }))
+              .sort((a, b) => a.key - b.key)
+              .map(({ each }) => each);
+          world.share('D', shuffled);
+          for (const end of ends) {
+            const [one, other] = [await history.end('C', end), await history.end('D', end)];
+            expect(other?.violations).toEqual(one?.violations);
+            expect(other?.question).toEqual(one?.question);
+          }
+        },
+      ),
+      { numRuns: 500 },
+    );
+  });
+});

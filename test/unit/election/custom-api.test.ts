@@ -1,0 +1,53 @@
+/** An election through a client of the user's own, which knows none of lockwarden's errors. */
+import { describe, expect, it } from 'vitest';
+import { Elector, LeaseConflict, leaseLock, type LeaseClient } from '../../../src/election/elector.ts';
+
+type Refuse = (status: number) => Promise<{ body: unknown }>;
+
+const rejecting =
+  (fields: (status: number) => object): Refuse =>
+  (status) =>
+    Promise.reject(Object.assign(new Error(`HTTP ${status}`), fields(status)));
+
+const patience = { timeoutMs: 5_000, signal: new AbortController().signal };
+const record = { holder: 'a', durationSeconds: 15, acquireTime: '', renewTime: '', transitions: 0 };
+
+describe.each<[string, Refuse]>([
+  ['has `status`', rejecting((status) => ({ status }))],
+  ['has `statusCode`', rejecting((statusCode) => ({ statusCode }))],
+  ['has `code`, like client-node', rejecting((code) => ({ code }))],
+  [
+    'has a Response, like ky',
+    rejecting((status) => ({ code: 'ERR', response: new Response(null, { status }) })),
+  ],
+  ['is a Status in the body', (code) => Promise.resolve({ body: { kind: 'Status', code } })],
+])('with an `api` whose refusal %s', (_, refuse) => {
+  const lockOn = (request: LeaseClient['request']): ReturnType<typeof leaseLock> =>
+    leaseLock({ api: { request }, namespace: 'team', name: 'orders', identity: 'a' });
+
+  it('a missing Lease is created, and the candidate leads', async () => {
+    const lock = lockOn(({ method, body }) =>
+      method === 'GET'
+        ? refuse(404)
+        : Promise.resolve({ body: { ...(body as object), metadata: { resourceVersion: '7' } } }),
+    );
+    const stop = new AbortController();
+    const tokens: string[] = [];
+    await new Elector({
+      lock,
+      log: { info: () => undefined, warn: () => undefined, error: () => undefined },
+      onStartedLeading: ({ token }) => {
+        tokens.push(token);
+        stop.abort();
+      },
+      onStoppedLeading: () => undefined,
+    }).run(stop.signal);
+    expect(tokens).toEqual(['7']);
+  });
+
+  it('a lost race is a conflict', () =>
+    expect(lockOn(() => refuse(409)).create(record, patience)).rejects.toThrow(LeaseConflict));
+
+  it('a forbidden read is not taken for a missing Lease', () =>
+    expect(lockOn(() => refuse(403)).read(patience)).rejects.toThrow(/403|forbidden|may not/));
+});

@@ -1,0 +1,140 @@
+/** Each way in which a fence lets late writes pass is found, and a fence that works has no gap. */
+import { describe, expect, it } from 'vitest';
+import type { FenceEntry, LockFence } from '../../../../src/enforcement/fence/api.ts';
+import { gapsOf, type FenceFacts } from '../../../../src/enforcement/fence/gaps.ts';
+import { installedFences, refusesPod } from '../../../../src/enforcement/fence/installed.ts';
+import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
+import { alwaysServed } from '../../../../src/enforcement/fence/resources.ts';
+import { readyOf } from '../../../../src/enforcement/fence/status.ts';
+import { fence } from './support/fence.ts';
+
+const pod = 'operator-7d4b9c8f6d-x2x4z';
+const holder = { identity: `${pod}_1`, username: 'system:serviceaccount:team:operator' };
+const served = new Map(alwaysServed).set('gone.example.com', new Map());
+const writing = (entry: FenceEntry): LockFence => ({ ...fence, writes: [entry] });
+const named = (length: number): LockFence => ({
+  ...fence,
+  candidates: { serviceAccount: 'operator', workload: 'w'.repeat(length) },
+});
+const labelled = { objects: { app: 'shop' } };
+
+it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
+  ['a fence that works', fence, {}, 'True InForce', 'the API server enforces the fence'],
+  ['a fence that warns', { ...fence, enforcement: 'Warn' }, {}, 'True InForce', 'refuses none'],
+  [
+    'a holder that is named after its node',
+    fence,
+    { holder: { ...holder, identity: 'ip-10-0-0-1_1' } },
+    'False HolderNotRecognised',
+    'refuses nobody',
+  ],
+  [
+    'a holder with another ServiceAccount',
+    fence,
+    { holder: { ...holder, username: 'system:serviceaccount:team:other' } },
+    'False HolderNotRecognised',
+    'candidates.serviceAccount',
+  ],
+  ['a workload name of 55 characters', named(55), {}, 'False LongWorkloadName', 'more than 54 characters'],
+  [
+    'a singular name',
+    writing({ resources: ['configmap'] }),
+    {},
+    'False UnknownResource',
+    'did you mean `configmaps`?',
+  ],
+  [
+    'a resource of another group',
+    writing({ resources: ['pods', 'deployments'] }),
+    {},
+    'False UnknownResource',
+    '`deployments`, which does not exist',
+  ],
+  [
+    'a group that does not exist',
+    writing({ apiGroups: ['gone.example.com'], resources: ['*'] }),
+    {},
+    'False UnknownResource',
+    'API group `gone.example.com`',
+  ],
+  ['Events', writing({ resources: ['events'] }), {}, 'False UnknownResource', 'no fence protects'],
+  [
+    'resources of two groups',
+    writing({ apiGroups: ['', 'apps'], resources: ['pods', 'deployments'] }),
+    {},
+    'True InForce',
+    'enforces',
+  ],
+  [
+    'scaling under labels',
+    writing({ apiGroups: ['apps'], resources: ['deployments'], ...labelled }),
+    {},
+    'True UnlabelledWrites',
+    'deployments/scale',
+  ],
+  [
+    'evictions under labels',
+    writing({ resources: ['*'], ...labelled }),
+    {},
+    'True UnlabelledWrites',
+    'pods/eviction',
+  ],
+  [
+    'ConfigMaps under labels',
+    writing({ resources: ['configmaps'], ...labelled }),
+    {},
+    'True InForce',
+    'enforces',
+  ],
+])('the condition tells the truth about %s', (_, of, facts, summary, message) => {
+  const ready = readyOf(of, { served, holder, ...facts }, true);
+  expect(`${ready.status} ${ready.reason}`).toBe(summary);
+  expect(ready.message).toContain(message);
+});
+
+it('the condition says that a fence refuses nobody while its lock is free or misspelled', () =>
+  expect(readyOf(fence, { served, holder: null }, false).message).toContain(
+    'refuses nobody until somebody holds lease/operator',
+  ));
+
+describe('a fence that is read back from its admission policy', () => {
+  const install = (of: LockFence) => {
+    const [policy, ...bindings] = fenceObjects(of);
+    return installedFences([policy], bindings);
+  };
+  const candidate = { name: pod, serviceAccount: 'operator', identity: holder.identity };
+
+  it('has the same objects', () => {
+    const writes = [
+      { apiGroups: ['apps'], resources: ['*'], namespaces: ['a', 'b'] },
+      { resources: ['pods', 'secrets'], ...labelled },
+    ];
+    const candidates = { serviceAccount: 'operator', workload: 'operator.v1' };
+    for (const of of [fence, named(50), { ...fence, candidates, writes, enforcement: 'Warn' as const }])
+      expect(install(of).flatMap(fenceObjects)).toEqual(fenceObjects(of));
+  });
+
+  it('does not exist without its policy or its binding', () => {
+    const [policy, binding] = fenceObjects(fence);
+    expect([installedFences([policy], []), installedFences([], [binding])]).toEqual([[], []]);
+  });
+
+  it('refuses a pod only if it denies, recognises the pod, and names resources that exist', () => {
+    const refuses = (of: LockFence, changes = {}): boolean =>
+      install(of).some((each) => refusesPod(each, { ...candidate, ...changes }, served));
+    expect(refuses(fence)).toBe(true);
+    expect(refuses({ ...fence, enforcement: 'Warn' })).toBe(false);
+    expect(refuses(fence, { serviceAccount: 'other' })).toBe(false);
+    expect(refuses(fence, { identity: 'node-1' })).toBe(false);
+    expect(refuses(writing({ resources: ['configmap'] }))).toBe(false);
+    expect(refuses(writing({ apiGroups: ['unanswered.example.com'], resources: ['*'] }))).toBe(false);
+  });
+
+  it('has a gap if an earlier release wrote it for a long name', () => {
+    const identity = `${'w'.repeat(50)}-7d4b9c8x2x4z`;
+    const facts = { served, holder: { identity, username: null } };
+    const earlier = { ...named(50), identities: `^${'w'.repeat(50)}-[4-9bcdf]{6,10}-` };
+    expect(gapsOf(named(50), facts)).toEqual([]);
+    expect(gapsOf(earlier, facts)[0]?.suggestion).toContain('apply it again');
+  });
+});

@@ -1,0 +1,394 @@
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+
+import { Heartbeat } from '../../../../src/enforcement/stand-in/heartbeat.ts';
+import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { failure, type Asked, type FakeApiServer } from '../../api-server/support/fake-api-server.ts';
+import { configure, context, logger, metric, nowMs, server, time } from '../../replica/serve/fixture.ts';
+import { clockSkewKey, reportIn, type ServerReport } from '../../../../src/enforcement/stand-in/server-report.ts';
+import { microTime } from '../../../../src/core/locks/recorded-time.ts';
+
+const bootMs = Date.parse('2026-03-01T12:00:00Z');
+const collection = '/apis/coordination.k8s.io/v1/namespaces/own/leases';
+const path = `${collection}/lockwarden-guard`;
+const polling = { timeout: 5_000, interval: 5 };
+
+/** An API server with one Lease. */
+class LeaseStore {
+  lease: JsonObject | null = null;
+  /** Specs that were written, in order. */
+  readonly written: JsonObject[] = [];
+  reads = 0;
+  /** Returns true if it has handled the request. */
+  intercept: (asked: Asked) => boolean = () => false;
+  #version = 10;
+  readonly #streams: ReturnType<Asked['stream']>[] = [];
+
+  async serve(server: FakeApiServer): Promise<void> {
+    for (;;) this.#answer(await server.next());
+  }
+
+  put(spec: JsonObject | null, annotations: JsonObject = {}): void {
+    this.#version += 1;
+    const gone = this.lease;
+    this.lease = spec === null ? null : { metadata: { ...this.#metadata(), annotations }, spec };
+    const type = spec === null ? 'DELETED' : gone === null ? 'ADDED' : 'MODIFIED';
+    const object = this.lease ?? { ...gone, metadata: this.#metadata() };
+    for (const stream of this.#streams) stream.event(type, object);
+  }
+
+  get spec(): JsonObject {
+    return objectAt(this.lease, 'spec');
+  }
+
+  #metadata(): JsonObject {
+    const resourceVersion = String(this.#version);
+    return { name: 'lockwarden-guard', namespace: 'own', uid: 'u', resourceVersion };
+  }
+
+  #answer(asked: Asked): void {
+    if (this.intercept(asked)) return;
+    const { method, url, body } = asked;
+    if (url.searchParams.has('watch')) this.#streams.push(asked.stream());
+    else if (url.pathname === collection && method === 'GET') {
+      const items = this.lease === null ? [] : [this.lease];
+      asked.reply(200, { metadata: { resourceVersion: String(this.#version) }, items });
+    } else if (url.pathname === path && method === 'GET') {
+      this.reads += 1;
+      if (this.lease === null) asked.reply(404, failure(404, 'NotFound'));
+      else asked.reply(200, this.lease);
+    } else this.#write(asked, objectAt(body, 'spec'));
+  }
+
+  #write(asked: Asked, spec: JsonObject): void {
+    const { method, body } = asked;
+    const version = textAt(objectAt(body, 'metadata'), 'resourceVersion');
+    const stored = textAt(objectAt(this.lease, 'metadata'), 'resourceVersion');
+    if (method === 'POST' && this.lease !== null) asked.reply(409, failure(409, 'AlreadyExists'));
+    else if (method === 'PUT' && this.lease === null) asked.reply(404, failure(404, 'NotFound'));
+    else if (method === 'PUT' && version !== stored) asked.reply(409, failure(409, 'Conflict'));
+    else {
+      this.written.push(spec);
+      this.put(spec, objectAt(body, 'metadata', 'annotations'));
+      asked.reply(method === 'POST' ? 201 : 200, this.lease);
+    }
+  }
+}
+
+let store: LeaseStore;
+
+beforeEach(() => {
+  store = new LeaseStore();
+  void store.serve(server);
+});
+
+function start(replicaName: string): Heartbeat {
+  const heartbeat = new Heartbeat(configure({ replicaName }));
+  started.push(heartbeat);
+  heartbeat.start();
+  return heartbeat;
+}
+
+const started: Heartbeat[] = [];
+afterEach(() => Promise.all(started.splice(0).map((heartbeat) => heartbeat.stop())));
+
+function prove(heartbeat: Heartbeat): void {
+  heartbeat.proven({ serverAt: Math.floor(nowMs() / 1000) * 1000, sentAt: time.monotonicMs() });
+}
+
+const renewals = () => metric('guard_lease_renewals_total');
+const failures = () => metric('guard_lease_failures_total');
+const heldBy = (holderIdentity: string, renewedMs = nowMs()): JsonObject => ({
+  holderIdentity,
+  leaseDurationSeconds: 10,
+  acquireTime: microTime(renewedMs),
+  renewTime: microTime(renewedMs),
+  leaseTransitions: 0,
+});
+
+const until = (holds: () => void): Promise<void> => vi.waitFor(holds, polling);
+const untilHeldBy = (holder: string): Promise<void> =>
+  until(() => expect(store.spec).toMatchObject({ holderIdentity: holder, renewTime: microTime(nowMs()) }));
+/** Long enough for a request that is wrongly made to arrive. */
+const aMoment = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
+
+const soon = (): AbortSignal => AbortSignal.timeout(300);
+
+describe('the guard Lease', () => {
+  test('is created without a holder, and renewed only by a proof', async () => {
+    const heartbeat = start('a');
+    await until(() =>
+      expect(store.spec).toEqual({ holderIdentity: '', leaseDurationSeconds: 10, leaseTransitions: 0 }),
+    );
+    for (let seconds = 0; seconds < 20; seconds += 1) {
+      time.advance(1_000);
+      await aMoment();
+    }
+    expect(store.written).toHaveLength(1);
+    time.advance(420);
+    prove(heartbeat);
+    await until(() =>
+      expect(store.spec).toMatchObject({
+        holderIdentity: 'a',
+        leaseDurationSeconds: 10,
+        renewTime: '2026-03-01T12:00:20.420000Z',
+        acquireTime: '2026-03-01T12:00:20.420000Z',
+      }),
+    );
+    await until(() => expect(logger.lines).toEqual(['info switch asleep']));
+    expect(await renewals()).toBe(1);
+  });
+
+  test('gets the time of the proof if the clock estimate contradicts it', async () => {
+    const heartbeat = start('a');
+    heartbeat.proven({ serverAt: nowMs() - 60_000, sentAt: time.monotonicMs() });
+    await until(() => expect(store.spec['renewTime']).toBe(microTime(nowMs() - 60_000)));
+  });
+
+  test('is written every three seconds by the same one of three replicas', async () => {
+    const replicas = ['a', 'b', 'c'].map(start);
+    await until(() => expect(store.lease).not.toBeNull());
+    const before = store.written.length;
+    for (let round = 0; round < 10; round += 1) {
+      for (const replica of replicas) {
+        prove(replica);
+        await aMoment();
+        time.advance(1_000);
+      }
+    }
+    const written = store.written.slice(before).filter(({ holderIdentity }) => holderIdentity !== '');
+    expect(written).toHaveLength(10);
+    expect(new Set(written.map(({ holderIdentity }) => holderIdentity))).toEqual(new Set(['a']));
+    const times = written.map(({ renewTime }) => String(renewTime));
+    expect(times).toEqual([...times].sort());
+    // The watch saves the other replicas their reads.
+    expect(store.reads).toBeLessThan(20);
+  });
+
+  test('passes to another replica well before it expires', async () => {
+    const [a, b] = [start('a'), start('b')];
+    prove(a);
+    await untilHeldBy('a');
+    for (const afterMs of [1_000, 3_000]) {
+      time.advance(afterMs);
+      prove(b);
+      await aMoment();
+    }
+    expect(store.spec).toMatchObject({ holderIdentity: 'b', renewTime: microTime(bootMs + 4_000) });
+    expect(logger.lines).not.toContain('warn switch stood watch');
+  });
+
+  test('is left to a replica that renews it between read and write', async () => {
+    const heartbeat = start('a');
+    store.put(heldBy('b', nowMs() - 5_000));
+    let raced = false;
+    store.intercept = ({ method }) => {
+      if (method === 'PUT' && !raced) {
+        raced = true;
+        store.put(heldBy('b'));
+      }
+      return false;
+    };
+    prove(heartbeat);
+    await until(() => expect(raced).toBe(true));
+    await aMoment();
+    expect(store.spec).toEqual(heldBy('b'));
+    expect([await failures(), logger.lines.filter((line) => line.startsWith('warn'))]).toEqual([0, []]);
+  });
+
+  test('is recreated at once after a deletion', async () => {
+    const heartbeat = start('a');
+    prove(heartbeat);
+    await untilHeldBy('a');
+    const { spec } = store;
+    // Waits for the watch event.
+    await aMoment();
+    store.put(null);
+    await until(() => expect(store.spec).toEqual(spec));
+    expect(await renewals()).toBe(1);
+    await until(() => expect(logger.lines.at(-1)).toBe('info guard lease made anew'));
+  });
+});
+
+describe('if the API server', () => {
+  test('refuses, that is logged once and retried with each proof', async () => {
+    const heartbeat = start('a');
+    store.intercept = (asked) => {
+      if (asked.method === 'GET') return false;
+      asked.reply(403, failure(403, 'Forbidden', 'no'));
+      return true;
+    };
+    for (let round = 1; round <= 3; round += 1) {
+      prove(heartbeat);
+      await expect.poll(failures, polling).toBeGreaterThanOrEqual(round);
+      time.advance(3_000);
+    }
+    store.intercept = () => false;
+    prove(heartbeat);
+    await untilHeldBy('a');
+    expect(logger.lines.filter((line) => line.startsWith('warn'))).toEqual(['warn guard lease not kept']);
+  });
+
+  test('hangs, only the latest proof is kept', { timeout: 10_000 }, async () => {
+    const heartbeat = start('a');
+    await until(() => expect(store.lease).not.toBeNull());
+    let hung = 0;
+    store.intercept = ({ method }) => {
+      if (method !== 'GET') hung += 1;
+      return method !== 'GET';
+    };
+    for (let proofs = 0; proofs < 5; proofs += 1) {
+      prove(heartbeat);
+      await aMoment();
+      time.advance(3_000);
+    }
+    expect(hung).toBe(1);
+    store.intercept = () => false;
+    prove(heartbeat);
+    await untilHeldBy('a');
+    await expect.poll(renewals, polling).toBe(1);
+    expect(await failures()).toBe(1);
+  });
+
+  test('hangs, the shutdown does not wait', async () => {
+    const heartbeat = start('a');
+    prove(heartbeat);
+    await expect.poll(renewals, polling).toBe(1);
+    store.intercept = () => true;
+    await heartbeat.stop();
+    const startedAt = performance.now();
+    await heartbeat.release(soon());
+    expect(performance.now() - startedAt).toBeLessThan(1_000);
+    expect(logger.lines.at(-1)).toBe('warn guard lease not emptied');
+  });
+});
+
+describe('at shutdown', () => {
+  test('the last replica releases the Lease, whoever holds it', async () => {
+    const heartbeat = start('a');
+    store.put(heldBy('b'));
+    await aMoment();
+    time.advance(1_500);
+    await heartbeat.stop();
+    await heartbeat.release(soon());
+    expect(store.spec).toEqual({
+      ...heldBy('b', bootMs),
+      holderIdentity: '',
+      renewTime: '2026-03-01T12:00:01.500000Z',
+    });
+    expect(logger.lines.at(-1)).toBe('info switch awake');
+  });
+
+  test('a Lease that never existed is not created', async () => {
+    store.intercept = (asked) => {
+      if (asked.method !== 'POST') return false;
+      asked.reply(404, failure(404, 'NotFound', 'no such namespace'));
+      return true;
+    };
+    const heartbeat = start('a');
+    await expect.poll(failures, polling).toBe(1);
+    await heartbeat.stop();
+    store.intercept = () => false;
+    await heartbeat.release(soon());
+    expect(store.lease).toBeNull();
+    expect(logger.lines).toEqual(['warn guard lease not kept']);
+  });
+
+  test('other replicas only stop writing', async () => {
+    const heartbeat = start('a');
+    prove(heartbeat);
+    await untilHeldBy('a');
+    const writes = store.written.length;
+    await heartbeat.stop();
+    time.advance(3_000);
+    prove(heartbeat);
+    store.put(null);
+    await aMoment();
+    expect(store.written).toHaveLength(writes);
+  });
+});
+
+describe('the first renewal after', () => {
+  test('an expiry logs the outage as a warning', async () => {
+    store.put(heldBy('b'));
+    time.advance(40_000);
+    const [a, b] = [start('a'), start('b')];
+    prove(a);
+    prove(b);
+    await until(() => expect(logger.lines).toEqual(['warn switch stood watch']));
+    await aMoment();
+    time.advance(3_000);
+    prove(a);
+    prove(b);
+    await aMoment();
+    expect(logger.fields).toEqual([{ since: new Date(bootMs + 10_000).toISOString(), seconds: 30 }]);
+  });
+
+  test('a release logs the outage as information', async () => {
+    store.put({ ...heldBy('b'), holderIdentity: '' });
+    time.advance(4_000);
+    prove(start('a'));
+    await until(() => expect(logger.lines).toEqual(['info switch stood watch']));
+    expect(logger.fields).toEqual([{ since: new Date(bootMs).toISOString(), seconds: 4 }]);
+  });
+});
+
+describe('findings about API servers', () => {
+  const well: ServerReport = { count: 2, proven: 2, uncalled: [], clockSkewMs: null, isViewStale: false };
+  const cut: ServerReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
+
+  async function beat(heartbeat: Heartbeat, report: ServerReport | null, afterMs = 3_000): Promise<void> {
+    time.advance(afterMs);
+    heartbeat.surveyed(report);
+    prove(heartbeat);
+    await aMoment();
+  }
+  const untilReleased = (): Promise<void> => until(() => expect(store.spec['holderIdentity']).toBe(''));
+
+  test('release the Lease while a server does not call, also for a replica that has not met it', async () => {
+    const [a, b] = [start('a'), start('b')];
+    await beat(a, well);
+    await untilHeldBy('a');
+    await beat(b, cut, 1_000);
+    await untilReleased();
+    const writes = store.written.length;
+    for (let round = 0; round < 10; round += 1) {
+      await beat(a, well);
+      await until(() => expect(nowMs() - (reportIn(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(5_000));
+    }
+    expect(store.written.slice(writes).map((spec) => spec['holderIdentity'])).toEqual(Array(5).fill(''));
+    await beat(b, well);
+    await until(() => expect(store.spec['holderIdentity']).not.toBe(''));
+  });
+
+  test('of a replica that has ended count for twenty seconds', async () => {
+    const [a, b] = [start('a'), start('b')];
+    await beat(b, cut);
+    await until(() => expect(a.report).toMatchObject(cut));
+    await b.stop();
+    await beat(a, well, 20_000);
+    expect(store.spec['holderIdentity']).toBe('');
+    await beat(a, well, 1_000);
+    await untilHeldBy('a');
+  });
+
+  test('do not keep the stand-in awake once lockwarden is turned off', async () => {
+    const heartbeat = start('a');
+    await beat(heartbeat, cut);
+    await until(() => expect(heartbeat.report).toMatchObject(cut));
+    context.controls.isTurnedOff = true;
+    await beat(heartbeat, null);
+    await untilHeldBy('a');
+  });
+
+  test('note the difference between clocks until they agree, also while nothing is proven', async () => {
+    const heartbeat = start('a');
+    const noted = (): string => textAt(store.lease, 'metadata', 'annotations', clockSkewKey);
+    await beat(heartbeat, { ...well, clockSkewMs: { min: 19_100, max: 20_200 } });
+    await until(() => expect(noted()).toBe('21s'));
+    await beat(heartbeat, null, 60_000);
+    await untilHeldBy('a');
+    expect(noted()).toBe('21s');
+    await beat(heartbeat, well);
+    await until(() => expect(noted()).toBe(''));
+  });
+});

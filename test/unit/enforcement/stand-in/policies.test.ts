@@ -1,0 +1,126 @@
+/** The policies of the switch, as values. */
+import { describe, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
+import { inertObjects, isInert, standInNames, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
+import { collectionOf, describeObject, pathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
+import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { read } from '../../../project/style/tree.ts';
+import { cluster, ownNamespace, storeWith } from '../../policy/policies.ts';
+
+function objectsOf(spec = {}): readonly JsonObject[] {
+  const store = storeWith(cluster('p', spec));
+  store.putNamespace('team', {});
+  return standInObjects({ scope: standInScope(store, ownNamespace), ownNamespace, username: 'lockwarden' });
+}
+
+const variants: readonly (readonly [string, readonly JsonObject[]])[] = [
+  ['by default', objectsOf()],
+  ['with a policy', objectsOf({ tolerance: '5s', exempt: { groups: ['sre'] } })],
+  ['with a policy for a namespace', objectsOf({ match: { namespaces: ['team'] }, tolerance: '5s' })],
+  ['as they are installed', inertObjects],
+];
+
+const specOf = (object: JsonObject): JsonObject => objectAt(object, 'spec');
+const isBinding = (object: JsonObject): boolean => textAt(object, 'kind').endsWith('Binding');
+
+describe.each(variants)('the objects %s', (_, objects) => {
+  it('are two policies and two bindings of the same names, policies first', () => {
+    const names = Object.values(standInNames);
+    expect(objects.map(describeObject)).toEqual([
+      ...names.map((name) => `validatingadmissionpolicy/${name}`),
+      ...names.map((name) => `validatingadmissionpolicybinding/${name}`),
+    ]);
+    for (const object of objects) expect(pathOf(object).startsWith(`${collectionOf(object)}/`)).toBe(true);
+  });
+
+  it('are labelled as lockwarden’s', () => {
+    for (const object of objects)
+      expect(objectAt(object, 'metadata')).toMatchObject({
+        labels: { 'app.kubernetes.io/managed-by': 'lockwarden', 'app.kubernetes.io/component': 'switch' },
+      });
+  });
+
+  it('refuse nothing if the guard Lease is missing', () => {
+    const refs = objects.filter(isBinding).map((object) => specOf(object)['paramRef']);
+    const guardLease = {
+      name: 'lockwarden-guard',
+      namespace: ownNamespace,
+      parameterNotFoundAction: 'Allow',
+    };
+    // Kubernetes 1.37 reads a missing parameter again for each write, so inert bindings have none.
+    expect(refs.filter((ref) => ref !== undefined)).toEqual(isInert(objects) ? [] : [guardLease]);
+  });
+
+  it('fail open, and refuse with 403', () => {
+    for (const spec of objects.filter((each) => !isBinding(each)).map(specOf)) {
+      expect(spec['failurePolicy']).toBe('Ignore');
+      for (const validation of listAt(spec, 'validations'))
+        expect(validation).toMatchObject({ reason: 'Forbidden' });
+    }
+  });
+
+  it('have every field that is installed, as it is installed', () => {
+    for (const [index, inert] of inertObjects.entries()) {
+      expect({ ...objects[index], spec: null }).toEqual({ ...inert, spec: null });
+      for (const [field, value] of Object.entries(specOf(inert)))
+        expect(specOf(objects[index] ?? {})[field], `${describeObject(inert)}: ${field}`).toEqual(value);
+    }
+  });
+});
+
+describe('the switch', () => {
+  it('is equal for equal policies', () => {
+    expect(JSON.stringify(objectsOf({ tolerance: '5s' }))).toBe(
+      JSON.stringify(objectsOf({ tolerance: '5s' })),
+    );
+    expect(objectsOf({ tolerance: '5s' })).not.toEqual(objectsOf({ tolerance: '6s' }));
+  });
+
+  it('is inert when no Lease is covered by a Deny, and only then', () => {
+    expect(objectsOf({ enforcement: 'Audit' })).toEqual(inertObjects);
+    expect(isInert(objectsOf({ enforcement: 'Audit' }))).toBe(true);
+    expect(isInert(objectsOf())).toBe(false);
+  });
+
+  it('leaves namespaces that are not guarded alone, by the bindings and by the policies', () => {
+    const [takeovers, , ofTakeovers] = objectsOf();
+    for (const namespace of ['kube-system', ownNamespace]) {
+      expect(JSON.stringify(specOf(ofTakeovers ?? {})['matchResources'])).toContain(namespace);
+      expect(JSON.stringify(specOf(takeovers ?? {})['variables'])).toContain(`'${namespace}': -1`);
+    }
+  });
+
+  it('reads the guard Lease for all that the webhook refuses only while a lease is live', () => {
+    const [locks] = objectsOf();
+    const spec = specOf(locks ?? {});
+    const variables = new Map(
+      listAt(spec, 'variables').map((each) => [textAt(each, 'name'), textAt(each, 'expression')]),
+    );
+    const readsGuardLease = (expression: string): boolean =>
+      /\bparams\b/.test(expression) ||
+      [...expression.matchAll(/\bvariables\.(?<name>\w+)/g)].some(({ groups }) =>
+        readsGuardLease(variables.get(groups?.['name'] ?? '') ?? 'params'),
+      );
+    const rules = listAt(spec, 'validations').map((each) => [
+      /U\d+ \w+/.exec(textAt(each, 'messageExpression'))?.[0],
+      readsGuardLease(textAt(each, 'expression')),
+    ]);
+    expect(rules).toEqual([
+      ['U7 StrippedTiming', true],
+      ['U19 EvidenceTampered', false],
+      ['U19 EvidenceTampered', true],
+      ['U18 EvidenceTampered', true],
+      ['U15 PrematureTakeover', true],
+    ]);
+  });
+});
+
+describe('manifests/base/switch.yaml', () =>
+  it('has the inert objects, bindings first', () => {
+    const installed = parseAllDocuments(read('manifests/base/switch.yaml')).map(
+      (document) => document.toJS() as JsonObject,
+    );
+    expect(installed).toEqual(inertObjects.toReversed());
+    expect(installed.map(isBinding)).toEqual([true, true, false, false]);
+  }));

@@ -1,0 +1,88 @@
+import { expect, it } from 'vitest';
+import { lockPolicy } from '../../../src/policy/api.ts';
+import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../../src/policy/status.ts';
+import { cluster, team } from './policies.ts';
+
+const { ref } = team({});
+const policy = { ref, generation: 2, inForce: team({}), faults: [] };
+const invalid = { ...policy, faults: [{ path: [], field: 'spec.tolerance', why: 'at most 10s' }] };
+const facts: StatusFacts = {
+  policy,
+  locksMatched: 3,
+  rejections: 1,
+  conflicts: [],
+  whileDown: { Switch: 3 },
+  isTooLarge: false,
+  ifHoldersDied: [],
+};
+
+it('reports a policy that is in force, as the schema defines', () => {
+  const status = statusOf(facts, {}, '2026-01-01T00:00:00Z');
+  expect(lockPolicy.status.parse(status)).toEqual(status);
+  expect(status).toMatchObject({ observedGeneration: 2, locksMatched: 3, rejections: 1 });
+  expect(status.conditions).toMatchObject([
+    { type: 'Ready', status: 'True', reason: 'InForce' },
+    { type: 'Invalid', status: 'False', reason: 'Valid' },
+    { type: 'Conflicted', status: 'False', reason: 'Undisputed' },
+    { type: 'StandIn', status: 'True', reason: 'Switch' },
+  ]);
+});
+
+const guardedBy = 'while lockwarden is down, its locks are guarded by:';
+const winner = { ...ref, name: 'q' };
+const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
+const released = { action: 'Release', why: 'a', locks: 2 } as const;
+const ifDied = (...ifHoldersDied: HolderOutlooks[]) => ({ policy: releasing, ifHoldersDied });
+
+it.each<[string, Partial<StatusFacts>, string]>([
+  [
+    'Ready False LastGoodInForce',
+    { policy: invalid },
+    'generation 1 stays in force until the policy is corrected',
+  ],
+  ['Ready False Invalid', { policy: { ...invalid, inForce: null } }, 'until it is corrected'],
+  ['Invalid True FieldInvalid', { policy: invalid }, 'spec.tolerance: at most 10s'],
+  [
+    'Conflicted True EquallySpecific',
+    { conflicts: [{ field: 'tolerance', between: [ref, winner], winner }] },
+    'tolerance: lockpolicy/team/q is as specific and disagrees; what lockpolicy/team/q says holds',
+  ],
+  ['StandIn False TooLarge', { whileDown: {}, isTooLarge: true }, 'too long'],
+  ['StandIn False TooLarge', { whileDown: { Nothing: 3 }, isTooLarge: true }, 'too long'],
+  ['StandIn True Closed', { whileDown: { Closed: 2 } }, `${guardedBy} Closed for 2`],
+  ['StandIn False Nothing', { whileDown: { Nothing: 1 } }, `${guardedBy} Nothing for 1`],
+  [
+    'StandIn False Mixed',
+    { whileDown: { Switch: 2, Nothing: 1 } },
+    `${guardedBy} Nothing for 1, Switch for 2`,
+  ],
+  ['StandIn False Milder', { gapsWhileDown: ['oncall is exempt'] }, 'Switch for 3; oncall is exempt'],
+  ['StandIn Unknown NoLocks', { whileDown: {} }, 'there is no lock that the policy covers'],
+  ['EarlyRelease Unknown NoLocks', ifDied(), 'nobody holds a lock that the policy covers'],
+  ['EarlyRelease True Release', ifDied(released), 'Release: a (2 locks)'],
+  [
+    'EarlyRelease False Mixed',
+    ifDied({ action: 'Wait', why: 'b', locks: 1 }, released),
+    'a (2 locks); Wait: b (1 lock)',
+  ],
+])('reports %s', (summary, change, message) => {
+  const { conditions = [] } = statusOf({ ...facts, ...change }, {}, 'now');
+  const found = conditions.find(({ type, status, reason }) => `${type} ${status} ${reason}` === summary);
+  expect(found?.message).toContain(message);
+});
+
+it('names the namespaces in which a right to release is missing', () => {
+  expect(statusOf({ ...facts, releaseDeniedIn: ['b', 'a'] }, {}, 'now').releaseDeniedIn).toEqual(['a', 'b']);
+  expect(statusOf({ ...facts, releaseDeniedIn: [] }, {}, 'now')).not.toHaveProperty('releaseDeniedIn');
+});
+
+it('keeps the time of a condition that has not changed', () => {
+  const { conditions } = statusOf({ ...facts, policy: invalid }, statusOf(facts, {}, 'earlier'), 'now');
+  expect(conditions?.map((each) => each.lastTransitionTime)).toEqual(['now', 'now', 'earlier', 'earlier']);
+});
+
+it('knows the status path of both kinds', () => {
+  const api = '/apis/lockwarden.dev/v1alpha1';
+  expect(statusPath(policy)).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
+  expect(statusPath({ ...policy, ref: cluster('c', {}).ref })).toBe(`${api}/clusterlockpolicies/c/status`);
+});

@@ -1,0 +1,52 @@
+/** The context of a replica, for tests of single components. */
+import type { KubeClient } from '../../../../src/api-server/client.ts';
+import { systemClock } from '../../../../src/runtime/clock.ts';
+import { serveConfigOf, type ServeConfig, type ServeOptions } from '../../../../src/replica/config.ts';
+import { Metrics } from '../../../../src/replica/metrics/metrics.ts';
+import type { Log } from '../../../../src/reports/records/logger.ts';
+import { createContext, type Context } from '../../../../src/replica/serve/context.ts';
+import type { ManualTime } from '../../api-server/support/manual-time.ts';
+import { RecordingLogger } from '../../api-server/support/recorder.ts';
+
+export function testConfig(options: Partial<ServeOptions> = {}): ServeConfig {
+  const listen = { port: '0', healthPort: '0', bindAddress: '127.0.0.1' };
+  return serveConfigOf({ ...listen, namespace: 'own', inspectRenewals: false, logLevel: 'info', ...options });
+}
+
+/** Uses the real clock unless `time` is given. */
+export function testContext(
+  client: KubeClient,
+  options: Partial<ServeOptions> = {},
+  time?: ManualTime,
+  recorder = new RecordingLogger(),
+): Context {
+  const clock = time ? { monotonicMs: () => time.monotonicMs(), wallMs: () => 0 } : systemClock();
+  const logger = Object.assign(recorder, { debug: () => undefined }) as unknown as Log;
+  return createContext(
+    testConfig(options),
+    { client, clock, logger, metrics: new Metrics(clock) },
+    time?.sleep,
+  );
+}
+
+/** The value of a series, without the prefix `lockwarden_`; undefined if it is not exported. */
+export async function metricOf({ metrics }: Context, series: string): Promise<number | undefined> {
+  const lines = (await metrics.registry.metrics()).split('\n');
+  const line = lines.find((each) => each.startsWith(`lockwarden_${series} `));
+  return line === undefined ? line : Number(line.split(' ').at(-1));
+}
+
+/** Resolves once these watches have delivered their first lists. */
+export function untilListed({ sync }: Context, ...names: readonly string[]): Promise<unknown> {
+  const all = [
+    'LockPolicy',
+    'ClusterLockPolicy',
+    'Namespace',
+    'Lease',
+    'ConfigMap',
+    'Endpoints',
+    'SharedFacts',
+  ];
+  for (const name of all) if (!names.includes(name)) sync.listed(name);
+  return sync.done;
+}

@@ -1,0 +1,73 @@
+/** How a replica writes the summary when answers are lost and others write too. */
+import { expect, onTestFinished, test } from 'vitest';
+import { createKubeClient } from '../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
+import { SummaryWriter } from '../../../../src/replica/serve/summary/writer.ts';
+import { parseSummary, summaryKey, summaryPlace } from '../../../../src/stored/summary.ts';
+import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
+import { tempFile } from '../../commands/cli/review/support/commands.ts';
+import { record } from '../../reports/records/support/records.ts';
+import { ServedModel } from '../../../simulation/api-server/http.ts';
+import { testContext } from './context.ts';
+
+const { path } = summaryPlace('own');
+
+async function setUp() {
+  const model = await ServedModel.start();
+  const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
+  onTestFinished(() => {
+    client.close();
+    return model.server.close();
+  });
+  model.objects.set('/api/v1/namespaces/own', {});
+  const start = (replicaName: string): SummaryWriter => {
+    const writer = new SummaryWriter(testContext(client, { replicaName }), {
+      canary: { isProven: true },
+      roster: { living: () => [] },
+    });
+    writer.start();
+    return writer;
+  };
+  const summary = () => parseSummary(model.objects.get(path) ?? {});
+  const total = () =>
+    summary()
+      ?.violations.flatMap(({ tally }) => tally)
+      .reduce((sum, [, , n]) => sum + n, 0);
+  return { model, start, summary, total };
+}
+
+const theft = (more = {}) => record({ firstSeen: new Date().toISOString(), ...more });
+
+test('replicas that stop at the same moment keep each other’s counts, but no dry run', async () => {
+  const { start, total } = await setUp();
+  const writers = ['a', 'b', 'c'].map(start);
+  for (const writer of writers) for (const dryRun of [false, false, true]) writer.violated(theft({ dryRun }));
+  await Promise.all(writers.map((writer) => writer.stop()));
+  expect(total()).toBe(6);
+});
+
+test('a write that was stored, but not answered, does not count twice', async () => {
+  const { model, start, summary, total } = await setUp();
+  const writer = start('a');
+  await expect.poll(summary, { timeout: 15_000 }).not.toBeNull();
+  model.intercept = (asked) => {
+    if (asked.method !== 'PUT') return false;
+    model.intercept = () => false;
+    void model.carryOut({ ...asked, reply: () => asked.destroy() });
+    return true;
+  };
+  writer.violated(theft());
+  await expect.poll(total, { timeout: 15_000 }).toBe(1);
+  writer.violated(theft());
+  await writer.stop();
+  expect(total()).toBe(2);
+  expect(summary()?.runs).toMatchObject([{ replica: 'a', hasEnded: true }]);
+});
+
+test('a damaged summary is replaced, and other keys stay', async () => {
+  const { model, start, summary } = await setUp();
+  model.objects.set(path, { data: { [summaryKey]: '{"watched":', later: 'format' } });
+  await start('a').stop();
+  expect(summary()?.watched).toEqual([]);
+  expect(model.objects.get(path)).toMatchObject({ data: { later: 'format' } });
+});

@@ -1,0 +1,66 @@
+/** The same text in the encodings of editors, shells and API servers. */
+import { text } from 'node:stream/consumers';
+import { gzipSync, zstdCompressSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { decoded, textBytesMax, textOf } from '../../../../src/text/input/decode.ts';
+
+const original = '{"a":"é"}\n{"b":2}\n';
+const utf8 = Buffer.from(original);
+const utf16 = Buffer.from(original, 'utf16le');
+const bigEndian = Buffer.from(utf16).swap16();
+
+const forms: Readonly<Record<string, Buffer>> = {
+  'UTF-8': utf8,
+  'UTF-8 with a mark': Buffer.concat([Buffer.from([0xef, 0xbb, 0xbf]), utf8]),
+  'UTF-16 with a mark': Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]),
+  'UTF-16 without a mark': utf16,
+  'big-endian UTF-16 with a mark': Buffer.concat([Buffer.from([0xfe, 0xff]), bigEndian]),
+  'big-endian UTF-16 without a mark': bigEndian,
+  gzip: gzipSync(utf8),
+  'two gzip files, concatenated': Buffer.concat([gzipSync('{"a":"é"}\n'), gzipSync('{"b":2}\n')]),
+  'gzip of UTF-16': gzipSync(utf16),
+  zstd: zstdCompressSync(utf8),
+  'two zstd files, concatenated': Buffer.concat([
+    zstdCompressSync('{"a":"é"}\n'),
+    zstdCompressSync('{"b":2}\n'),
+  ]),
+};
+
+async function* pieces(bytes: Buffer, size: number): AsyncGenerator<Buffer> {
+  for (let at = 0; at < bytes.length; at += size) yield await Promise.resolve(bytes.subarray(at, at + size));
+}
+
+describe('a file', () => {
+  it.each(Object.entries(forms))('is read as %s', async (_, bytes) => {
+    expect(textOf(bytes)).toBe(original);
+    for (const size of [1, 7, 1_000]) expect(await text(decoded(pieces(bytes, size)))).toBe(original);
+  });
+
+  it.each(['\r\n', '\r'])('has %j converted to line feeds', (end) =>
+    expect(textOf(Buffer.from(original.replaceAll('\n', end)))).toBe(original),
+  );
+
+  it.each([
+    ['a zip archive', Buffer.from('PK\x03\x04 and more')],
+    ['a tar archive', gzipSync(Buffer.concat([Buffer.alloc(257, 'x'), Buffer.from('ustar')]))],
+  ])('that is %s is refused', async (what, bytes) => {
+    expect(() => textOf(bytes)).toThrow(`it is ${what}; unpack it first`);
+    await expect(text(decoded(pieces(bytes, 1_000)))).rejects.toThrow(what);
+  });
+
+  it('in another encoding is refused', () => {
+    expect(() => textOf(Buffer.from('a: é', 'latin1'))).toThrow('save it as UTF-8');
+    expect(textOf(Buffer.from('a: \ufffd'))).toBe('a: \ufffd');
+  });
+
+  it('is refused if it is too large, also after decompression', () => {
+    const large = Buffer.alloc(textBytesMax, ' ');
+    for (const bytes of [large, gzipSync(large), zstdCompressSync(large)])
+      expect(() => textOf(bytes)).toThrow();
+  });
+
+  it('may be empty', async () => {
+    expect(textOf(Buffer.alloc(0))).toBe('');
+    expect(await text(decoded(pieces(Buffer.alloc(0), 1)))).toBe('');
+  });
+});
