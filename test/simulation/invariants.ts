@@ -31,7 +31,7 @@ import type { Actor, Cluster } from './cluster.ts';
 import { readingOf } from './dialects.ts';
 import type { LogLine, Replica } from './replica.ts';
 
-/** Each invariant, and how often the seeds of `npm test` must give it something to check. Any commit changes the runs, so that is a quarter of the usual count or less. */
+/** Each invariant, and how often the fixed seeds must give it something to check. Any commit changes the runs, so that is a quarter of the usual count or less. */
 export const floors = {
   'no honest write is refused': 1_300,
   'renewals do not reach lockwarden': 1_000,
