@@ -82,9 +82,7 @@ export default tseslint.config(
   },
   {
     // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
-    files: [
-      'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/serve}/**/*.ts',
-    ],
+    files: ['src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/serve}/**/*.ts'],
     ignores: [
       'src/api-server/{client,deadline,exec-plugin,oidc,ports,stored-login,until}.ts',
       'src/reports/records/sink.ts',

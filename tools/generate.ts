@@ -22,7 +22,8 @@ import { commandReference, fieldReference } from './reference.ts';
 import { suiteReference } from './suite-reference.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const header = '# Generated from src/policy/api.ts or src/enforcement/fence/api.ts by `npm run generate`. Do not edit.\n';
+const header =
+  '# Generated from src/policy/api.ts or src/enforcement/fence/api.ts by `npm run generate`. Do not edit.\n';
 
 const switchHeader = `# Admission policies that protect Leases while lockwarden is down. They refuse nothing until the leader fills them in.
 # INVARIANT: this file has no field that the leader changes, so \`kubectl apply\` never reverts the leader's writes.

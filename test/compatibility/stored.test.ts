@@ -6,7 +6,11 @@ import { describe, expect, it } from 'vitest';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { anchorsOf } from '../../src/certificates/verify.ts';
 import { isSuspendable, suspensionRule } from '../../src/enforcement/cel/suspension.ts';
-import { incidentAnnotation, incidentMessage, parseObserved } from '../../src/reports/diagnosis/incident-record.ts';
+import {
+  incidentAnnotation,
+  incidentMessage,
+  parseObserved,
+} from '../../src/reports/diagnosis/incident-record.ts';
 import { recordOf } from '../../src/election/record.ts';
 import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
 import { parseFence } from '../../src/enforcement/fence/parse.ts';

@@ -18,7 +18,13 @@ import type { ProtectionState } from '../../src/enforcement/judge/protection.ts'
 import { waysFor, type Way } from '../../src/enforcement/judge/thefts.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
-import { failureOf, microTime, Namespace, withMetadata, withRecord } from '../unit/api-server/support/cluster.ts';
+import {
+  failureOf,
+  microTime,
+  Namespace,
+  withMetadata,
+  withRecord,
+} from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace } from '../support/identities.ts';
 import { Installation, patience } from './support/installation.ts';
 import { createPolicy, getObject, ownNamespace } from './support/requests.ts';

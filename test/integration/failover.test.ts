@@ -11,7 +11,13 @@ import type { JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
-import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../unit/api-server/support/cluster.ts';
+import {
+  failureOf,
+  microTime,
+  Namespace,
+  withMetadata,
+  withSpec,
+} from '../unit/api-server/support/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { objectsIn } from '../../tools/render.ts';

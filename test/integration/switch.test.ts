@@ -12,7 +12,13 @@ import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
 import { clockSkewKey } from '../../src/enforcement/stand-in/server-report.ts';
 import type { StandInScope, NamespaceSettings } from '../../src/enforcement/stand-in/scope.ts';
-import { failureOf, microTime, Namespace, withMetadata, withSpec } from '../unit/api-server/support/cluster.ts';
+import {
+  failureOf,
+  microTime,
+  Namespace,
+  withMetadata,
+  withSpec,
+} from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';

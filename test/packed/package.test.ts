@@ -73,10 +73,19 @@ describe('the package', () => {
 
   it('contains only the files that users need', () => {
     const places = [
-      ...new Set(packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/[^/]*\/).*/, ''))),
+      ...new Set(
+        packed.map((path) => path.replace(/(?<=^[^/]*\/)[^/]*$|(?<=^(?:src|test)\/[^/]*\/[^/]*\/).*/, '')),
+      ),
     ];
     const others = places.filter((path) => !/^(?:dist|policies|manifests|certs)\//.test(path));
-    expect(others).toEqual(['CHANGELOG.md', 'LICENSE', 'README.md', 'bin/', 'package.json', 'src/commands/sandbox/']);
+    expect(others).toEqual([
+      'CHANGELOG.md',
+      'LICENSE',
+      'README.md',
+      'bin/',
+      'package.json',
+      'src/commands/sandbox/',
+    ]);
     expect(packed).toContain('dist/THIRD_PARTY_LICENSES');
     expect(packed.filter((path) => path.endsWith('.ts') && !path.endsWith('.d.ts'))).toEqual([]);
     expect(packed.filter((path) => /\.(?:map|log|tgz|test\.js)$/.test(path))).toEqual([]);

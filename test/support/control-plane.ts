@@ -1,7 +1,10 @@
 import { fileURLToPath } from 'node:url';
 
 import { LockwardenError } from '../../src/runtime/errors.ts';
-import { ensureControlPlane, type ControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import {
+  ensureControlPlane,
+  type ControlPlaneBinaries,
+} from '../../src/commands/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 import { showProgress } from '../../src/text/print/progress.ts';

@@ -2,7 +2,15 @@
  * Extracts the writes to locks from an audit event. Never throws, because a log file may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
-import { asText, fieldsOf, isObject, listAt, metadataOf, textAt, type JsonObject } from '../../core/locks/json.ts';
+import {
+  asText,
+  fieldsOf,
+  isObject,
+  listAt,
+  metadataOf,
+  textAt,
+  type JsonObject,
+} from '../../core/locks/json.ts';
 import type { LockKind, LockRef, Requester } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
 import { instantOf as millisecondsOf } from '../../core/locks/recorded-time.ts';

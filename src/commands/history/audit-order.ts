@@ -1,7 +1,15 @@
 /** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { sortLines } from '../../text/input/sort-lines.ts';
-import { asText, fieldsOf, isObject, listAt, metadataOf, textAt, type JsonObject } from '../../core/locks/json.ts';
+import {
+  asText,
+  fieldsOf,
+  isObject,
+  listAt,
+  metadataOf,
+  textAt,
+  type JsonObject,
+} from '../../core/locks/json.ts';
 import { instantOf } from '../../core/locks/recorded-time.ts';
 import { readVersion } from '../../core/locks/version.ts';
 import { isTruncated } from './audit-event.ts';

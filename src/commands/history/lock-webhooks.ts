@@ -9,7 +9,13 @@ import { printableName } from '../../enforcement/judge/lock-view.ts';
 import { at, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { kinds } from '../../core/locks/lock-object.ts';
 import { celVariables, holds } from '../policy-tests/model/expressions.ts';
-import { nameLabel, requirementsOf, selects, type Labels, type LabelSelector } from '../../policy/selector.ts';
+import {
+  nameLabel,
+  requirementsOf,
+  selects,
+  type Labels,
+  type LabelSelector,
+} from '../../policy/selector.ts';
 import { listed } from '../../text/print/words.ts';
 
 export interface ForeignWebhook {

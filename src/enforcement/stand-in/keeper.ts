@@ -28,7 +28,11 @@ import { Derived } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 
 export interface StandInKeeperOptions {
-  readonly config: { readonly namespace: string; readonly standIn: boolean; readonly generatePolicies: boolean };
+  readonly config: {
+    readonly namespace: string;
+    readonly standIn: boolean;
+    readonly generatePolicies: boolean;
+  };
   readonly isStandalone: boolean;
   /** While lockwarden is turned off, the stand-in is made inert. So it stays off when the replicas stop. */
   readonly controls: { readonly isTurnedOff: boolean };

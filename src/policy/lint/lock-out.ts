@@ -12,7 +12,12 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import { quote } from '../../core/message.ts';
-import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from '../../core/policy-rules.ts';
+import {
+  conditionsNotMet,
+  forbiddenCandidate,
+  holderMismatch,
+  outOfBounds,
+} from '../../core/policy-rules.ts';
 import { reasons, type Reason } from '../../core/reasons.ts';
 import { policyFor, withFloors, type Settings } from '../../core/settings.ts';
 import { serverMs } from '../../core/time.ts';

@@ -6,7 +6,13 @@ import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import { samePair, type Stored } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { lockoutOf, lockoutsName, lockoutMs, outdatedLockoutKeys, type Lockout } from '../../enforcement/judge/lockout.ts';
+import {
+  lockoutOf,
+  lockoutsName,
+  lockoutMs,
+  outdatedLockoutKeys,
+  type Lockout,
+} from '../../enforcement/judge/lockout.ts';
 import { setNewest } from '../../reports/records/lru.ts';
 import type { Context } from './context.ts';
 import { Publisher } from './publisher.ts';

@@ -5,7 +5,12 @@ import { Loop, retryAfterOf } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { suspensionName } from '../../enforcement/cel/suspension.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { readSuspension, suspensionEvent, suspensionPlace, type Suspension } from '../../enforcement/judge/suspension.ts';
+import {
+  readSuspension,
+  suspensionEvent,
+  suspensionPlace,
+  type Suspension,
+} from '../../enforcement/judge/suspension.ts';
 import { objectAt } from '../../core/locks/json.ts';
 import { roundMs } from './canary/view.ts';
 import type { Context } from './context.ts';

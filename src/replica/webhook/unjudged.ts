@@ -7,7 +7,12 @@ import { describeLock, type LockRef } from '../../core/lock.ts';
 import { policyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { nameOf } from '../../core/locks/write.ts';
-import { allowed, couldNotJudge, denied, type AdmissionReviewResponse } from '../../enforcement/judge/response.ts';
+import {
+  allowed,
+  couldNotJudge,
+  denied,
+  type AdmissionReviewResponse,
+} from '../../enforcement/judge/response.ts';
 import type { AdmissionRequest } from '../../enforcement/judge/review.ts';
 
 /** `why` is the cause of the failure, as a lower-case clause. Never throws. */

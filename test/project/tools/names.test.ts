@@ -49,7 +49,9 @@ describe('a checkout', () => {
     ['links to the domain or the GitHub name', /\/\/(?:\w+\.)?lockwarden\.dev\b|github\.com\/lockwarden\b/],
     ['applies the placeholder image', /apply -[fk] \S*manifests\/(?:install\.yaml|base|overlays)/],
   ])('has no text that %s', (_, pattern) => {
-    expect(paths).toEqual(expect.arrayContaining(['README.md', 'manifests/install.yaml', 'src/runtime/version.ts']));
+    expect(paths).toEqual(
+      expect.arrayContaining(['README.md', 'manifests/install.yaml', 'src/runtime/version.ts']),
+    );
     expect(paths.filter((path) => pattern.test(read(path)))).toEqual([]);
   });
 

@@ -1,7 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { isOlder } from '../../../src/api-server/resource.ts';
-import { compareVersions, laterVersion, parseVersion, versionPlus } from '../../../src/core/resource-version.ts';
+import {
+  compareVersions,
+  laterVersion,
+  parseVersion,
+  versionPlus,
+} from '../../../src/core/resource-version.ts';
 
 /** Small versions, those around the largest exact number, and neighbours that a number would confuse. */
 const exact = fc

@@ -1,5 +1,9 @@
 /** Prints an explanation as a table, JSON or YAML. */
-import { protectionStates, protectionsWhileDown, type ProtectionState } from '../../../enforcement/judge/protection.ts';
+import {
+  protectionStates,
+  protectionsWhileDown,
+  type ProtectionState,
+} from '../../../enforcement/judge/protection.ts';
 import { describedLock } from '../../../core/lock.ts';
 import { quote } from '../../../core/message.ts';
 import { describeOutlook } from '../../../enforcement/failover/outlook.ts';

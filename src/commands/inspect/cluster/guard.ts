@@ -20,7 +20,12 @@ import { isStoppedByOthers } from '../../../stored/own-objects.ts';
 import { guardOf, isBeating, type GuardFacts } from '../../../enforcement/stand-in/guard.ts';
 import { installedScope } from '../../../enforcement/stand-in/installed.ts';
 import { heartbeatLeaseName, inertObjects, standInNames } from '../../../enforcement/stand-in/policies.ts';
-import { notedSkewMs, reportIn, worseOf, type ServerReport } from '../../../enforcement/stand-in/server-report.ts';
+import {
+  notedSkewMs,
+  reportIn,
+  worseOf,
+  type ServerReport,
+} from '../../../enforcement/stand-in/server-report.ts';
 import type { Asked } from './api-servers.ts';
 import { describeFailedCall } from './failed-call.ts';
 import { readFailures } from './failures.ts';

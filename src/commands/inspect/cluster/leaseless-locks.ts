@@ -6,7 +6,12 @@ import type { PodRef } from '../../../core/facts.ts';
 import { describeLock, type LockKind, type LockRef, type LockState } from '../../../core/lock.ts';
 import type { FoundHolder, LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { textAt, type JsonObject } from '../../../core/locks/json.ts';
-import { endOfPod, leaselessOf, mayBeLeaseless, type LeaselessHolder } from '../../../core/locks/leaseless.ts';
+import {
+  endOfPod,
+  leaselessOf,
+  mayBeLeaseless,
+  type LeaselessHolder,
+} from '../../../core/locks/leaseless.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { counted } from '../../../text/print/words.ts';
 import { listEach, type ClusterScope } from './read.ts';

@@ -3,7 +3,11 @@ import { KubeError } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
 import { timerSleep, type Logger } from '../../../api-server/ports.ts';
 import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
-import { sampleServerTime, ServerTimeSamples, type ServerTimeSample } from '../../../api-server/server-time.ts';
+import {
+  sampleServerTime,
+  ServerTimeSamples,
+  type ServerTimeSample,
+} from '../../../api-server/server-time.ts';
 import { Watch, type WatchSink } from '../../../api-server/watch.ts';
 import { lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
 import { secondOf, serverMs } from '../../../core/time.ts';

@@ -7,7 +7,13 @@ import type { JsonObject } from '../../../core/locks/json.ts';
 import { questionAbout } from '../../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../../core/facts.ts';
 import type { LockMemory } from '../../../core/lock-memory.ts';
-import { recordKinds, type LockRef, type LockState, type LockWrite, type LockKind } from '../../../core/lock.ts';
+import {
+  recordKinds,
+  type LockRef,
+  type LockState,
+  type LockWrite,
+  type LockKind,
+} from '../../../core/lock.ts';
 import { processState, type PodReport, type ProcessState } from '../../../core/process.ts';
 import type { Interval } from '../../../core/time.ts';
 import { LockStore } from '../../history/lock-store.ts';

@@ -5,7 +5,13 @@ import { builtInDefaults } from '../../../core/settings.ts';
 import { span } from '../../../core/span.ts';
 import { withoutRecord } from '../../history/lock-rows.ts';
 import { describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
-import { causesInLock, describeGap, keyOfGap, type Cause, type GapText } from '../../../enforcement/judge/gaps.ts';
+import {
+  causesInLock,
+  describeGap,
+  keyOfGap,
+  type Cause,
+  type GapText,
+} from '../../../enforcement/judge/gaps.ts';
 import {
   noLocks,
   protectionOf,

@@ -4,7 +4,13 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
 import { noEvidence } from '../../../reports/diagnosis/evidence.ts';
 import { diagnosisOf, type Diagnosis, type Incident } from '../../../reports/diagnosis/incident.ts';
-import { isPartial, lockText, mayBeSame, unnamed, type LockName } from '../../../reports/diagnosis/lock-names.ts';
+import {
+  isPartial,
+  lockText,
+  mayBeSame,
+  unnamed,
+  type LockName,
+} from '../../../reports/diagnosis/lock-names.ts';
 import type { Site } from '../../../reports/diagnosis/remedy/remedy.ts';
 import { isUndated } from '../../../reports/diagnosis/timing.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';

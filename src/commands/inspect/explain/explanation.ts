@@ -16,11 +16,22 @@ import { abandonmentsOf, type LeaselessLock } from '../../../core/locks/leaseles
 import { outlookOf, type Outlook } from '../../../enforcement/failover/outlook.ts';
 import type { Fencing } from '../../../enforcement/failover/plan.ts';
 import { describeGap, type ProtectionGap, type GapText } from '../../../enforcement/judge/gaps.ts';
-import type { Protection, ProtectionState, ProtectionWhileDown } from '../../../enforcement/judge/protection.ts';
+import type {
+  Protection,
+  ProtectionState,
+  ProtectionWhileDown,
+} from '../../../enforcement/judge/protection.ts';
 import { suspendedSettings } from '../../../enforcement/judge/suspension.ts';
 import { requesterNamed, takeoverNow } from '../../../enforcement/judge/thefts.ts';
 import { describeNeed, effectOfRule } from '../../../policy/lint/needs.ts';
-import { accountsOf, boundsOf, candidatesOf, deadHolderOf, listOf, seconds } from '../../../policy/lint/values.ts';
+import {
+  accountsOf,
+  boundsOf,
+  candidatesOf,
+  deadHolderOf,
+  listOf,
+  seconds,
+} from '../../../policy/lint/values.ts';
 import { isUnguardedNamespace } from '../../../policy/built-in.ts';
 import { waiting, type SingleField } from '../../../policy/policy.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';

@@ -7,7 +7,12 @@ import { isHeartbeat } from '../../../reports/diagnosis/elections.ts';
 import { holderOf } from '../../history/holder.ts';
 import type { HolderPod } from '../../history/pods.ts';
 import type { Cause } from '../../../enforcement/judge/gaps.ts';
-import { protectionOf, protectionWhileDown, thiefOf, withoutLease } from '../../../enforcement/judge/protection.ts';
+import {
+  protectionOf,
+  protectionWhileDown,
+  thiefOf,
+  withoutLease,
+} from '../../../enforcement/judge/protection.ts';
 import { waysFor, type Target } from '../../../enforcement/judge/thefts.ts';
 import type { LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { readGuard, type GuardReading } from '../cluster/guard.ts';

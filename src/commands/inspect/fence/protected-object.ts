@@ -2,7 +2,11 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { nullIf } from '../../../api-server/errors.ts';
 import type { FenceEntry, LockFence } from '../../../enforcement/fence/api.ts';
-import { describeResource, protectedBy, type ProtectedResource } from '../../../enforcement/fence/resources.ts';
+import {
+  describeResource,
+  protectedBy,
+  type ProtectedResource,
+} from '../../../enforcement/fence/resources.ts';
 import type { Served } from '../../../enforcement/fence/served.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
 

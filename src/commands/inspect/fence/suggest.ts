@@ -5,7 +5,13 @@ import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { lockFence } from '../../../enforcement/fence/api.ts';
 import { quote } from '../../../core/message.ts';
-import { identityPattern, isIdentityOf, podNameMax, workloadNameMax, workloadsOf } from '../../../enforcement/fence/pods.ts';
+import {
+  identityPattern,
+  isIdentityOf,
+  podNameMax,
+  workloadNameMax,
+  workloadsOf,
+} from '../../../enforcement/fence/pods.ts';
 import { leftOpen, suggestedEntries } from '../../../enforcement/fence/suggest.ts';
 import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { apiVersion } from '../../../policy/api.ts';

@@ -1,5 +1,9 @@
 /** Reads one log into evidence. It may be lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
-import { CandidateLog, type LogOrigin, type LogSummary } from '../../../reports/diagnosis/logs/candidate-log.ts';
+import {
+  CandidateLog,
+  type LogOrigin,
+  type LogSummary,
+} from '../../../reports/diagnosis/logs/candidate-log.ts';
 import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
 import { addObserved } from '../../../reports/diagnosis/incident-record.ts';
 import { addChange, addViolation } from '../../../reports/diagnosis/judged-writes.ts';

@@ -16,7 +16,12 @@ import { pairOf, samePair, type Stored } from '../../../core/stored.ts';
 import { causesOf, graceMs, isSettled, overdueMs } from '../../../reports/diagnosis/classify.ts';
 import type { Contact } from '../../../reports/diagnosis/contact.ts';
 import type { Fact, Loss } from '../../../reports/diagnosis/evidence.ts';
-import { foreignEndIn, lockOfRecord, refusalFacts, type Refusal } from '../../../reports/diagnosis/judged-writes.ts';
+import {
+  foreignEndIn,
+  lockOfRecord,
+  refusalFacts,
+  type Refusal,
+} from '../../../reports/diagnosis/judged-writes.ts';
 import { podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
 import { afterLeaseMs, FactIndex, type Circumstances } from '../../../reports/diagnosis/circumstances.ts';
 import { lateAfterMs, vacancyOf } from '../../../reports/diagnosis/tenure.ts';

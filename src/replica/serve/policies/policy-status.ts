@@ -10,7 +10,12 @@ import { Backoff } from '../../../api-server/backoff.ts';
 import { isKind, isTransient, isUnanswered } from '../../../api-server/errors.ts';
 import { retryAfterOf } from '../../../api-server/loop.ts';
 import { describeGap, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
-import { describeCounts, noLocks, protectionOrder, type Guard } from '../../../enforcement/judge/protection.ts';
+import {
+  describeCounts,
+  noLocks,
+  protectionOrder,
+  type Guard,
+} from '../../../enforcement/judge/protection.ts';
 import { objectAt } from '../../../core/locks/json.ts';
 import { secondTime } from '../../../core/locks/recorded-time.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';

@@ -3,7 +3,10 @@ import { Agent } from 'node:https';
 
 import { inject, vi } from 'vitest';
 
-import { startControlPlane, type StartControlPlaneOptions } from '../../../../src/commands/sandbox/control-plane.ts';
+import {
+  startControlPlane,
+  type StartControlPlaneOptions,
+} from '../../../../src/commands/sandbox/control-plane.ts';
 import type { Plural } from '../../../unit/api-server/support/cluster.ts';
 import { createTestNamespace } from '../../../support/identities.ts';
 import { startInProcessServer, type InProcessServer, type LogLine } from '../../support/in-process-server.ts';

@@ -1,5 +1,8 @@
 /** The webhook configuration in the model of an API server, with ways to refuse and delay writes to it. */
-import { configurationName, configurationPath } from '../../../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  configurationName,
+  configurationPath,
+} from '../../../../src/enforcement/cel/webhook-configuration.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import type { Asked, FakeApiServer } from './fake-api-server.ts';

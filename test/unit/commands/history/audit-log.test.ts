@@ -3,7 +3,11 @@ import { Readable } from 'node:stream';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { refusalMark } from '../../../../src/enforcement/fence/expressions.ts';
-import { eventsOfUser, lockAndPodEvents, type EventFilter } from '../../../../src/commands/history/audit-filters.ts';
+import {
+  eventsOfUser,
+  lockAndPodEvents,
+  type EventFilter,
+} from '../../../../src/commands/history/audit-filters.ts';
 import { outlineOf } from '../../../../src/commands/history/audit-line.ts';
 import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
 import type { AuditEntry } from '../../../../src/commands/history/audit-order.ts';

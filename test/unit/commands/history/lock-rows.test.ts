@@ -3,7 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { LocksPrinter, type PrintOptions } from '../../../../src/commands/cli/locks/table.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { problemsOf, rowsAt, type LockRow, type RowSources } from '../../../../src/commands/history/lock-rows.ts';
+import {
+  problemsOf,
+  rowsAt,
+  type LockRow,
+  type RowSources,
+} from '../../../../src/commands/history/lock-rows.ts';
 import { LockStore } from '../../../../src/commands/history/lock-store.ts';
 import { PodIndex } from '../../../../src/commands/history/pods.ts';
 import { watchedWrite } from '../../../../src/commands/history/seen-write.ts';

@@ -7,7 +7,11 @@ import { serverMs } from '../../../../src/core/time.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import { Cadence } from '../../../../src/commands/history/cadence.ts';
-import { clientFormOf, type ClientForm, type ClientTraits } from '../../../../src/commands/history/client-form.ts';
+import {
+  clientFormOf,
+  type ClientForm,
+  type ClientTraits,
+} from '../../../../src/commands/history/client-form.ts';
 import { ClockOffset, offsetSample } from '../../../../src/commands/history/clock-offset.ts';
 
 describe('the cadence', () =>

@@ -1,7 +1,11 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { ApiServerModel, type Caller, type Responses } from '../../../../src/commands/policy-tests/model/api-server.ts';
+import {
+  ApiServerModel,
+  type Caller,
+  type Responses,
+} from '../../../../src/commands/policy-tests/model/api-server.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import type { Answer } from '../../../../src/commands/policy-tests/outcome.ts';
 

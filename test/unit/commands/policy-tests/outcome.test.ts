@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest';
-import { allowed, describeVerdict, meets, outcomeOf, type Verdict } from '../../../../src/commands/policy-tests/outcome.ts';
+import {
+  allowed,
+  describeVerdict,
+  meets,
+  outcomeOf,
+  type Verdict,
+} from '../../../../src/commands/policy-tests/outcome.ts';
 
 const ours = 'lease/team/x: it is early [lockwarden U15 PrematureTakeover, clusterlockpolicy/a b]';
 

@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { runWithRetries, type Attempt, type LiveResult } from '../../../../src/commands/policy-tests/live/retry.ts';
+import {
+  runWithRetries,
+  type Attempt,
+  type LiveResult,
+} from '../../../../src/commands/policy-tests/live/retry.ts';
 import { resultOf, timeline } from './suites.ts';
 
 const tooSlow =

@@ -2,7 +2,12 @@ import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { endOfPod, leaselessOf, leaselessRemedy, mayBeLeaseless } from '../../../../src/core/locks/leaseless.ts';
+import {
+  endOfPod,
+  leaselessOf,
+  leaselessRemedy,
+  mayBeLeaseless,
+} from '../../../../src/core/locks/leaseless.ts';
 import { leaseless, objectIn, pod } from '../../../support/leaseless.ts';
 
 const ownedBy = (...kinds: readonly string[]) => ({

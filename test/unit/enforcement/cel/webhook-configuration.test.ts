@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
 
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { desiredConfiguration, type ConfigurationOptions } from '../../../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  desiredConfiguration,
+  type ConfigurationOptions,
+} from '../../../../src/enforcement/cel/webhook-configuration.ts';
 import { drift } from '../../../../src/enforcement/cel/webhook-drift.ts';
 
 const options: ConfigurationOptions = {

@@ -7,7 +7,11 @@ import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { monotonicMs, secondOf, serverMs } from '../../../../src/core/time.ts';
 import { LockStore } from '../../../../src/commands/history/lock-store.ts';
 import { verdictOf, type Verdict } from '../../../../src/commands/inspect/cluster/verdict.ts';
-import { protectionOf, protectionWhileDown, type Guard } from '../../../../src/enforcement/judge/protection.ts';
+import {
+  protectionOf,
+  protectionWhileDown,
+  type Guard,
+} from '../../../../src/enforcement/judge/protection.ts';
 import { requesterNamed, type Target } from '../../../../src/enforcement/judge/thefts.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';

@@ -1,8 +1,17 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { holdsMoreValues, reviewBytesMax, reviewValuesMax } from '../../../../src/enforcement/judge/bounds.ts';
+import {
+  holdsMoreValues,
+  reviewBytesMax,
+  reviewValuesMax,
+} from '../../../../src/enforcement/judge/bounds.ts';
 import { findUid, parseReview } from '../../../../src/enforcement/judge/review.ts';
-import { leaseReview, leaseReviewBody, parsedLeaseRequest, reviewUid } from '../../../support/admission-review.ts';
+import {
+  leaseReview,
+  leaseReviewBody,
+  parsedLeaseRequest,
+  reviewUid,
+} from '../../../support/admission-review.ts';
 
 describe('a review', () => {
   it('is read from bytes and from text alike', () => {

@@ -4,7 +4,11 @@ import { Heartbeat } from '../../../../src/enforcement/stand-in/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { failure, type Asked, type FakeApiServer } from '../../api-server/support/fake-api-server.ts';
 import { configure, context, logger, metric, nowMs, server, time } from '../../replica/serve/fixture.ts';
-import { clockSkewKey, reportIn, type ServerReport } from '../../../../src/enforcement/stand-in/server-report.ts';
+import {
+  clockSkewKey,
+  reportIn,
+  type ServerReport,
+} from '../../../../src/enforcement/stand-in/server-report.ts';
 import { microTime } from '../../../../src/core/locks/recorded-time.ts';
 
 const bootMs = Date.parse('2026-03-01T12:00:00Z');

@@ -2,7 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { inertObjects, isInert, standInNames, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
+import {
+  inertObjects,
+  isInert,
+  standInNames,
+  standInObjects,
+} from '../../../../src/enforcement/stand-in/policies.ts';
 import { collectionOf, describeObject, pathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { read } from '../../../project/style/tree.ts';

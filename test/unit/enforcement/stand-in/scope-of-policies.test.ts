@@ -4,7 +4,11 @@ import { installedScope, refusingObjects } from '../../../../src/enforcement/sta
 import { standInNames, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
 import { nameOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
-import { standInSettingsFor, type StandInScope, type NamespaceSettings } from '../../../../src/enforcement/stand-in/scope.ts';
+import {
+  standInSettingsFor,
+  type StandInScope,
+  type NamespaceSettings,
+} from '../../../../src/enforcement/stand-in/scope.ts';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { Reason } from '../../../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';

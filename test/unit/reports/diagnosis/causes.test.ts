@@ -2,7 +2,12 @@
 import { describe, expect, it } from 'vitest';
 import { AuditedLocks, type AuditedWrite } from '../../../../src/reports/diagnosis/audited-locks.ts';
 import { addEvent } from '../../../../src/reports/diagnosis/event-facts.ts';
-import { lossOf, noEvidence, type Evidence, type FactOf } from '../../../../src/reports/diagnosis/evidence.ts';
+import {
+  lossOf,
+  noEvidence,
+  type Evidence,
+  type FactOf,
+} from '../../../../src/reports/diagnosis/evidence.ts';
 import { diagnosisOf, incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
 import { addChange, addViolation } from '../../../../src/reports/diagnosis/judged-writes.ts';
 import { recordOf } from '../../../../src/core/stamps.ts';

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { coverageData, coverageLines, coverageOf, extentOf, isComplete } from '../../../../src/reports/records/coverage.ts';
+import {
+  coverageData,
+  coverageLines,
+  coverageOf,
+  extentOf,
+  isComplete,
+} from '../../../../src/reports/records/coverage.ts';
 
 const startMs = Date.parse('2026-03-01T00:00:00Z');
 const minutes = (from: number, to: number) => ({

@@ -5,7 +5,10 @@ import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { DecisionReporter } from '../../../../src/reports/records/decision-reporter.ts';
-import { rejectionRecordSchema, type RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
+import {
+  rejectionRecordSchema,
+  type RejectionRecord,
+} from '../../../../src/reports/records/record-schema.ts';
 import { record } from './support/records.ts';
 
 function state(holder: string | null, uid = 'lock-uid'): LockState {

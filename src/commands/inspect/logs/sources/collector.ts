@@ -2,7 +2,12 @@ import { piecesByChunk } from '../../../../text/input/log-pieces.ts';
 import { FormatDetector } from '../../../../text/input/looks-like.ts';
 import { counted } from '../../../../text/print/words.ts';
 import { unseenBefore } from '../../../../reports/records/bypass.ts';
-import { coverageOf, extentOf, type Coverage, type CoverageGap } from '../../../../reports/records/coverage.ts';
+import {
+  coverageOf,
+  extentOf,
+  type Coverage,
+  type CoverageGap,
+} from '../../../../reports/records/coverage.ts';
 import type { Summary } from '../../../../stored/summary.ts';
 import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
 import { periodSeen, type PeriodQuestion } from '../period-seen.ts';

@@ -1,7 +1,10 @@
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
 import { pathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { configurationPath, configurationsPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  configurationPath,
+  configurationsPath,
+} from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import type { Io } from '../../../../../src/commands/cli/io.ts';
 import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
 import { render } from '../../../../../src/commands/cli/policies/render.ts';

@@ -1,7 +1,10 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
 import { expect, it } from 'vitest';
 import { pathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { configurationPath, desiredConfiguration } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  configurationPath,
+  desiredConfiguration,
+} from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import { bundleFor, secretData } from '../../../../../src/certificates/authority-state.ts';
 import { authoritySecretName } from '../../../../../src/certificates/secret-store.ts';
 import { certsStatus } from '../../../../../src/commands/cli/certs/status.ts';
@@ -19,7 +22,11 @@ import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
 import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { instant } from '../../../../../src/text/print/words.ts';
-import { heartbeatLeaseName, inertObjects, standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
+import {
+  heartbeatLeaseName,
+  inertObjects,
+  standInObjects,
+} from '../../../../../src/enforcement/stand-in/policies.ts';
 import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { electionName } from '../../../../../src/stored/names.ts';
 import { presenceName } from '../../../../../src/stored/presence.ts';

@@ -4,7 +4,10 @@ import type { LoggedWrite } from '../../../../../src/commands/history/audit-even
 import { lockAndPodEvents } from '../../../../../src/commands/history/audit-filters.ts';
 import { AuditReader, ReadCounts, writesIn } from '../../../../../src/commands/history/audit-reader.ts';
 import { History, type HistoryOptions } from '../../../../../src/commands/history/history.ts';
-import { preflightReport, type PreflightReport } from '../../../../../src/commands/history/preflight-report.ts';
+import {
+  preflightReport,
+  type PreflightReport,
+} from '../../../../../src/commands/history/preflight-report.ts';
 import { replayReport, type ReplayReport } from '../../../../../src/commands/history/replay-report.ts';
 import { watchedWrite } from '../../../../../src/commands/history/seen-write.ts';
 import { policiesOf } from '../../../../../src/policy/lint/lint.ts';

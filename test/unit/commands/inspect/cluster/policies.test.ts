@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { configurationPath, desiredConfiguration } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  configurationPath,
+  desiredConfiguration,
+} from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import { readPolicies } from '../../../../../src/commands/inspect/cluster/policies.ts';
 import type { Enforcement } from '../../../../../src/core/reasons.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';

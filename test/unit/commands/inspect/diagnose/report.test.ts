@@ -3,7 +3,10 @@ import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { unnamed } from '../../../../../src/reports/diagnosis/lock-names.ts';
-import { diagnosisReport, type DiagnosisReport } from '../../../../../src/commands/inspect/diagnose/report.ts';
+import {
+  diagnosisReport,
+  type DiagnosisReport,
+} from '../../../../../src/commands/inspect/diagnose/report.ts';
 import { suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';

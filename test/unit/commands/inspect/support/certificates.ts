@@ -1,10 +1,25 @@
 /** The objects of an installation, as `certs status` reads them. */
-import { bundleFor, secretData, type AuthorityState } from '../../../../../src/certificates/authority-state.ts';
+import {
+  bundleFor,
+  secretData,
+  type AuthorityState,
+} from '../../../../../src/certificates/authority-state.ts';
 import { factsOf } from '../../../../../src/commands/inspect/certs/facts.ts';
 import { statusOf } from '../../../../../src/commands/inspect/certs/report.ts';
-import type { ObjectReadResult, Installation } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import type {
+  ObjectReadResult,
+  Installation,
+} from '../../../../../src/commands/inspect/cluster/installation.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { configuration, day, hour, second, stable, step, t0 } from '../../../certificates/support/rotation.ts';
+import {
+  configuration,
+  day,
+  hour,
+  second,
+  stable,
+  step,
+  t0,
+} from '../../../certificates/support/rotation.ts';
 
 export const nowMs = t0 + hour;
 export const state = await stable();

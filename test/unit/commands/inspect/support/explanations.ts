@@ -1,6 +1,10 @@
 import { emptyMemory, next } from '../../../../../src/core/lock-memory.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { explanationOf, type Explanation, type Subject } from '../../../../../src/commands/inspect/explain/explanation.ts';
+import {
+  explanationOf,
+  type Explanation,
+  type Subject,
+} from '../../../../../src/commands/inspect/explain/explanation.ts';
 import type { Policy } from '../../../../../src/policy/policy.ts';
 import { resolve } from '../../../../../src/policy/resolve.ts';
 import { at, lock, record, stored, t0 } from '../../../../support/locks.ts';

@@ -1,7 +1,12 @@
 /** One `Failover` on fake timers, with the simulation's API server and faults to switch on. */
 import { PassThrough } from 'node:stream';
 import { vi } from 'vitest';
-import type { KubeClient, KubeRequest, KubeResponse, KubeStream } from '../../../../../src/api-server/client.ts';
+import type {
+  KubeClient,
+  KubeRequest,
+  KubeResponse,
+  KubeStream,
+} from '../../../../../src/api-server/client.ts';
 import { errorOfStatus, KubeError } from '../../../../../src/api-server/errors.ts';
 import type { PodRef } from '../../../../../src/core/facts.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';

@@ -1,6 +1,9 @@
 /** Records as replicas make them. */
 import type { RecentRejections } from '../../../../../src/reports/records/recent-rejections.ts';
-import { rejectionRecordSchema, type RejectionRecord } from '../../../../../src/reports/records/record-schema.ts';
+import {
+  rejectionRecordSchema,
+  type RejectionRecord,
+} from '../../../../../src/reports/records/record-schema.ts';
 import { record } from '../../../reports/records/support/records.ts';
 
 /** A record of `namespace`, with a uid of its own. */

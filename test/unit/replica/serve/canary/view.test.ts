@@ -2,7 +2,13 @@ import { describe, expect, test } from 'vitest';
 
 import { Announcer } from '../../../../../src/replica/serve/canary/announcer.ts';
 import { isBehind, isTimeInDoubt, reportOf } from '../../../../../src/replica/serve/canary/findings.ts';
-import { emptyView, next, type Answer, type Sample, type View } from '../../../../../src/replica/serve/canary/view.ts';
+import {
+  emptyView,
+  next,
+  type Answer,
+  type Sample,
+  type View,
+} from '../../../../../src/replica/serve/canary/view.ts';
 import type { CanaryFailure } from '../../../../../src/stored/canary-outcome.ts';
 import { context, logger } from '../fixture.ts';
 

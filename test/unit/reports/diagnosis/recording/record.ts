@@ -15,7 +15,10 @@ import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
 import { ensureControlPlane } from '../../../../../src/commands/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../../../../src/commands/sandbox/control-plane.ts';
 import { resultOf } from '../../../commands/cli/support/io.ts';
-import { startInProcessServer, type InProcessServer } from '../../../../integration/support/in-process-server.ts';
+import {
+  startInProcessServer,
+  type InProcessServer,
+} from '../../../../integration/support/in-process-server.ts';
 import { runKubelet } from '../../../../integration/support/kubelet.ts';
 import { clientFor, mergePatch, ownNamespace } from '../../../../integration/support/requests.ts';
 import { FaultyProxy } from '../../../../support/faulty-proxy.ts';

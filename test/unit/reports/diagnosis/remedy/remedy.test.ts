@@ -1,7 +1,11 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { clients } from '../../../../../src/reports/diagnosis/logs/wordings.ts';
-import { clientWithoutDurations, libraryOptions, programs } from '../../../../../src/reports/diagnosis/remedy/programs.ts';
+import {
+  clientWithoutDurations,
+  libraryOptions,
+  programs,
+} from '../../../../../src/reports/diagnosis/remedy/programs.ts';
 import { at, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lockPolicy } from '../../../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
