@@ -1,7 +1,7 @@
 /**
  * Runs two replicas under a light load, to find what grows without a bound: `node bench/soak.ts [--minutes 10] [--every 3]`. Pods and locks
- * come and go, thieves try their luck, and certificates last minutes. It needs Linux. On an overloaded machine calls time out, so some
- * thefts pass, and are logged as bypasses.
+ * come and go, thieves try their luck, and certificates last minutes. It needs Linux. Measuring the heap stops a replica. On a busy
+ * machine calls fail meanwhile, so some thefts pass, and are logged as bypasses.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -379,8 +379,8 @@ describe('lint', () => {
   }
 
   test('refuses what the API server refuses, and nothing else', async () => {
-    for (const each of ['other', 'gold', 'silver', 'alone', 'supplied', 'istio-system', 'lockwarden-system'])
-      await Namespace.create(client, each);
+    const teams = ['other', 'gold', 'silver', 'bronze', 'alone', 'supplied', 'prod', 'dev', 'test'];
+    for (const each of [...teams, 'istio-system', 'lockwarden-system']) await Namespace.create(client, each);
     const policies = [
       ...files('test/unit/policy/lint/files/*/*.yaml').flatMap((path) => policiesIn(path, read(path))),
       ...[...specs, ...metadata].flatMap((text) =>
