@@ -99,6 +99,7 @@ class Replay {
 
   constructor({ kind }: Setup) {
     this.lock = new StoryLock({ kind, namespace: team.name, name: randomUUID() });
+    for (const side of sides) replicas[side].lockName = this.lock.ref.name;
   }
 
   async perform(played: PlayedStep): Promise<void> {

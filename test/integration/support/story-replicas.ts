@@ -12,6 +12,8 @@ const clock = systemClock();
 
 export class StoryReplica {
   replica!: Replica;
+  /** The lock of the present story. */
+  lockName = '';
   readonly #start: () => Replica;
   /** Each late event can be applied as an event of the watch, or as the result of a list. */
   #lateEvents: ((isEvent: boolean) => void)[] | null = null;
@@ -30,12 +32,13 @@ export class StoryReplica {
     const stored = memories.stored.bind(memories);
     const deleted = memories.deleted.bind(memories);
     const addSharedFacts = memories.addSharedFacts.bind(memories);
-    const show = (event: (isEvent: boolean) => void): void =>
-      this.#lateEvents === null ? event(true) : void this.#lateEvents.push(event);
+    // The watch also shows the locks of other tests, which the model does not count.
+    const show = ({ name }: LockRef, event: (isEvent: boolean) => void): void =>
+      this.#lateEvents === null || name !== this.lockName ? event(true) : void this.#lateEvents.push(event);
     memories.stored = (lock, state, _, live) =>
-      show((isEvent) => stored(lock, state, clock.monotonicMs(), live && isEvent));
+      show(lock, (isEvent) => stored(lock, state, clock.monotonicMs(), live && isEvent));
     memories.deleted = (lock, state) =>
-      show((isEvent) => deleted(lock, isEvent ? state : null, clock.monotonicMs()));
+      show(lock, (isEvent) => deleted(lock, isEvent ? state : null, clock.monotonicMs()));
     memories.addSharedFacts = (lock, facts) => {
       const add = (): void => addSharedFacts(lock, facts, clock.monotonicMs());
       if (this.#lateFacts === null) add();
