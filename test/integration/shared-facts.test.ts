@@ -241,25 +241,24 @@ test('10,000 changes of holder a minute are all shared, with bounded writes and 
   expect(result.lagMs.max).toBeLessThan(30_000);
 });
 
-// LIMIT: on a busy machine the first answer comes before the first fact, which then waits a minute for the next attempt.
-test(
-  'without the namespace, facts are dropped without retries, and decisions still work',
-  { timeout: 90_000 },
-  async () => {
-    const isolated = new Replica(client, 'there-is-no-such-namespace');
-    replicas.push(isolated);
-    await isolated.start();
-    expect(await at(isolated, create(a, 'lonely'))).toBeNull();
-    while (isolated.published.length === 0) await new Promise(setImmediate);
-    expect(await at(isolated, take(b, 'lonely'))).toBe('U15 PrematureTakeover');
-    expect(await at(isolated, release(a, 'lonely'))).toBeNull();
-    expect(await at(isolated, take(b, 'lonely'))).toBeNull();
-    while (isolated.published.length < 2) await new Promise(setImmediate);
-    const sum = async (name: string): Promise<number> =>
-      (await isolated.metrics.registry.getSingleMetric(`lockwarden_shared_facts_${name}`)?.get())?.values[0]
-        ?.value ?? 0;
-    // Facts that are published before the first response are merged and wait for it.
-    while ((await sum('dropped_total')) === 0) await new Promise(setImmediate);
-    expect(await sum('write_failures_total')).toBe(0);
-  },
-);
+test('without the namespace, decisions still work, and facts are written once it exists', async () => {
+  const namespace = `${team.name}-late`;
+  const isolated = new Replica(client, namespace);
+  replicas.push(isolated);
+  await isolated.start();
+  expect(await at(isolated, create(a, 'lonely'))).toBeNull();
+  while (isolated.published.length === 0) await new Promise(setImmediate);
+  expect(await at(isolated, take(b, 'lonely'))).toBe('U15 PrematureTakeover');
+  expect(await at(isolated, release(a, 'lonely'))).toBeNull();
+  expect(await at(isolated, take(b, 'lonely'))).toBeNull();
+  while (isolated.published.length < 2) await new Promise(setImmediate);
+  const sum = async (name: string): Promise<number> =>
+    (await isolated.metrics.registry.getSingleMetric(`lockwarden_shared_facts_${name}`)?.get())?.values[0]
+      ?.value ?? 0;
+  const patience = { timeout: 60_000 };
+  await expect.poll(() => sum('write_failures_total'), patience).toBeGreaterThan(0);
+  expect(await sum('writes_total')).toBe(0);
+  await Namespace.create(client, namespace);
+  await expect.poll(() => sum('writes_total'), patience).toBeGreaterThan(0);
+  expect(await sum('dropped_total')).toBe(0);
+});

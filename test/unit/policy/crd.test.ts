@@ -107,7 +107,12 @@ describe.each(kinds)('the schema of $kind', (policyKind) => {
 
 it('the defaults of the CRD do not change the meaning of a policy', () => {
   const tenant = team({ enforcement: 'Audit', exempt: { users: ['jane'] } });
-  const meaning = (spec: object) => storeWith(cluster('p', spec), tenant).effectiveFor(lock);
+  const meaning = (spec: object) => {
+    const effective = storeWith(cluster('p', spec), tenant).effectiveFor(lock);
+    // A parsed policy has functions, which are never equal to those of another store.
+    const overruled = effective?.overruled?.map((each) => ({ ...each, policy: each.policy.ref }));
+    return { ...effective, overruled };
+  };
   for (const [path, { default: value }] of walk(structuralSchemaOf(clusterLockPolicy), '')) {
     const [parent = '', child = ''] = path.split('.').slice(-2);
     if (value !== undefined)
