@@ -10,7 +10,7 @@
  * is read only if a write is due, and the last one was not this replica's own.
  */
 import type { KubeClient } from '../../api-server/client.ts';
-import type { Sleep } from '../../api-server/ports.ts';
+import type { Logger, Sleep } from '../../api-server/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Loop } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
@@ -23,7 +23,6 @@ import { LeaseConflict, leaseLock, type ElectionLock } from '../../election/leas
 import { recordOf, type LeaseRecord, type StoredLease } from '../../election/record.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
-import type { Log } from '../../reports/records/logger.ts';
 import {
   afterFailure,
   afterProof,
@@ -58,7 +57,7 @@ export interface HeartbeatOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly sleep: Sleep;
-  readonly logger: Log;
+  readonly logger: Logger;
 }
 
 /** LIMIT: even if one request hangs, the Lease is renewed well before the stand-in wakes. */

@@ -7,13 +7,12 @@
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../reports/records/logger.ts';
 import { timeoutMsDefault, type KubeClient } from '../../api-server/client.ts';
 import { isKind, isUnserved, KubeError } from '../../api-server/errors.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { KeptObject } from '../../api-server/kept-object.ts';
 import { Loop } from '../../api-server/loop.ts';
-import { untilAborted, type Sleep } from '../../api-server/ports.ts';
+import { untilAborted, type Logger, type Sleep } from '../../api-server/ports.ts';
 import { ownName } from '../../api-server/own-user.ts';
 import { changeSink, Watch } from '../../api-server/watch.ts';
 import { specDrift } from '../cel/webhook-drift.ts';
@@ -41,7 +40,7 @@ export interface StandInKeeperOptions {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly sleep: Sleep;
-  readonly logger: Log;
+  readonly logger: Logger;
 }
 
 /** LIMIT: what the watches have missed is found within this time. */
