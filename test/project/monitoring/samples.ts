@@ -51,6 +51,7 @@ export const healthy: Samples = {
   'lockwarden_api_servers{state="uncalled", instance="a"}': steady(0),
   'lockwarden_api_server_clock_skew_seconds{instance="a"}': steady(0),
   'lockwarden_watch_stale{kind="Lease", instance="a"}': steady(0),
+  'lockwarden_failing{task="PodLookups", instance="b"}': steady(0),
   'lockwarden_ready{instance="a"}': steady(1),
   'lockwarden_ready{instance="b"}': steady(1),
   [expiry('leaf')]: steady(20 * day),
