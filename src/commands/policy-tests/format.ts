@@ -86,7 +86,7 @@ const message = text
   .describe('With deny or warn: text that the message must contain, such as the name of a policy.');
 
 function expected(kind: Expectation['kind'], given: z.infer<typeof reason>, says?: string): Expectation {
-  return { kind, reasons: given === 'any' ? [] : [given], says };
+  return { kind, reasons: given === 'any' ? [] : [given], ...(says !== undefined && { says }) };
 }
 
 const expectation = z

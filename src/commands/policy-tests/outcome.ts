@@ -14,7 +14,7 @@ export interface Verdict {
 
 export interface Expectation extends Verdict {
   /** Text that the message must contain. */
-  readonly says?: string | undefined;
+  readonly says?: string;
 }
 
 export interface Outcome extends Verdict {
