@@ -170,12 +170,8 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
       response.destroy();
       return open(request, deadline, true);
     }
-    throw errorOfStatus(
-      status,
-      await readJson(response, request),
-      retryAfterMsOf(response),
-      warningsOf(response),
-    );
+    const refusal = await readJson(response, request);
+    throw errorOfStatus(status, refusal, retryAfterMsOf(response), warningsOf(response));
   }
 
   return {

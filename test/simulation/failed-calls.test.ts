@@ -22,8 +22,11 @@ function loseCalls({ cluster, now }: Scenario, forMs: number, isLost: Pattern): 
 }
 
 async function expectThroughout(scenario: Scenario, ms: number, awake: boolean): Promise<void> {
-  for (const endsAt = scenario.now + ms; scenario.now < endsAt; await scenario.wait(100))
+  const endsAt = scenario.now + ms;
+  while (scenario.now < endsAt) {
     expect(isAwake(scenario), `at ${scenario.now} ms`).toBe(awake);
+    await scenario.wait(100);
+  }
 }
 
 const patterns: Readonly<Record<string, Pattern>> = {

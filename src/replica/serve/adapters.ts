@@ -29,7 +29,11 @@ function stopOf({ controls }: Context): FenceStop | null {
 }
 
 /** The tracker of renewals comes with it, because both must agree on which locks may be released early. */
-export function createFailover(context: Context, store: PolicyStore, events: EventRecorder) {
+export function createFailover(
+  context: Context,
+  store: PolicyStore,
+  events: EventRecorder,
+): { renewals: RenewalTracker; failover: Failover } {
   const { memories, clock, metrics } = context;
   const deadHolderFor = (lock: LockRef) =>
     (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waiting;

@@ -549,7 +549,7 @@ describe('whenCertain', () => {
     expect([elector.isLeader, errors]).toEqual([true, []]);
   });
 
-  it.each([
+  it.each<[string, () => unknown]>([
     ['runs out', () => clock.pass(4_000)],
     ['is stopped', () => stop.abort()],
   ])('rejects when the term %s, and ever after', async (_, end) => {

@@ -71,11 +71,13 @@ function withServeFlags(command: CliCommand): CliCommand {
     flag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
   );
   for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
-  // Only the default includes IPv6. A user who gives 0.0.0.0 may have no firewall for it.
-  return command.hook('preAction', () => {
-    if (command.getOptionValueSource('bindAddress') === 'default')
-      command.setOptionValueWithSource('bindAddress', '::', 'implied');
-  });
+  return command.hook('preAction', () => addIPv6(command));
+}
+
+/** Only the default includes IPv6. A user who gives 0.0.0.0 may have no firewall for it. */
+function addIPv6(command: CliCommand): void {
+  if (command.getOptionValueSource('bindAddress') === 'default')
+    command.setOptionValueWithSource('bindAddress', '::', 'implied');
 }
 
 const serveHelp = `

@@ -128,7 +128,9 @@ function afterAnswer(view: View, answer: Answer): View {
   const raisesSuspicion = server?.failures === 1 && !view.servers.some(isSuspect);
   const servers = view.servers
     .map((each) =>
-      each.connection === connection ? (each === known && server) || { ...each, connection: null } : each,
+      each.connection === connection
+        ? ((each === known ? server : null) ?? { ...each, connection: null })
+        : each,
     )
     .concat(known === undefined ? (server ?? []) : [])
     .map((each) => (raisesSuspicion ? { ...each, proofs: 0 } : each));

@@ -76,7 +76,9 @@ export function incidentOf(given: Case): Incident {
   return incident;
 }
 
-export const stepsOf = (known: Case) => incidentOf(known).remedy?.steps ?? [];
+type Step = NonNullable<Incident['remedy']>['steps'][number];
+
+export const stepsOf = (known: Case): readonly Step[] => incidentOf(known).remedy?.steps ?? [];
 export const textOf = (known: Case): string =>
   stepsOf(known)
     .map(({ text }) => text)
@@ -85,7 +87,7 @@ export const commandsOf = (known: Case): string =>
   stepsOf(known)
     .flatMap(({ command }) => command ?? [])
     .join('\n');
-export const settingOf = (known: Case) =>
+export const settingOf = (known: Case): Step | undefined =>
   stepsOf(known).find(({ text }) => /^(?:Set|Change|Look for|No flag) /.test(text));
 
 export const outage = (seconds: number): Fact => ({
@@ -95,7 +97,7 @@ export const outage = (seconds: number): Fact => ({
   toMs: startMs + 1_000 * seconds,
 });
 export const expired = { ending: 'expired', gaveUpMs: null, isLastRenewal: true, leaseMs: 15_000 } as const;
-export const flags = (lease: string, deadline: string) => [
+export const flags = (lease: string, deadline: string): string[] => [
   `--leader-elect-lease-duration=${lease}`,
   `--leader-elect-renew-deadline=${deadline}`,
 ];
