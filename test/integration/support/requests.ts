@@ -1,4 +1,4 @@
-/** Names and API requests that many conformance tests need. */
+/** Names and API requests that many integration tests need. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';

@@ -48,8 +48,8 @@ export class IncidentLookups {
   }
 
   /**
-   * The stored state of a lock, read directly from the API server. It uses a list, because replicas may not get ConfigMaps. @throws
-   * KubeError
+   * The stored state of a lock, read directly from the API server. It uses a list, because replicas may not get ConfigMaps.
+   * @throws KubeError
    */
   async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
     const resource = scopedToNamespace(lockResources[kind], namespace);

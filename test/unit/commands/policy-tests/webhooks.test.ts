@@ -1,4 +1,4 @@
-/** Which webhooks the model calls. test/integration tests the same expressions on a real API server. */
+/** The model's choice of webhooks. test/integration tests the same expressions on a real API server. */
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { holds } from '../../../../src/commands/policy-tests/model/expressions.ts';

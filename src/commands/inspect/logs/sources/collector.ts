@@ -14,7 +14,7 @@ import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
 import { parseLine, type LockLogEntry, type LoggedIncident } from '../entry.ts';
 import { mayBeViolation, UnreadableLines } from '../unreadable.ts';
 
-/** What is known about the log that is being read. */
+/** The state of the log that is being read. */
 interface OpenLog {
   readonly detector: FormatDetector;
   readonly periods: FilePeriods;
