@@ -1,15 +1,22 @@
 import { once } from 'node:events';
-import { createServer, type AddressInfo } from 'node:net';
+import { connect, createServer, type AddressInfo } from 'node:net';
 
 /** Where everything in the sandbox listens. */
 export const loopback = '127.0.0.1';
 
-/** Distinct loopback ports that were free a moment ago. Another process may take one before the caller binds it. */
+/**
+ * Distinct loopback ports on which nobody listens. Each is left with a connection in TIME_WAIT. For a minute, Linux then does not give
+ * it to a process that asks for any port, but Node and Go can still listen on it by its number.
+ */
 export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, loopback));
+  const servers = Array.from({ length: count }, () =>
+    createServer((socket) => socket.destroy()).listen(0, loopback),
+  );
   try {
     await Promise.all(servers.map((server) => once(server, 'listening')));
-    return servers.map((server) => (server.address() as AddressInfo).port);
+    const ports = servers.map((server) => (server.address() as AddressInfo).port);
+    await Promise.all(ports.map((port) => once(connect(port, loopback).resume(), 'close')));
+    return ports;
   } finally {
     for (const server of servers) server.close();
   }

@@ -1,5 +1,7 @@
 /** Runs lockwarden as a child process, and observes its output, health port and exit. */
 import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { get as httpGet, type IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -153,8 +155,15 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
 
   const get: ServeProcess['get'] = async (path) => {
     const { healthPort } = await untilLine('health port listening');
-    const response = await fetch(`http://127.0.0.1:${String(healthPort)}${path}`);
-    return { status: response.status, text: await response.text() };
+    try {
+      // A pooled connection could be closed as idle while the request is on its way.
+      const request = httpGet({ host: '127.0.0.1', port: Number(healthPort), path, agent: false });
+      const [response] = (await once(request, 'response')) as [IncomingMessage];
+      return { status: response.statusCode ?? 0, text: await textOf(response) };
+    } catch (cause) {
+      const end = output.split('\n').slice(-5).join('\n');
+      throw new Error(`${path}: ${String(cause)}; the output ends with:\n${end}`, { cause });
+    }
   };
   const until = async (what: string, predicate: () => Promise<boolean>): Promise<void> => {
     const deadline = AbortSignal.timeout(patienceMs);
