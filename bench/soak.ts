@@ -1,7 +1,7 @@
 /**
  * Runs two replicas under a light load, to find what grows without a bound: `node bench/soak.ts [--minutes 10] [--every 3]`. Pods and locks
- * come and go, thieves try their luck, and certificates last minutes. It needs Linux. Measuring the heap stops a replica. On a busy
- * machine calls fail meanwhile, so some thefts pass, and are logged as bypasses.
+ * come and go, thieves try their luck, and certificates last minutes. It needs Linux. Measuring the heap stops a replica, so the
+ * thieves wait meanwhile.
  */
 import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -106,7 +106,8 @@ try {
   const running = churn.run(AbortSignal.timeout(Math.ceil(durationMs)));
   for (let dueMs = 0; dueMs < durationMs + everyMs; dueMs += everyMs) {
     await sleep(Math.max(0, startedAt + Math.min(dueMs, durationMs) - performance.now()));
-    const lines = [...(await Promise.all(replicas.map(describeReplica))), await describeStored()];
+    const measured = await churn.withoutThefts(() => Promise.all(replicas.map(describeReplica)));
+    const lines = [...measured, await describeStored()];
     const minute = ((performance.now() - startedAt) / 60_000).toFixed(1);
     console.log([`minute ${minute}: ${JSON.stringify(churn.counts)}`, ...lines].join('\n  '));
   }

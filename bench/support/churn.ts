@@ -10,10 +10,13 @@ import type { TestNamespace } from '../../test/support/identities.ts';
 /** LIMIT: about 1,000 locks and 2,000 pods an hour, with five requests a second. */
 const locksAtOnce = 5;
 const [leaseSeconds, renewMs] = [15, 3_000];
+/** LIMIT: the API server waits this long for the webhook. */
+const callMs = 2_000;
 
 export class Churn {
   readonly counts = { locks: 0, theftsRefused: 0, theftsPassed: 0, honestRefused: 0, errors: 0 };
   readonly #team: TestNamespace;
+  #truce: Promise<unknown> = Promise.resolve();
 
   constructor(team: TestNamespace) {
     this.#team = team;
@@ -32,6 +35,13 @@ export class Churn {
     await Promise.all(Array.from({ length: locksAtOnce }, work));
   }
 
+  /** Thieves wait until `work` has ended. It begins once their open calls have been answered. */
+  withoutThefts<T>(work: () => Promise<T>): Promise<T> {
+    const result = sleep(callMs).then(work);
+    this.#truce = result;
+    return result;
+  }
+
   /** A rival tries to steal the lock, and gets it later: after a release, or every third time after the holder has crashed. */
   async #oneLock(): Promise<void> {
     this.counts.locks += 1;
@@ -43,8 +53,8 @@ export class Churn {
     try {
       this.#honest(await holder.create(lock, leaseSeconds));
       await this.#lead(holder, lock);
-      await this.#theft('takeover', rival.take(lock));
-      await this.#theft('foreign release', release(rival));
+      await this.#theft('takeover', () => rival.take(lock));
+      await this.#theft('foreign release', () => release(rival));
       if (crashes) await sleep((leaseSeconds + 2) * 1_000);
       else this.#honest(await release(holder));
       this.#honest(await rival.take(lock));
@@ -72,13 +82,14 @@ export class Churn {
     throw error;
   }
 
-  async #theft(way: string, attempt: Promise<KubeError | null>): Promise<void> {
+  async #theft(way: string, attempt: () => Promise<KubeError | null>): Promise<void> {
+    await this.#truce;
     const sentAt = performance.now();
-    const error = await attempt;
+    const error = await attempt();
     const tookMs = Math.round(performance.now() - sentAt);
     if (error === null) this.counts.theftsPassed += 1;
     if (error === null || !isByLockwarden(error))
-      throw error ?? new Error(`a ${way} has passed after ${tookMs} ms`);
+      throw error ?? new Error(`a ${way} has passed after ${tookMs} ms, at ${new Date().toISOString()}`);
     this.counts.theftsRefused += 1;
   }
 }
