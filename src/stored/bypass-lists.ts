@@ -174,15 +174,13 @@ export class BypassLists {
     this.#claimed = [...this.#claimed, open.id].slice(-listedMax);
   }
 
-  /** The replicas that have said nothing about a write. Null if one has allowed it, or has allowed more since than its list holds. */
+  /** The replicas that have said nothing about a write. Null if one has allowed it. */
   #silentAbout(open: Case, others: ReadonlyMap<string, BypassEntry>): readonly string[] | null {
     const { id, key, bypass, replicas } = open;
     const undenied = [...others.values()].filter(({ notAllowed }) => !notAllowed.includes(id));
-    if (
-      undenied.some(
-        ({ allowed, droppedAtMs }) => allowed.includes(key) || droppedAtMs > bypass.atMs - compareMs,
-      )
-    )
+    if (undenied.some(({ allowed }) => allowed.includes(key))) return null;
+    // A replica that has allowed more writes than its list holds may have allowed this one too. That cannot excuse a theft.
+    if (!open.isTheft && undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - compareMs))
       return null;
     // A roster that lacks this replica may lack others.
     if (!replicas.includes(this.#name)) return ['another replica'];
