@@ -294,7 +294,7 @@ describe('the watch of Leases', () => {
         cluster.network.onSend = (_, { method, path }) => (reads.test(`${method} ${path}`) ? readMs : 0);
         last.api.cache.standStill(['Lease']);
         const ends = servers.spyOnWatch();
-        await servers.within(9_000 + readMs, 'the watches move', () => servers.logged(moved).length > 0);
+        await servers.within(8_000 + readMs, 'the watches move', () => servers.logged(moved).length > 0);
         expect([await servers.gauge('watch_stale', 'Lease'), servers.report?.isViewStale]).toEqual([
           1,
           false,

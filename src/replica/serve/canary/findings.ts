@@ -1,12 +1,14 @@
 /** The conclusions from a view. Pure. */
 import type { ServerReport } from '../../../enforcement/stand-in/server-report.ts';
 import { skewOf } from '../../../stored/canary-path.ts';
-import { isSuspect, roundMs, working, type Server, type View } from './view.ts';
+import { isSuspect, roundMs, tickMs, working, type Server, type View } from './view.ts';
 
 /** LIMIT: as for the heartbeat, one late and one lost probe do not end a proof. */
 export const provenMs = 4 * roundMs;
-/** LIMIT: the event of a write that was read may still be on its way. */
-const graceMs = 2_000;
+/** LIMIT: the event of a write that was read may still be on its way. This ends just before the second tick after the read. */
+const graceMs = 1.9 * tickMs;
+/** LIMIT: by then, a watch that is behind has had the time to move. */
+const staleMs = 6_000;
 
 export const labelOf = ({ address, name }: Pick<Server, 'address' | 'name'>): string => address ?? name ?? '';
 
@@ -26,8 +28,7 @@ export function reportOf(view: View): ServerReport {
       each.blamed === null ? [] : { name: labelOf(each), cause: each.blamed },
     ),
     clockSkewMs: spread?.skewMs ?? null,
-    // By then, the watch has had the time to move.
-    isViewStale: isBehind(view, 3 * graceMs),
+    isViewStale: isBehind(view, staleMs),
   };
 }
 
