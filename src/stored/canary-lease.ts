@@ -9,6 +9,7 @@ import { renewStamp } from '../core/stamps.ts';
 import { secondOf } from '../core/time.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from '../api-server/client.ts';
 import { KubeError, nullIf } from '../api-server/errors.ts';
+import { collectionOfLocks } from '../api-server/lock-resources.ts';
 import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { readLock } from '../core/locks/registry.ts';
 import { microTime } from '../core/locks/recorded-time.ts';
@@ -53,7 +54,7 @@ export class CanaryLease {
   constructor(client: KubeClient, namespace: string, timeoutMs = timeoutMsDefault) {
     this.#timeoutMs = timeoutMs;
     this.#client = client;
-    this.#collection = `/apis/coordination.k8s.io/v1/namespaces/${encodeURIComponent(namespace)}/leases`;
+    this.#collection = collectionOfLocks('Lease', namespace);
     this.#path = `${this.#collection}/${canaryName}`;
     this.#configMaps = `/api/v1/namespaces/${encodeURIComponent(namespace)}/configmaps`;
   }

@@ -4,6 +4,7 @@ import { isKind, KubeError } from '../api-server/errors.ts';
 import { greet } from '../api-server/greeting.ts';
 import type { MonotonicClock } from '../api-server/ports.ts';
 import { offsetOf, type ServerTimeSample } from '../api-server/server-time.ts';
+import { pathOfLock } from '../api-server/lock-resources.ts';
 import { parseVersion, type ResourceVersion } from '../core/resource-version.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
@@ -87,7 +88,7 @@ export class CanaryConnection {
   /** The stored version of one of lockwarden's Leases; 0 if it does not exist, and null without an answer. */
   versionOf(lease: string): Promise<ResourceVersion | null> {
     const { namespace, signal } = this.#options;
-    const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${lease}`;
+    const path = pathOfLock({ kind: 'Lease', namespace, name: lease });
     return this.#client.request({ method: 'GET', path, timeoutMs, isRepeated: false, signal }).then(
       ({ body }) => parseVersion(textAt(body, 'metadata', 'resourceVersion')),
       (error: unknown) => (isKind(error, 'not-found') ? 0 : unanswered(error)),

@@ -16,6 +16,7 @@ import { Loop } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { isOlder } from '../../api-server/resource.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
+import { collectionOfLocks } from '../../api-server/lock-resources.ts';
 import { heartbeatLeaseName } from './policies.ts';
 import type { ServerNow } from '../../core/server-clock.ts';
 import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
@@ -108,7 +109,7 @@ export class Heartbeat {
     this.#options = options;
     this.#lock = leaseLock({ api: client, namespace, name: heartbeatLeaseName, identity, labels });
     this.#observed = new ObservedObject(
-      { collection: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, name: heartbeatLeaseName },
+      { collection: collectionOfLocks('Lease', namespace), name: heartbeatLeaseName },
       { ...options, what: `lease/${heartbeatLeaseName}`, onChange: () => this.#changed() },
     );
     this.#loop = new Loop({

@@ -8,6 +8,7 @@ import { instantOf } from '../../core/locks/recorded-time.ts';
 import { Backoff } from '../../api-server/backoff.ts';
 import { clusterIdentity } from '../../api-server/cluster-identity.ts';
 import { ownName } from '../../api-server/own-user.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
 import type { Context } from './context.ts';
 
@@ -91,7 +92,7 @@ async function otherInstallation({ config, client }: Context, signal: AbortSigna
   if (election !== null || webhookUrl === null || url === '') return null;
   if (port !== 0 && url === webhookUrl.href) return null;
   // A configuration left by a killed process may be replaced. A live process renews the guard Lease.
-  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`;
+  const path = pathOfLock({ kind: 'Lease', namespace, name: heartbeatLeaseName });
   const response = await read(path);
   const { holder, renewTime, durationSeconds } = recordOf(objectAt(response?.body, 'spec'));
   const endsMs = (instantOf(renewTime) ?? 0) + durationSeconds * 1000;

@@ -4,6 +4,7 @@ import { Backoff } from '../../api-server/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
+import { collectionOfLocks } from '../../api-server/lock-resources.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../../election/elector.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
@@ -61,10 +62,7 @@ export class Leadership {
     const { config, logger, sleep } = this.#context;
     const identity = `${config.replicaName}_${randomUUID()}`;
     const backoff = new Backoff({ baseMs: rejoinMs });
-    const place = {
-      collection: `/apis/coordination.k8s.io/v1/namespaces/${config.namespace}/leases`,
-      name: electionName,
-    };
+    const place = { collection: collectionOfLocks('Lease', config.namespace), name: electionName };
     const observed = new ObservedObject(place, {
       ...this.#context,
       what: `lease/${electionName}`,

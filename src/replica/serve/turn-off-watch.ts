@@ -17,30 +17,21 @@ interface Sources {
 /** LIMIT: the heartbeat keeps the stand-in asleep for at least seven seconds after the deletion. Two checks must fit into that. */
 const intervalMs = 1_500;
 
-export class TurnOffWatch {
+export class TurnOffWatch extends Loop {
   readonly #context: Context;
   readonly #sources: Sources;
-  readonly #loop: Loop;
   #wasDeleted = false;
 
   constructor(context: Context, sources: Sources) {
     const { logger, sleep } = context;
-    this.#context = context;
-    this.#sources = sources;
-    this.#loop = new Loop({
+    super({
       check: (signal) => this.#check(signal),
       onError: (error) => logger.warn({ reason: messageOf(error) }, 'webhook configuration not read'),
       retryMs: intervalMs,
       sleep,
     });
-  }
-
-  start(): void {
-    this.#loop.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#loop.stop();
+    this.#context = context;
+    this.#sources = sources;
   }
 
   async #check(signal: AbortSignal): Promise<number> {

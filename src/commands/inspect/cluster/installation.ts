@@ -1,6 +1,7 @@
 /** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { collectionOfLocks, pathOfLock } from '../../../api-server/lock-resources.ts';
 import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
@@ -36,7 +37,7 @@ export interface Installation {
 /** @throws KubeError if the API server does not answer */
 export async function readInstallation(client: KubeClient, namespace: string): Promise<Installation> {
   const core = `/api/v1/namespaces/${namespace}`;
-  const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+  const leases = collectionOfLocks('Lease', namespace);
   const [ownMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
     timeOf(client),
     readObject(client, configurationPath),
@@ -68,10 +69,7 @@ export function objectOf(read: ObjectReadResult): JsonObject | null {
 
 /** @throws KubeError */
 export function readHeartbeat(client: KubeClient, namespace: string): Promise<ObjectReadResult> {
-  return readObject(
-    client,
-    `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${heartbeatLeaseName}`,
-  );
+  return readObject(client, pathOfLock({ kind: 'Lease', namespace, name: heartbeatLeaseName }));
 }
 
 /** Every user may read `/version`, and its answer has a date. */

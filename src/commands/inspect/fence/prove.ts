@@ -2,6 +2,7 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
+import { pathOfLock } from '../../../api-server/lock-resources.ts';
 import { quote } from '../../../core/message.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { describeFence, workloadOf, type LockFence } from '../../../enforcement/fence/api.ts';
@@ -107,7 +108,7 @@ async function prepare(fence: LockFence, admin: KubeClient): Promise<Plan> {
   const { namespace, lock } = fence;
   const lease = await admin.request({
     method: 'GET',
-    path: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${lock}`,
+    path: pathOfLock({ kind: 'Lease', namespace, name: lock }),
   });
   const holder = textAt(lease.body, 'spec', 'holderIdentity');
   const served = await readServed(admin, [fence]);

@@ -1,5 +1,6 @@
 /** Derives a fence for a lock from its holder's pod, and from that pod's writes in an audit log. */
 import type { KubeClient } from '../../../api-server/client.ts';
+import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
 import { resolvePod } from '../../../core/holder-pod.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { usageError } from '../../../runtime/errors.ts';
@@ -80,7 +81,7 @@ interface Holder {
 }
 
 async function holderOf(client: KubeClient, namespace: string, name: string): Promise<Holder> {
-  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
+  const path = collectionOfLocks('Lease', namespace);
   const [leases, pods] = await Promise.all([
     client.request({ method: 'GET', path }),
     client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}/pods` }),
