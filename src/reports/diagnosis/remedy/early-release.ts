@@ -5,6 +5,7 @@ import { at } from '../../../core/locks/json.ts';
 import { providersCaveat } from '../../../policy/add-ons.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { shellWord } from '../../../text/print/shell.ts';
+import { unreadBounds } from './bounds.ts';
 import type { Durations } from './durations.ts';
 import { proposalFor, type Prospect } from './prospect.ts';
 import { paragraph, step, type RemedyStep } from './step.ts';
@@ -35,7 +36,7 @@ export function priceStep(subject: Subject, prospect: Prospect, pace: Pace): Rem
     deployed === null &&
     program === null &&
     'If the lock moves an address or a volume, leave the durations as they are.';
-  if (prospect.kind === 'never') return step([`${price}; ${prospect.why}.`, unseen]);
+  if (prospect.kind === 'never') return step([`${price}; ${prospect.why}.`, unseen, unreadBounds(subject)]);
   const isInForce = prospect.isApplied && live?.setup?.lacksRight === false && isWorthwhile(pace);
   return step([
     `${price}.`,
@@ -43,6 +44,7 @@ export function priceStep(subject: Subject, prospect: Prospect, pace: Pace): Rem
       `A policy with \`deadHolder\` covers this lock already. ${effectOf(subject, prospect, pace)}`,
     'A frozen leader or a lost node costs that time even with `Release` in a policy.',
     unseen,
+    unreadBounds(subject),
   ]);
 }
 

@@ -5,6 +5,7 @@ import type { Cause } from '../evidence.ts';
 import { isTimeout, tellingFailure } from '../failed-requests.ts';
 import { isPassing } from '../failure.ts';
 import { wasKilled } from '../pod-facts.ts';
+import { boundsStep } from './bounds.ts';
 import {
   describeDurations,
   durationsFor,
@@ -71,12 +72,14 @@ function planFor(fault: FaultLength, subject: Subject): Omit<Remedy, 'steps'> & 
   const summary = paragraph([warning, describeDurations(fault, durations)]);
   if (program !== null && Object.keys(program.settings).length === 0)
     return { durations, summary, steps: [fixedStep(program, subject)] };
+  const bounds = boundsStep(subject, durations.leaseMs);
   // The policy comes before the settings, so that the long lease is never without it.
   const steps = [
     priceStep(subject, prospect, durations),
     releaseStep(subject, prospect, durations),
     subject.deployed && outageProbeHint(subject.deployed, program, durations),
-    settingStep(subject, durations, warning === null),
+    bounds,
+    settingStep(subject, durations, warning === null && bounds === null),
     ...podSteps(subject, durations),
   ];
   return { durations, summary, steps };

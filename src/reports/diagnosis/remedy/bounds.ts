@@ -1,0 +1,50 @@
+/** Checks an advised lease against the policies of its lock. If they refuse it, nobody leads after the rollout. Pure. */
+import { describedLock } from '../../../core/lock.ts';
+import { seconds } from '../../../core/message.ts';
+import { withFloors } from '../../../core/settings.ts';
+import type { Effective } from '../../../policy/effective.ts';
+import type { Policy } from '../../../policy/policy.ts';
+import { describePolicy } from '../../../policy/policy-ref.ts';
+import { listed } from '../../../text/print/words.ts';
+import { step, type RemedyStep } from './step.ts';
+import type { Subject } from './subject.ts';
+
+/** Null if the policies allow the lease, or were not read. A bound that only audits counts too, because it may be enforced later. */
+export function boundsStep({ live, around }: Subject, leaseMs: number): RemedyStep | null {
+  const store = live?.setup?.policies;
+  const effective = store?.resolve(describedLock(around.loss.lock));
+  if (effective == null) return null;
+  const policies = effective.policies.flatMap((ref) => store?.get(ref)?.inForce ?? []);
+  const limits = limitsBelow(leaseMs, effective, policies);
+  // An expression may also depend on the requester and the moment, so only its author can tell.
+  const conditional = policies
+    .filter(({ spec }) => JSON.stringify(spec).includes('leaseDurationSeconds'))
+    .map(({ ref }) => describePolicy(ref));
+  if (limits.length + conditional.length === 0) return null;
+  return step([
+    limits.length > 0 && `Raise \`leaseDuration.max\` to ${seconds(leaseMs)} in ${listed(limits)}.`,
+    conditional.length > 0 &&
+      `Check that the expressions of ${listed(conditional)} allow a lease of ${seconds(leaseMs)}.`,
+    'If you cannot, leave the durations as they are: a policy that refuses the longer lease leaves the program without a leader.',
+  ]);
+}
+
+/** Empty if the lease is allowed. It includes the limits that would apply next, such as a floor's after the team has raised its own. */
+function limitsBelow(leaseMs: number, { settings }: Effective, policies: readonly Policy[]): string[] {
+  const isLower = (maxMs?: number | null): maxMs is number => maxMs != null && maxMs < leaseMs;
+  if (!withFloors(settings).some(({ leaseDurationMs }) => isLower(leaseDurationMs.max))) return [];
+  const isTeamFree =
+    policies.every(({ spec }) => spec.floor === undefined) &&
+    policies.some(({ ref, spec }) => ref.kind === 'LockPolicy' && spec.leaseDuration !== undefined);
+  return policies.flatMap(({ ref, layer }) => {
+    const maxMs = isTeamFree && ref.kind !== 'LockPolicy' ? null : layer.leaseDuration?.max;
+    return isLower(maxMs) ? `${describePolicy(ref)} (now ${seconds(maxMs)})` : [];
+  });
+}
+
+/** Null if the policies were read. */
+export function unreadBounds({ live }: Subject): string | null {
+  return live?.setup == null
+    ? 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.'
+    : null;
+}
