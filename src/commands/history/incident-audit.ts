@@ -20,6 +20,8 @@ const locksMax = 20_000;
 
 export class IncidentAudit {
   readonly locks: AuditedLocks;
+  /** The locks that were written between two writes of the log. */
+  readonly incomplete = new Set<string>();
   readonly #states = new Map<string, KnownState | null>();
   #lastMs = 0;
 
@@ -57,6 +59,7 @@ export class IncidentAudit {
     const isDeletion =
       write.shows === 'nothing' ? textAt(event, 'verb') === 'delete' : write.shows === 'deleted';
     const content = write.shows === 'nothing' ? null : contentOf(write, before, after);
+    if (content?.isNext === false && this.incomplete.size < locksMax) this.incomplete.add(key);
     this.locks.wrote(Object.assign(requestOf(event, lock, doneMs), { isDeletion, content }));
   }
 

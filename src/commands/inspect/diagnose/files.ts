@@ -95,13 +95,22 @@ async function readAudit(question: FileQuestion, evidence: Evidence, reading: Fi
     electionLines: events,
     otherLines: 0,
   });
-  if (counts.span != null) reading.seen.push(counts.span);
+  const incomplete = [...audit.incomplete].filter(isWanted);
+  if (counts.span != null)
+    reading.seen.push(...(incomplete.length === 0 ? [counts.span] : endsOf(counts.span)));
   const missing = locks.length === 0 ? 'a lock: check its policy' : 'such a lock: check the name, and -n';
   const caveats = [
     ...caveatsOfInput(counts),
     !locks.some(isWanted) && `the audit log has no request for ${missing}`,
+    incomplete.length > 0 &&
+      `the audit log lacks writes to ${counted(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
     reading.writers.length > 0 && withoutContent,
     isCut && 'the audit log has too many incidents, and the later ones are left out: give a shorter one',
   ];
   reading.caveats.push(...caveats.filter((each) => each !== false));
+}
+
+/** These show the time of a log, and count none of it as seen. */
+function endsOf({ fromMs, toMs }: Period): readonly Period[] {
+  return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

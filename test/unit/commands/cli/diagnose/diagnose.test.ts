@@ -351,6 +351,34 @@ describe('an audit log', () => {
     await expect(run({ auditLog: [fileOf(undated)] })).rejects.toThrow('7 events could not be read');
   });
 
+  it.each([
+    [[1, 2, 3], /Seen: all of the 2s/],
+    [[1, 3], /Seen: only single records[^]*lacks writes to 1 lock, such as lease\/team\/orders/],
+  ])('counts as seen only if no write is missing: versions %j', async (versions, words) => {
+    const objectAt = (version: number) => ({
+      kind: 'Lease',
+      metadata: { namespace: 'team', name: 'orders', resourceVersion: String(version) },
+      spec: { holderIdentity: 'a', leaseDurationSeconds: 15, renewTime: timeAt(version) },
+    });
+    const events = versions.map((version) =>
+      JSON.stringify({
+        kind: 'Event',
+        apiVersion: 'audit.k8s.io/v1',
+        auditID: String(version),
+        stage: 'ResponseComplete',
+        verb: 'update',
+        user: { username: 'a' },
+        objectRef: { resource: 'leases', apiGroup: 'coordination.k8s.io', namespace: 'team', name: 'orders' },
+        responseStatus: { code: 200 },
+        requestObject: objectAt(version - 1),
+        responseObject: objectAt(version),
+        requestReceivedTimestamp: timeAt(version),
+        stageTimestamp: timeAt(version),
+      }),
+    );
+    expect((await run({ auditLog: [fileOf(events.join('\n'))] })).text).toMatch(words);
+  });
+
   it('says if it lacks the lock that is asked about', async () => {
     const textFor = async (lock: string) => (await run({ lock, auditLog: [fileOf(lines.join('\n'))] })).text;
     expect(await textFor('lease/ordrs')).toContain('no request for such a lock');
