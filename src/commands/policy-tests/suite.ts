@@ -60,6 +60,11 @@ export function readSuite(path: string, text: string): ReadSuite {
   if ('faults' in yaml) return invalid(yaml.faults);
   const [document, second] = yaml.documents;
   if (document === undefined) return invalid([{ ...firstLine, message: 'the file is empty' }]);
+  if (textAt(document.value, 'kind').endsWith('LockPolicy')) {
+    const message =
+      'this is a policy and not a LockTest; give the test that names it, or check it with `lockwarden lint`';
+    return invalid([{ ...document.placeOf(['kind']), message }]);
+  }
   if (second !== undefined)
     return invalid([{ ...second.placeOf([]), message: 'a file holds one suite; move this to its own file' }]);
 

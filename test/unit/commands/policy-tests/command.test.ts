@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
 import { test, type TestOptions } from '../../../../src/commands/cli/policies/test.ts';
-import { root } from '../../../project/style/tree.ts';
+import { read, root } from '../../../project/style/tree.ts';
 import { clock, folder, header, policy, put, timeline } from './suites.ts';
 
 const good = `apiVersion: lockwarden.dev/v1alpha1
@@ -44,6 +44,19 @@ async function run(
 }
 
 describe('lockwarden test', () => {
+  it('passes the example of the README', async () => {
+    for (const [, name = '', text = ''] of read('README.md').matchAll(/```yaml\n# (\S+)\n([^`]*)```/g))
+      put(name, text);
+    const { code, stdout } = await run({});
+    expect([code, stdout.split('\n')[0]]).toEqual([0, '1 passed in 0 ms']);
+  });
+
+  it('says so if it gets a policy instead of its test', async () => {
+    const { code, stderr } = await run({ paths: ['-'] }, { stdin: 'kind: LockPolicy\nspec: {}\n' });
+    expect([code, stderr.match(/:\d+:\d+/g)?.length]).toEqual([2, 1]);
+    expect(stderr).toContain('this is a policy and not a LockTest');
+  });
+
   it('runs every suite below a folder, and succeeds if all pass', async () => {
     put('b/deep/orders.locktest.yml', good);
     put('a/suite.locktest.yaml', good);

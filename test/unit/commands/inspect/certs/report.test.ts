@@ -60,6 +60,18 @@ describe('the state of certificates', () => {
       { replicas: replicasOf({ a: {}, b: { servesLeaf: null, hesitates: 'no way' } }) },
     ],
     [
+      /`b` cannot keep the Secret with the certificates: exceeded quota/,
+      {
+        replicas: replicasOf({
+          a: {},
+          b: {
+            servesLeaf: null,
+            failures: [{ replica: 'b', task: 'Certificates', reason: 'exceeded quota' }],
+          },
+        }),
+      },
+    ],
+    [
       /`b` serves the leaf ffffffffffffffff and not/,
       { replicas: replicasOf({ a: {}, b: { servesLeaf: 'ff'.repeat(32) } }) },
     ],

@@ -40,6 +40,7 @@ export const configurationOf = (...bundles: readonly string[]): ObjectReadResult
   found(configuration(...bundles));
 
 interface Report {
+  readonly failures?: readonly object[];
   readonly servesLeaf?: string | null;
   readonly agoMs?: number;
   readonly hesitates?: string;
