@@ -212,8 +212,8 @@ spec:
                 type: object
               failurePolicy:
                 description: How the API server handles writes to these locks, except
-                  renewals, while lockwarden does not answer. Inherited if unset;
-                  the built-in default is Ignore.
+                  renewals, while lockwarden does not answer. Fail applies to their
+                  whole namespace. Inherited if unset; the built-in default is Ignore.
                 enum:
                 - Ignore
                 - Fail
@@ -362,7 +362,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   names:
-                    description: 'The lock names to match. Default: all.'
+                    description: 'The lock names to match; * stands for any characters.
+                      Default: all.'
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -550,7 +551,8 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut, Mistaken or HasWarnings.
+                        Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence
+                        has only Ready.
                       maxLength: 316
                       type: string
                   required:
@@ -809,8 +811,8 @@ spec:
                 type: object
               failurePolicy:
                 description: How the API server handles writes to these locks, except
-                  renewals, while lockwarden does not answer. Inherited if unset;
-                  the built-in default is Ignore.
+                  renewals, while lockwarden does not answer. Fail applies to their
+                  whole namespace. Inherited if unset; the built-in default is Ignore.
                 enum:
                 - Ignore
                 - Fail
@@ -868,7 +870,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   names:
-                    description: 'The lock names to match. Default: all.'
+                    description: 'The lock names to match; * stands for any characters.
+                      Default: all.'
                     items:
                       description: A name, in which `*` matches zero or more characters.
                       maxLength: 253
@@ -988,7 +991,8 @@ spec:
                       type: string
                     type:
                       description: Ready, Conflicted, Invalid, StandIn, EarlyRelease,
-                        Enforcing, LocksOut, Mistaken or HasWarnings.
+                        Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence
+                        has only Ready.
                       maxLength: 316
                       type: string
                   required:

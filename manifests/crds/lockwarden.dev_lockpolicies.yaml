@@ -191,7 +191,8 @@ spec:
                 failurePolicy:
                   description:
                     How the API server handles writes to these locks, except renewals, while lockwarden does not
-                    answer. Inherited if unset; the built-in default is Ignore.
+                    answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is
+                    Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -245,7 +246,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: 'The lock names to match. Default: all.'
+                      description: 'The lock names to match; * stands for any characters. Default: all.'
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -364,7 +365,9 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
+                        description:
+                          Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
+                          A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:

@@ -103,7 +103,7 @@ const kinds = z
 
 const match = {
   kinds,
-  names: namePatterns('The lock names to match. Default: all.'),
+  names: namePatterns('The lock names to match; * stands for any characters. Default: all.'),
   excludeNames: namePatterns('The lock names to exclude.'),
 };
 
@@ -256,7 +256,7 @@ const settings = {
     .enum(['Ignore', 'Fail'])
     .optional()
     .describe(
-      'How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Inherited if unset; the built-in default is Ignore.',
+      'How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.',
     ),
   message: z
     .string()
@@ -335,7 +335,7 @@ const status = z
             .string()
             .max(316)
             .describe(
-              'Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.',
+              'Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.',
             ),
           status: z.enum(['True', 'False', 'Unknown']).describe('The status of the condition.'),
           observedGeneration: count('The generation that this condition describes.'),

@@ -169,7 +169,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -306,7 +306,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: "The lock names to match. Default: all."
+                      description: "The lock names to match; * stands for any characters. Default: all."
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -479,7 +479,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
@@ -708,7 +708,7 @@ spec:
                       type: array
                   type: object
                 failurePolicy:
-                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Inherited if unset; the built-in default is Ignore.
+                  description: How the API server handles writes to these locks, except renewals, while lockwarden does not answer. Fail applies to their whole namespace. Inherited if unset; the built-in default is Ignore.
                   enum:
                     - Ignore
                     - Fail
@@ -760,7 +760,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     names:
-                      description: "The lock names to match. Default: all."
+                      description: "The lock names to match; * stands for any characters. Default: all."
                       items:
                         description: A name, in which `*` matches zero or more characters.
                         maxLength: 253
@@ -874,7 +874,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:
@@ -1097,7 +1097,7 @@ spec:
                           - Unknown
                         type: string
                       type:
-                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings.
+                        description: Ready, Conflicted, Invalid, StandIn, EarlyRelease, Enforcing, LocksOut, Mistaken or HasWarnings. A LockFence has only Ready.
                         maxLength: 316
                         type: string
                     required:

@@ -106,7 +106,8 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
     durationRemark(record, settings.toleranceMs),
     cadenceRemark(history.cadence, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
-    asked > 0 && `${asked} of the first ${renewals} renewals would be sent to lockwarden, as no plain ones`,
+    asked > 0 &&
+      `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,
     needsPolicy && `${camelHabit}: it would be denied without the policy below`,
     client?.name === 'Istio' &&
       settings.enforcement.PrematureTakeover === 'Deny' &&

@@ -1,5 +1,6 @@
 /** docs/metrics.md has each of lockwarden’s own metrics, with its type and labels, and no other. */
 import { describe, expect, it } from 'vitest';
+import { taskNames } from '../../../src/enforcement/judge/failures.ts';
 import { files, read } from '../style/tree.ts';
 import { exported } from './exported.ts';
 
@@ -27,6 +28,11 @@ describe('docs/metrics.md', () => {
       ([, each]) => each?.includes('lockwarden_') === true,
     ))
       expect(meaning.length, name).toBeGreaterThan(10);
+  });
+
+  it('lists every task that can fail', () => {
+    const [, listed] = /^\| `task` \|(.*)/mu.exec(read('docs/metrics.md')) ?? [];
+    expect(unquoted(listed)).toEqual(taskNames);
   });
 
   it('says what values each label of lockwarden’s own metrics has', () => {

@@ -47,7 +47,7 @@ export function addTest(program: CliCommand): void {
 
 const renderHelp = `
 Examples:
-  lockwarden render policies/ > switch.yaml        from files, without a cluster
+  lockwarden render my-policies/ > switch.yaml     from files, without a cluster
   lockwarden render --context dev | kubectl diff -f -
                                                    from the policies of a cluster: what the leader writes there
   kubectl get clusterlockpolicies,lockpolicies,namespaces -A -o yaml | lockwarden render -

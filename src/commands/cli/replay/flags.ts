@@ -7,13 +7,13 @@ import { allNamespaces } from '../shared/live-flags.ts';
 const replayHelp = `
 Examples:
   lockwarden replay audit.log                            with the built-in settings
-  lockwarden replay audit*.log audit*.log.gz -f policies/ -o wide
+  lockwarden replay audit*.log audit*.log.gz -f my-policies/ -o wide
   kubectl get lockpolicies,clusterlockpolicies,namespaces -A -o yaml > now.yaml; lockwarden replay audit.log -f now.yaml
   ssh control-plane cat audit.log | lockwarden replay - --fail-on Deny
   lockwarden replay audit.log --records | lockwarden review -o wide
 
 Files may be given in any order. The report counts unusable lines, and says which writes were skipped and why. No cluster is
-contacted. The exit code is 0, 3 if --fail-on has found something, 1 if a log cannot be read or has no usable writes,
+contacted. The exit code is 0, 3 if --fail-on has found something, 1 if a log cannot be read or gives --fail-on no write to judge,
 2 for wrong usage or invalid policies.`;
 
 export function addReplay(program: CliCommand): void {

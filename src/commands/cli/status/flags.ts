@@ -10,7 +10,7 @@ Examples:
 
 A cluster is protected while the theft of a lock is refused. This command stores nothing. The exit code is 0 if the API servers ask
 lockwarden, also if that only audits or warns. It is 1 if one does not, if their clocks differ, if lockwarden is suspended, if a lock has
-no leader because of lockwarden, or if --enforcing is not met. It is 2 for wrong usage.`;
+no leader because of lockwarden, if a failing task limits protection, or if --enforcing is not met. It is 2 for wrong usage.`;
 
 export function addStatus(program: CliCommand): void {
   program

@@ -6,7 +6,7 @@ Examples:
   lockwarden suspend --reason 'INC-42: failover hangs'
   lockwarden suspend --reason 'restore of etcd' --for 2h
 
-Within three seconds, lockwarden refuses and releases nothing, also if all replicas are down. Running replicas record what they would have
+Within three seconds, lockwarden stops all refusals and early releases, also if all replicas are down. Running replicas record what they would have
 refused. A second call replaces the reason and the end. The exit code is 0 if dry runs show that nothing refuses any more, 3 if lockwarden
 is suspended but something still refuses or could not be checked, 1 if it is not suspended, 2 for wrong usage.`;
 

@@ -11,7 +11,7 @@ import { counted } from '../../../text/print/words.ts';
 
 const caveatOfLogs =
   'other webhooks, stuck rollouts and idle candidates were not checked, because an audit log does not show them';
-const caveatOfPolicies = 'policies of a cluster were not asked for: the built-in defaults were judged by';
+const caveatOfPolicies = 'no policies were read from a cluster, so the built-in defaults apply';
 
 /** @throws LockwardenError for an audit log that cannot be used */
 export async function readLogs(
