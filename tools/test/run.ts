@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
+import { resolve } from 'node:path';
 import { parseCLI } from 'vitest/node';
 import { messageOf } from '../../src/runtime/errors.ts';
 import { findGo } from '../../src/commands/sandbox/go-program.ts';
@@ -34,6 +35,8 @@ const args = process.argv.slice(isAll ? 3 : 2);
 const namesFiles = parseCLI(['vitest', 'run', ...args]).filter.length > 0;
 const chosen = namesFiles ? [] : (isAll ? allTests : quickTests)();
 if (!isAll && !namesFiles) process.env['LOCKWARDEN_QUICK'] = '1';
+// Many tests start the command from its source, and this cache halves the time of each start.
+process.env['NODE_COMPILE_CACHE'] ??= resolve('node_modules/.cache/node');
 const problem = await problemWithGo();
 const skipped = problem === null ? [] : chosen.filter(needsGo);
 const running = chosen.filter((path) => !skipped.includes(path));

@@ -27,10 +27,12 @@ export function unitTests(): string[] {
   return allTests().filter((path) => !/^test\/(?:integration|packed)\//.test(path));
 }
 
-/** The unit tests and the main job. Of the simulation, the seeds are part of it, and the scripts are not. */
+/** The unit tests and the main job. Of the simulation, the seeds are part of it, and the scripts and the schedules of certificates are not. */
 export function quickTests(): string[] {
-  const isScript = (path: string): boolean => testCodeOf(path).includes('test/simulation/scenario.ts');
-  return [...unitTests().filter((path) => !isScript(path)), ...mainJob];
+  const isLong = (path: string): boolean =>
+    path === 'test/unit/certificates/simulation.test.ts' ||
+    testCodeOf(path).includes('test/simulation/scenario.ts');
+  return [...unitTests().filter((path) => !isLong(path)), ...mainJob];
 }
 
 /**
