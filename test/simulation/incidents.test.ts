@@ -6,6 +6,7 @@ import { cutOff, inject, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
 import { play } from './scenario.ts';
 import { steal } from './thief.ts';
+import { clientGoTiming } from './workload.ts';
 
 const faults: Readonly<Record<string, (cluster: Cluster, leader: Pod) => unknown>> = {
   Crashed: (_, leader) => leader.kill(),
@@ -111,3 +112,23 @@ test.for([20_000, 45_000])('a replica that was cut off with a leader for %i ms n
     { replicas: 2 },
   ),
 );
+
+test('a renewal with the stamp of a slow clock does not make a healthy leader look stalled', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const timing = { ...clientGoTiming, deadlineMs: 14_000, renewMs: 10_000 };
+      const ledger = (await scenario.addWorkload({ timing })).ledgerOf('Lease');
+      await scenario.wait(30_000);
+      await ledger.nextRenewal();
+      await scenario.wait(9_800);
+      cluster.protection.disturb(60_000);
+      cluster.invariants.clockJump = { at: scenario.now, ms: -20_000 };
+      cluster.machine.aheadMs -= 20_000;
+      await ledger.nextRenewal();
+      cluster.machine.aheadMs += 20_000;
+      await scenario.wait(40_000);
+      expect(scenario.logged(incidentMessage)).toEqual([]);
+    },
+    { replicas: 1 },
+  ));

@@ -250,8 +250,13 @@ export class IncidentRecorder extends Loop {
     // The lock may have changed during a pause of this pass.
     if (tenure === null || latest === null || tenure.gapsMs.length === 0) return 'none';
     if (trouble?.vacancy?.countsUntilMs != null) return 'none';
-    const loss = trouble?.vacancy == null ? vacancyOf(describeLock(lock), tenure, nowMs) : null;
-    const vacancy = loss && this.#open(tracked, tracked.renewed ?? latest, loss, []);
+    const renewed = tracked.renewed ?? latest;
+    // A stamp from an API server whose clock was behind makes a renewal look older than the watch has seen it.
+    const seenMs =
+      renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
+    const mayBeVacant = trouble?.vacancy == null && (tenure.release !== null || seenMs >= tenure.leaseMs);
+    const loss = mayBeVacant ? vacancyOf(describeLock(lock), tenure, nowMs) : null;
+    const vacancy = loss && this.#open(tracked, renewed, loss, []);
     if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
     if (vacancy?.loss.ending === 'released')
       vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + graceMs(tenure.leaseMs);
