@@ -11,6 +11,7 @@ import { Stage, type Writer } from './habits/stage.ts';
 import type { Replica } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
+import { clientGoTiming } from './workload.ts';
 
 /** A lock with a live lease, under replicas that have settled. */
 async function heldLock({ cluster }: Scenario, leaseMs = 120_000): Promise<{ stage: Stage; holder: Writer }> {
@@ -357,3 +358,35 @@ test.for([
     { replicas: 2 },
   ),
 );
+
+test('a replica that hangs cannot excuse a stranger’s release by allowing it later', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const timing = { ...clientGoTiming, leaseMs: 60_000 };
+      const workload = await scenario.addWorkload({ identity: 'shared name', timing });
+      await scenario.wait(20_000);
+      await workload.ledgerOf('Lease').nextRenewal();
+      for (const { candidate } of workload.pods) pause(cluster, candidate!.process, 40_000);
+      await whileSilent(scenario, 'hangs', async () => {
+        await steal(cluster, workload, 'releases it for the holder');
+      });
+      expect(await reported(scenario)).toEqual(['release']);
+    },
+    { replicas: 1 },
+  ));
+
+test('a replica that hung while lockwarden was turned off reports no takeover of that time', () =>
+  play(
+    async (scenario) => {
+      const { stage } = await heldLock(scenario);
+      await whileSilent(scenario, 'hangs', async () => {
+        inject(scenario.cluster, 'lockwarden is turned off', 3_000);
+        await scenario.wait(1_000);
+        bypass(stage, 'thief');
+      });
+      await scenario.wait(10_000);
+      expect(await reported(scenario)).toEqual([]);
+    },
+    { replicas: 2 },
+  ));

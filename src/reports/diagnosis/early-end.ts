@@ -78,7 +78,7 @@ function secondStepOf({ before, after }: StoredChange, { promise, by }: KnownEnd
 }
 
 /** lockwarden's own early releases are handovers. */
-function isByStranger(promised: LockState, after: LockState | null): boolean {
+export function isByStranger(promised: LockState, after: LockState | null): boolean {
   const isOwnRelease = after?.stamps.entries.some(
     ({ manager, ownsHolder }) => ownsHolder && strangerKindOf(manager) === 'lockwarden',
   );

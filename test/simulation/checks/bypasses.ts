@@ -40,7 +40,7 @@ export class Bypasses implements Check {
   /** When each was last reported. */
   readonly #reportedAt = new Map<string, number>();
   /** The replicas that have allowed the writes of thieves. If one falls silent, a report must say that it might have. */
-  readonly #judges = new Map<string, Replica | undefined>();
+  readonly #judges = new Map<string, (Replica | undefined)[]>();
   #startedAt = Infinity;
   #diedAt = -Infinity;
   #replicas: readonly Replica[] = [];
@@ -65,17 +65,20 @@ export class Bypasses implements Check {
     const key = keyOf(describeLock({ kind, namespace, name }), readingOf(object).holder);
     if (!isAnswered(write)) return void this.#unjudged.add(key);
     this.#cluster.trace.check(truthful, true, '');
-    if (write.actor.role === 'thief') this.#judges.set(key, this.#cluster.service.judgeOf(write.verdict));
+    if (write.actor.role === 'thief')
+      this.#judges.set(key, [...(this.#judges.get(key) ?? []), this.#cluster.service.judgeOf(write.verdict)]);
   }
 
   logged({ name }: Replica, { message, fields, at }: LogLine): void {
     if (message !== bypassMessage) return;
     const key = keyOf(fields['lock'], fields['newHolder']);
     this.#reportedAt.set(key, at);
-    const judge = this.#judges.get(key);
-    const namesJudge =
-      judge?.process.isInReachFor(reportsMs) === false &&
-      String(fields['unconfirmedBy']).includes(judge.name);
+    // All writes that leave a lock without a holder have the same key.
+    const namesJudge = (this.#judges.get(key) ?? []).some(
+      (judge) =>
+        judge?.process.isInReachFor(reportsMs) === false &&
+        String(fields['unconfirmedBy']).includes(judge.name),
+    );
     this.#cluster.trace.check(
       truthful,
       this.#unjudged.has(key) || namesJudge,

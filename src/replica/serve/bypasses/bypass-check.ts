@@ -12,7 +12,8 @@ import { describeLock, type LockRef, type LockState, type LockWrite } from '../.
 import { hasPodName } from '../../../core/pod-names.ts';
 import { recordOf } from '../../../core/stamps.ts';
 import type { Stored } from '../../../core/stored.ts';
-import { earlyEndOf, shownEnding } from '../../../reports/diagnosis/early-end.ts';
+import { earlyEndOf, isByStranger, shownEnding } from '../../../reports/diagnosis/early-end.ts';
+import { timeAt } from '../../../reports/diagnosis/pod-facts.ts';
 import { stampOf, type Arrival } from '../../../reports/diagnosis/watched-write.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
@@ -23,10 +24,12 @@ import type { ProtectionReport } from '../canary/protection-report.ts';
 import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
 import { Publisher } from '../publisher.ts';
+import type { WebhookWriter } from '../webhook-writer.ts';
 
 export interface BypassSources {
   readonly store: Pick<PolicyStore, 'effectiveFor'>;
   readonly protection: Pick<ProtectionReport, 'guard'>;
+  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly roster: Pick<Roster, 'living' | 'unheard'>;
   readonly report: (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
 }
@@ -105,6 +108,7 @@ export class BypassCheck extends Publisher {
     if (end === null || settings == null) return;
     const isRefused = settings.enforcement.PrematureTakeover === 'Deny' && end.leftMs > settings.toleranceMs;
     const writtenAt = arrival.at - (arrival.serverMs - end.atMs);
+    const earliestMs = Math.min(end.atMs, arrival.serverMs - arrival.waitedMs);
     const newHolder = recordOf(after)?.holder ?? null;
     this.#lists.stored({
       id: `${state.uid.slice(0, 8)}@${state.version}`,
@@ -113,7 +117,7 @@ export class BypassCheck extends Publisher {
       bypass: bypassSchema.parse({ lock: describeLock(lock), ...end, newHolder }),
       seenAt: arrival.at,
       isTheft: end.isForeign && isRefused,
-      judges: () => this.#judgesOf(lock, writtenAt, end.isForeign),
+      judges: () => (this.#wasOffAt(earliestMs) ? null : this.#judgesOf(lock, writtenAt, end.isForeign)),
     });
     this.wake();
   }
@@ -143,7 +147,8 @@ export class BypassCheck extends Publisher {
     const writtenMs = stamp ?? recordOf(after)?.renewTime?.at;
     // A deletion has no time, so its review may also have come just now.
     if (writtenMs == null) return expiry.verdict === 'expired';
-    return expiry.verdict !== 'live' && serverMs - writtenMs > callMs;
+    const isSuspect = expiry.verdict !== 'live' || (before !== null && isByStranger(before, after));
+    return isSuspect && serverMs - writtenMs > callMs;
   }
 
   #takeSnapshot(): void {
@@ -156,6 +161,12 @@ export class BypassCheck extends Publisher {
     const replicas = [...roster.living(), ...roster.unheard()].map(({ name }) => name);
     const snapshot = { at: clock.monotonicMs(), isReady: readiness.ready, covers, replicas };
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
+  }
+
+  /** The snapshots of a replica that stood still or was starting do not show that the webhook configuration was deleted and created again. */
+  #wasOffAt(atMs: number): boolean {
+    const createdMs = timeAt(this.#sources.webhookWriter.configuration, 'metadata', 'creationTimestamp') ?? 0;
+    return createdMs <= this.context.nowMs() && atMs < createdMs + settleMs;
   }
 
   /** The replicas that may have been asked about a write. Null if none had to be. Handovers pass unjudged while lockwarden starts or stops. */
