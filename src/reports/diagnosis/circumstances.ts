@@ -219,7 +219,8 @@ function ofKind<Kind extends Fact['kind']>(facts: readonly Fact[], kind: Kind): 
  */
 function killedInTimeMs({ atMs, everyMs }: Loss, leaseMs: number, end: Circumstances['end']): number {
   const isKilled = end !== null && end.isOnly && wasKilled(end);
-  return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs ? end.atMs : 0;
+  // The node dates the kill, and the API server the deletion that has caused it. So that may seem to be a second later.
+  return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs ? end.atMs + roundingMs : 0;
 }
 
 /** The period in which a failed request may have cost the lock. */

@@ -153,21 +153,24 @@ describe('the end of the leader’s process', () => {
     },
   );
 
-  it('gives PodDeleted if a leader of unknown rhythm was killed with its pod', () => {
-    const evidence = noEvidence();
-    const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
-    evidence.losses.push(
-      lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
-    );
-    evidence.facts.push(endedAt(109, 137), {
-      kind: 'deleted',
-      pod: 'team/a',
-      fromMs: ms(109),
-      toMs: ms(109),
-      reason: '',
-    });
-    expect(causesOf(evidence)).toEqual(['PodDeleted']);
-  });
+  it.each([109, 108])(
+    'gives PodDeleted if a leader of unknown rhythm was killed with its pod, at %i by its node',
+    (second) => {
+      const evidence = noEvidence();
+      const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
+      evidence.losses.push(
+        lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+      );
+      evidence.facts.push(endedAt(second, 137), {
+        kind: 'deleted',
+        pod: 'team/a',
+        fromMs: ms(109),
+        toMs: ms(109),
+        reason: '',
+      });
+      expect(causesOf(evidence)).toEqual(['PodDeleted']);
+    },
+  );
 
   it.each([
     ['Released', 116],
