@@ -88,7 +88,9 @@ export class Prober {
   get isProven(): boolean | null {
     const outcome = this.#view.latest?.outcome;
     if (this.servers?.uncalled.length || (typeof outcome === 'object' && isConclusive(outcome))) return false;
-    return outcome === 'proven' || null;
+    // The last probe of a replica that has stood still may be very old.
+    const isRecent = this.#context.clock.monotonicMs() - this.#view.provenAt < provenMs;
+    return (outcome === 'proven' && isRecent) || null;
   }
 
   /** Until the webhook is registered, it asks only for the time. */

@@ -122,6 +122,14 @@ const answers: Readonly<Record<string, readonly [number, object]>> = {
 };
 
 describe('an attempt', () => {
+  test('proves nothing any more after the replica has stood still', async () => {
+    reply(await expectNext('GET'), 200, leaseOf());
+    await expectProof();
+    expect(canary.isProven).toBe(true);
+    time.advance(12_000);
+    expect(canary.isProven).toBeNull();
+  });
+
   test('is a dry run of a takeover, and lockwarden’s warning is a proof', async () => {
     reply(await expectNext('GET'), 200, leaseOf({ ageS: 1_700 }));
     expect(await metric('canary_last_proof_age_seconds')).toBeUndefined();
