@@ -52,6 +52,7 @@ export class Pod {
   #state: JsonObject = { waiting: { reason: 'ContainerCreating' } };
   #lastState: JsonObject = {};
   #sidecar: JsonObject = { state: this.#state, lastState: {}, restartCount: 0 };
+  #deletionTimestamp: string | null = null;
   /** The kubelet's reports arrive in order. */
   #reportsAt = 0;
 
@@ -129,7 +130,8 @@ export class Pod {
   object(): JsonObject {
     const { name, uid, isTerminating } = this;
     const { namespace, name: account } = this.#workload.lock;
-    const deletion = isTerminating && { deletionTimestamp: secondTime(this.#cluster.api.nowMs()) };
+    if (isTerminating) this.#deletionTimestamp ??= secondTime(this.#cluster.api.nowMs());
+    const deletion = isTerminating && { deletionTimestamp: this.#deletionTimestamp };
     const container = { name: containerName, state: this.#state, lastState: this.#lastState };
     const sidecars = this.#workload.spec.hasSidecar === true ? [{ name: sidecarName }] : [];
     return {
