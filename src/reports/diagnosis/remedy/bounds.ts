@@ -9,9 +9,16 @@ import { listed } from '../../../text/print/words.ts';
 import { step, type RemedyStep } from './step.ts';
 import type { Subject } from './subject.ts';
 
-/** Null if the policies allow the lease, or were not read. A bound that only audits counts too, because it may be enforced later. */
+const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.';
+
+/** Null if the policies allow the lease, or the lock was not read. A bound that only audits counts too, because it may be enforced later. */
 export function boundsStep({ live, around }: Subject, leaseMs: number): RemedyStep | null {
-  const store = live?.setup?.policies;
+  if (live?.setup === null)
+    return step([
+      unreadLimit,
+      'To check that, run `diagnose` as a user who may list both kinds of policy and get the namespace.',
+    ]);
+  const store = live?.setup.policies;
   const effective = store?.resolve(describedLock(around.loss.lock));
   if (effective == null) return null;
   const policies = effective.policies.flatMap((ref) => store?.get(ref)?.inForce ?? []);
@@ -42,9 +49,7 @@ function limitsBelow(leaseMs: number, { settings }: Effective, policies: readonl
   });
 }
 
-/** Null if the policies were read. */
+/** Null if the lock was read from a cluster. */
 export function unreadBounds({ live }: Subject): string | null {
-  return live?.setup == null
-    ? 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.'
-    : null;
+  return live === null ? unreadLimit : null;
 }

@@ -113,6 +113,7 @@ it('takes the flags from the workload, and from the pod if that may not be read'
     { ...pod, metadata: { ...objectAt(pod, 'metadata'), ...owned }, spec: { containers } },
   ]);
   cluster.objects.set(path, { metadata: { name: 'shop' }, spec: { template: { spec: { containers } } } });
+  cluster.objects.set('/api/v1/namespaces/team', {});
   const setting = async () => (await report()).incidents[0]?.remedy?.steps[2];
   expect((await setting())?.command).toMatch(/patch deployment\/shop [^]*--lease-duration=135s/);
   cluster.forbidden.add(path);

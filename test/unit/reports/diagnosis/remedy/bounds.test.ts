@@ -48,3 +48,6 @@ it.each<Case>([{}, { ...read, live: { setup: null } }, { podOwner: 'Node' }])(
   'warns of a limit if the policies were not read: %j',
   (known) => expect(textOf(known)).toContain('If a lock policy limits `leaseDuration`'),
 );
+
+it('prints no patch for a user who may not read the policies', () =>
+  expect(commandsOf({ ...read, live: { setup: null } })).not.toContain('patch'));
