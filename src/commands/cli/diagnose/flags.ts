@@ -13,7 +13,10 @@ export function addDiagnose(program: CliCommand): void {
     .description('Say why leaders lost their locks, and what to change.')
     .argument('[lock]', 'only this lock: lease/NAME, KIND/NAMESPACE/NAME, or a name')
     .clusterFlags()
-    .option('-n, --namespace <name>', 'one namespace; by default the context’s, or all that files mention')
+    .option(
+      '-n, --namespace <name>',
+      'one namespace; by default the context’s, or all if only files are read',
+    )
     .option('-A, --all-namespaces', 'all namespaces', false)
     .option('--since <duration>', 'only newer incidents: 30m, 12h, 7d; by default 24h, or all in files')
     .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))

@@ -59,6 +59,7 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     mayBeSame(lockText(scope), lock) && (logs.length > 0 || isPartial(scope.name) || !isPartial(lock));
   const evidence = noEvidence();
   const files = await readFiles({ logs, audit, ownNamespace, nowMs: clock.wallMs(), isWanted }, evidence);
+  const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
   const isUsable =
     audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
   if (!isUsable && question.cluster === null)
@@ -89,16 +90,13 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     gap.cause === 'NoRecord' ? [] : without([gap], files.seen).map((part) => ({ ...gap, ...part })),
   );
   const asked = sinceMs === null ? extentOf(seen) : { fromMs: sinceMs, toMs: nowMs };
-  const elsewhere = cluster === null ? incidents.filter(({ lock }) => !isWanted(lock)) : [];
-  const leftOut = elsewhere
-    .slice(0, 1)
-    .map(
-      ({ lock }) =>
-        `the files have ${counted(elsewhere.length, 'incident')} of other locks than were asked about, such as ${lock}`,
-    );
+  const isShown = ({ lock }: { readonly lock: string }): boolean => cluster?.covers(lock) ?? isWanted(lock);
+  const leftOut = otherLocksIn(
+    inFiles,
+    incidents.filter((each) => !isShown(each)),
+  );
   const hasLock = cluster && hasLockIn(cluster, scope);
   const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
-  const isShown = ({ lock }: { readonly lock: string }): boolean => cluster?.covers(lock) ?? isWanted(lock);
   return {
     sinceMs,
     incidents: incidents.filter(isShown),
@@ -109,6 +107,17 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
     hasLock,
   };
+}
+
+/** A caveat about the `hidden` incidents that come from files. `inFiles` has the locks of those, or is null if only files were read. */
+function otherLocksIn(inFiles: readonly string[] | null, hidden: readonly Incident[]): readonly string[] {
+  const [first, ...more] = hidden.filter(
+    ({ lock }) => inFiles?.some((each) => mayBeSame(each, lock)) ?? true,
+  );
+  if (first === undefined) return [];
+  return [
+    `the files have ${counted(1 + more.length, 'incident')} of other locks than were asked about, such as ${first.lock}`,
+  ];
 }
 
 async function siteOf(

@@ -256,6 +256,13 @@ describe('a file', () => {
     expect((await run({ log: [fileOf(line)], lock: 'ordrs' })).text).toContain('1 incident of other locks');
   });
 
+  it('says so too if the cluster is read for another namespace', async () => {
+    const textFor = async (namespace: string) =>
+      (await run({ log: [fileOf(line)], kubeconfig, namespace })).text;
+    expect(await textFor('default')).toContain('1 incident of other locks');
+    expect(await textFor('team')).not.toContain('of other locks');
+  });
+
   it('may be one of several after the flag, with the lock behind them', () => {
     const log = [fileOf(line), fileOf(line), 'missing.log'];
     const options = { auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
