@@ -172,6 +172,7 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): r
 
 function nextSentence(explanation: Explanation): string {
   const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign } = explanation;
+  if (protection === 'Unknown' && explanation.failure != null) return 'To know more: lockwarden status';
   if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
   if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
   if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';

@@ -22,10 +22,28 @@ export function statusVerdict(status: ClusterStatus): StatusVerdict {
       ? (withServerGap(status) ?? withFailure(status) ?? withoutHeartbeat(status, whileRunning(status)))
       : (whileBlocked(status) ?? whileNotRunning(status));
   const [first] = status.lockedOut;
-  if (first === undefined) return withTwoInstallations(status, verdict);
+  if (first === undefined) return withTermination(status, withTwoInstallations(status, verdict));
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
   const next = `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: ${suspendCommand}`;
   return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
+}
+
+/**
+ * This is the one cause of failures that nobody can remove.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/namespace/lifecycle/admission.go
+ */
+function withTermination(
+  { failures, namespace, state }: ClusterStatus,
+  verdict: StatusVerdict,
+): StatusVerdict {
+  const words = `namespace ${namespace} because it is being terminated`;
+  if (!failures.some(({ reason }) => reason.includes(words))) return verdict;
+  const cause = `The namespace ${namespace} is being deleted.`;
+  return {
+    headline: `${state === 'Down' ? 'Not protected.' : verdict.headline} ${cause}`,
+    style: 'red',
+    next: 'Wait until the namespace is gone, and repeat the command that installed lockwarden.',
+  };
 }
 
 /** A second installation explains the other faults, so its remedy replaces theirs. */

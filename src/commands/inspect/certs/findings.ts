@@ -132,7 +132,8 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
   for (const replica of alive) {
     const failure = blockerOf(replica.failures ?? [], 'calls');
     const problem = replicaProblem(replica, facts);
-    const why = problem !== null && failure !== undefined ? describeFailure(failure) : problem;
+    const isHindered = problem !== null || facts.authority?.kind === 'missing';
+    const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
     if (why !== null) yield `the replica \`${replica.name}\` ${why}`;
   }
 }

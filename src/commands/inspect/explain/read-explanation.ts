@@ -2,7 +2,7 @@
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import type { ProcessState } from '../../../core/process.ts';
 import type { Settings } from '../../../core/settings.ts';
-import { describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
+import { blockerOf, describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
 import { isHeartbeat } from '../../../reports/diagnosis/elections.ts';
 import { holderOf } from '../../history/holder.ts';
 import type { HolderPod } from '../../history/pods.ts';
@@ -121,7 +121,7 @@ async function processForReplicas({ client }: ClusterScope, found: FoundLock): P
 }
 
 function claimsOf(
-  { guard, standIn, doubt }: GuardReading,
+  { guard, standIn, doubt, obstacle }: GuardReading,
   target: Target,
   settings: Settings | null,
   hasFacts: boolean,
@@ -130,7 +130,8 @@ function claimsOf(
   const { by, gap } = protectionWhileDown(guard, target, settings);
   // `Unknown` is reported only if the answer depends on something that could not be read.
   const isDownKnown = standIn !== 'Unknown' || target.lock.kind !== 'Lease' || gap?.cause !== 'NoStandIn';
-  const failure = guard.failures?.find(limitsProtection);
+  const failures = guard.failures ?? [];
+  const failure = obstacle?.isUnprovable ? blockerOf(failures, 'proof') : failures.find(limitsProtection);
   const isKnown = doubt === null && (hasFacts || protection.gaps[0]?.cause !== 'HolderUnknown');
   return {
     ...(isKnown ? { protection } : failure && { failure: `a replica ${describeFailure(failure)}` }),

@@ -70,7 +70,8 @@ export class LockListing {
   /** Sentences about what could not be read, beyond those of the view. */
   get caveats(): readonly string[] {
     const caveat = this.installation === 'Unknown' ? (this.#failure ?? this.#reading?.doubt) : null;
-    return caveat == null ? [] : [caveat];
+    const hint = this.#reading?.obstacle?.isUnprovable ? '; `lockwarden status` says why' : '';
+    return caveat == null ? [] : [caveat + hint];
   }
 
   /** The findings that only a watch can make. Replicas report the near misses that they see. */

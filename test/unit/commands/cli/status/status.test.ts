@@ -72,8 +72,8 @@ async function data(): Promise<ClusterStatus> {
 
 describe('a task that fails at a replica', () => {
   const roster = `${own}/configmaps/lockwarden-replicas`;
-  function report(task: string, agoMs = 0): void {
-    const failures = [{ replica: 'b', task, reason: 'exceeded quota\u001b[2J' }];
+  function report(task: string, agoMs = 0, reason = 'exceeded quota\u001b[2J'): void {
+    const failures = [{ replica: 'b', task, reason }];
     objects.set(roster, {
       data: { a: JSON.stringify({ saidAtMs: t0 }), b: JSON.stringify({ saidAtMs: t0 - agoMs, failures }) },
     });
@@ -93,14 +93,31 @@ describe('a task that fails at a replica', () => {
     expect((await data()).protected).toBe(code === 0);
   });
 
-  it.each(['PodLookups', 'PolicyWatch'])('is named by explain too: %s', async (task) => {
+  it.each(['PodLookups', 'PolicyWatch', 'Heartbeat'])('is named by explain too: %s', async (task) => {
+    if (task === 'Heartbeat') objects.set(heartbeat, proof(60));
     report(task);
     objects.set('/api/v1/namespaces/team', {});
     const options = { lock: 'lease/orders', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
     const { text } = await resultOf((io) => explain({ ...options, output: 'table' }, io));
     expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
     expect(text).not.toContain('every theft is refused');
+    expect(text).not.toContain('ask as a user');
   });
+
+  it.each([1, 60])(
+    'calls for a new installation if its namespace is being deleted (proof %i s old)',
+    async (age) => {
+      objects.set(heartbeat, proof(age));
+      report(
+        'FactWrites',
+        0,
+        'unable to create new content in namespace lockwarden-system because it is being terminated',
+      );
+      const text = (await run()).text.replaceAll(/\s+/g, ' ');
+      expect(text).toMatch(/lockwarden-system is being deleted.*repeat the command that installed/);
+      expect(text).not.toMatch(/recovers by itself|does not answer/);
+    },
+  );
 
   it.each([false, true])(
     'follows from a ClusterRoleBinding for another namespace, unless pods may be read: %s',

@@ -72,6 +72,15 @@ describe('the state of certificates', () => {
       },
     ],
     [
+      /`a` cannot keep the Secret with the certificates: no room/,
+      {
+        secret: missing,
+        replicas: replicasOf({
+          a: { failures: [{ replica: 'a', task: 'Certificates', reason: 'no room' }] },
+        }),
+      },
+    ],
+    [
       /`b` serves the leaf ffffffffffffffff and not/,
       { replicas: replicasOf({ a: {}, b: { servesLeaf: 'ff'.repeat(32) } }) },
     ],
