@@ -2,12 +2,13 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer, connect, type AddressInfo } from 'node:net';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
+import { freePorts } from '../../src/commands/sandbox/free-port.ts';
 import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
 import { issueServingCertificate } from '../../test/support/serving-certificate.ts';
 import type { Vitals } from '../peers/vitals.ts';
@@ -123,7 +124,7 @@ export async function startPeer(
   });
   await writeFile(join(folder, 'tls.crt'), certificate.certPem);
   await writeFile(join(folder, 'tls.key'), certificate.keyPem, { mode: 0o600 });
-  const port = await freePort(address);
+  const [port = 0] = await freePorts(1, address);
   const {
     program,
     args,
@@ -145,14 +146,6 @@ export async function startPeer(
       await rm(folder, { recursive: true });
     },
   };
-}
-
-async function freePort(address: string): Promise<number> {
-  const server = createServer();
-  await once(server.listen(0, address), 'listening');
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  return port;
 }
 
 async function untilListening(address: string, port: number): Promise<void> {
