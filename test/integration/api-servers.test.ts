@@ -30,9 +30,13 @@ let team: FencedTeam;
 let holder: Pod;
 let thief: Pod;
 let locks = 0;
+/** Resolves once bypasses are reported. Replicas first give API servers ten seconds, and up to two for rounding, to begin calling. */
+let settled: Promise<void>;
 
 beforeAll(async () => {
   await servers.start();
+  await servers.replicas.untilReady();
+  settled = sleep(13_000);
   const { controlPlane, client } = servers.cluster;
   team = await createFencedTeam(controlPlane.kubeconfig, client, 'servers');
   const configs = [await servers.via('A'), await servers.via('B')].map((file) => loadKubeconfig({ file }));
@@ -180,6 +184,7 @@ describe('if B', () => {
       new Namespace(servers.cluster.client, ownNamespace).get('leases', 'lockwarden-guard');
     const releasedAt = textAt(await heartbeat(), 'spec', 'renewTime');
 
+    await settled;
     const stolen = await steal('A', 'B');
     expect(Object.keys(stolen)).toEqual(['release through B', 'deletion through B']);
     await vi.waitFor(async () => {

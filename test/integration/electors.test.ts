@@ -14,7 +14,7 @@ import { candidate, identityForms } from '../support/identity-forms.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
 import { clientFor, mergePatch } from './support/requests.ts';
-import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { startServe, sumOf, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 /** The default of `Elector`. */
 const leaseDurationMs = 3_000;
@@ -47,7 +47,7 @@ afterAll(async () => {
 async function untilGuarded(): Promise<void> {
   await lockwarden.untilReady();
   const client = clientFor(controlPlane.kubeconfig);
-  await untilCalled(client);
+  await untilInCharge(client);
   client.close();
 }
 
@@ -296,9 +296,11 @@ test('renewals log nothing, and do not even reach lockwarden', async () => {
   const { leader } = await elect('renewals', 2, { retryPeriodMs: 100 });
   await untilWritten('renewals', 1);
   // Excludes the canary's attempts, which come every three seconds.
-  const calls = async (): Promise<number> =>
-    ((await lockwarden.metric('lockwarden_admission_duration_seconds_count')) ?? 0) -
-    ((await lockwarden.metric('lockwarden_canary_reviews_total', { outcome: 'Deny' })) ?? 0);
+  const calls = async (): Promise<number> => {
+    const { text } = await lockwarden.get('/metrics');
+    const all = sumOf(text, 'lockwarden_admission_duration_seconds_count', {}) ?? 0;
+    return all - (sumOf(text, 'lockwarden_canary_reviews_total', { outcome: 'Deny' }) ?? 0);
+  };
   const callsBefore = await calls();
   const linesBefore = lockwarden.lines.length;
   await untilWritten('renewals', 20);

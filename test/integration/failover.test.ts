@@ -24,7 +24,7 @@ import { objectsIn } from '../../tools/render.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { bindClusterRole, createPolicy, mergePatch } from './support/requests.ts';
-import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { onAnyPort, startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 const account = { namespace: 'lockwarden-system', name: 'lockwarden' };
 const username = `system:serviceaccount:${account.namespace}:${account.name}`;
@@ -59,7 +59,7 @@ beforeAll(async () => {
     kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
     args: [...onAnyPort, '--leader-elect'],
   });
-  await untilCalled(client);
+  await untilInCharge(client);
 }, setupMs);
 
 afterAll(async () => {

@@ -31,6 +31,7 @@ import {
   runLockwarden,
   startServe,
   untilCalled,
+  untilInCharge,
   type LogLine,
   type ServeProcess,
 } from './support/serve-process.ts';
@@ -410,7 +411,7 @@ describe('this machine’s clock', () => {
       const options = { kubeconfig: controlPlane.kubeconfig, webhookUrl: 'https://127.0.0.1' };
       const { server, lines } = createRecordedServer(options, { clock, level: 'info' });
       await server.start();
-      await untilCalled(client);
+      await untilInCharge(client);
       try {
         expect(await alice.create(lock, leaseDurationSeconds)).toBeNull();
         expect(await bob.take(lock)).toMatchObject({ status: 403 });

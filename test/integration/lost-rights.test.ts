@@ -93,6 +93,13 @@ function untilClaims(state: 'Enforcing' | 'Partial'): Promise<readonly string[]>
     const conditions = listAt(await getObject(client, policy), 'status', 'conditions');
     const condition = conditions.find((each) => textAt(each, 'type') === 'Enforcing');
     expect(textAt(condition, 'reason')).toBe(state);
+    // Each replica notices a lost right by itself, and a command may ask either.
+    for (const { process } of replicas.replicas) {
+      const tasks = ['PodLookups', 'FactWrites'].map((task) =>
+        process.metric('lockwarden_failing', { task }),
+      );
+      expect((await Promise.all(tasks)).includes(1)).toBe(state === 'Partial');
+    }
     const leader = await replicas.leader();
     const counted = await leader?.process.metric('lockwarden_locks_by_protection', { state: 'Enforcing' });
     expect(Math.sign(counted ?? NaN)).toBe(Number(state === 'Enforcing'));

@@ -15,7 +15,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { bindClusterRole, clientFor, createPolicy, mergePatch } from './support/requests.ts';
-import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { onAnyPort, startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 const account = { namespace: 'lockwarden-system', name: 'lockwarden' };
 const manifests = [
@@ -95,7 +95,7 @@ async function writer(pod: string, host = pod): Promise<Writer> {
 async function install(locks: readonly string[]): Promise<void> {
   const kubeconfig = await kubeconfigOfServiceAccount(controlPlane, client);
   lockwarden = startServe({ kubeconfig, args: [...onAnyPort, '--leader-elect'] });
-  await untilCalled(client);
+  await untilInCharge(client);
   const facts = {
     path: `/api/v1/namespaces/${account.namespace}/configmaps`,
     query: { labelSelector: factsSelector },

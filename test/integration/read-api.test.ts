@@ -22,7 +22,7 @@ import {
   onAnyPort,
   runLockwarden,
   startServe,
-  untilCalled,
+  untilInCharge,
   type ServeProcess,
 } from './support/serve-process.ts';
 
@@ -57,7 +57,7 @@ beforeAll(async () => {
     kubeconfig: await kubeconfigOfServiceAccount(controlPlane, client),
     args: [...onAnyPort, '--read-port=0', '--leader-elect'],
   });
-  await untilCalled(client);
+  await untilInCharge(client);
   readPort = Number((await lockwarden.untilLine('read API listening'))['readPort']);
   ca = await publishedBundle(client);
 }, buildTimeoutMs);

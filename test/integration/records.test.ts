@@ -26,7 +26,7 @@ import {
   onAnyPort,
   runLockwarden,
   startServe,
-  untilCalled,
+  untilInCharge,
   type LogLine,
   type ServeProcess,
 } from './support/serve-process.ts';
@@ -56,7 +56,7 @@ beforeAll(async () => {
     args: [...onAnyPort, '--read-port=0'],
     env: { NODE_OPTIONS: inspectable(inspectPort).join(' ') },
   });
-  await untilCalled(client);
+  await untilInCharge(client);
 });
 
 afterEach(() => electors.killAll());

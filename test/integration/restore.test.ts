@@ -16,7 +16,7 @@ import { createCandidate, type Candidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startElector } from './support/pod-elector.ts';
 import { Replica } from './support/in-process-replicas.ts';
-import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 const restored = 'etcd was restored from a backup';
 /** LIMIT: more writes than all clients make while the API server starts and watches reconnect. */
@@ -40,7 +40,7 @@ beforeAll(async () => {
   a = await createCandidate(namespace, 'candidate', 'a-0');
   b = await createCandidate(namespace, 'candidate', 'b-0');
   await lockwarden.untilReady();
-  await untilCalled(client);
+  await untilInCharge(client);
   // Long enough to lead through the outage.
   const times = { leaseDurationMs: 90_000, renewDeadlineMs: 80_000, retryPeriodMs: 500 };
   leader = await startElector(namespace, 'elected', 'leader-0', times);

@@ -11,7 +11,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { createCandidate } from './support/candidate.ts';
 import { startCluster } from './support/cluster.ts';
 import { createOwnNamespace } from './support/requests.ts';
-import { runLockwarden, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { runLockwarden, startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 let controlPlane: ControlPlane;
 let client: KubeClient;
@@ -26,7 +26,7 @@ beforeAll(async () => {
   await createOwnNamespace(client);
   await namespace.serviceAccount('candidate');
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
-  await untilCalled(client);
+  await untilInCharge(client);
 });
 
 afterAll(async () => {

@@ -25,7 +25,7 @@ import {
   onAnyPort,
   runLockwarden,
   startServe,
-  untilCalled,
+  untilInCharge,
   type ServeOptions,
   type ServeProcess,
 } from './support/serve-process.ts';
@@ -185,7 +185,7 @@ describe('serving', () => {
   });
 
   test('a refused takeover gives one log line with the documented keys, and one sentence to the client', async () => {
-    await untilCalled(client);
+    await untilInCharge(client);
     expect(await alice.create('taken', 15)).toBeNull();
     const lock = await alice.locks.get('leases', 'taken');
     const refusal = await bob.take('taken');
@@ -362,6 +362,7 @@ describe('environment variables', () => {
     expect(objectAt(leases, 'clientConfig')['url']).toBe(`https://127.0.0.1:${port}/validate`);
     expect(JSON.stringify(leases['namespaceSelector'])).toContain('"guards"');
     expect(skipsRenewals(leases)).toBe(false);
+    for (const message of ['switch written', 'switch asleep']) await lockwarden.untilLine(message);
     await expectShutdown(lockwarden, 'SIGINT');
   });
 

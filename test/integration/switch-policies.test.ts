@@ -9,7 +9,7 @@ import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts'
 import { specDrift } from '../../src/enforcement/cel/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { collectionOf, describeObject, isPolicy, pathOf } from '../../src/enforcement/cel/admission-paths.ts';
-import { heartbeatLeaseName, inertObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { inertObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -17,7 +17,13 @@ import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { configurationPath, findObject, mergePatch, nameOf } from './support/requests.ts';
-import { onAnyPort, startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import {
+  onAnyPort,
+  startServe,
+  untilCalled,
+  untilInCharge,
+  type ServeProcess,
+} from './support/serve-process.ts';
 import { testIo } from '../unit/commands/cli/support/io.ts';
 
 const objects = inertObjects;
@@ -299,14 +305,12 @@ describe('several replicas, with the manifests and their rights', () => {
 
 describe('a standalone process', () => {
   let process: ServeProcess | null = null;
-  let own: Namespace;
   let team: Namespace;
 
   beforeAll(async () => {
     await endControlPlane();
     await beginControlPlane();
     await createOwnNamespace(client);
-    own = new Namespace(client, ownNamespace);
     team = await Namespace.create(client, 'team');
   }, timeout);
 
@@ -339,10 +343,7 @@ describe('a standalone process', () => {
     async () => {
       await serve().untilReady();
       await untilAll('active');
-      // The test and lockwarden are the same user.
-      const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime() };
-      await failureOf(own.post('leases', heartbeatLeaseName, { spec }));
-      await untilCalled(client);
+      await untilInCharge(client);
       expect((await theft('guarded'))?.message).toContain('admission webhook');
       await process?.kill();
       // The guard Lease is still fresh, so the switch is asleep, and the webhook does not answer.
@@ -354,6 +355,7 @@ describe('a standalone process', () => {
       expect(refused?.message).toContain('lockwarden is down: lease/team/stood-in-for');
       await client.request({ method: 'DELETE', path: configurationPath });
       await serve().untilReady();
+      await untilInCharge(client);
       await untilAll('active');
       await end();
       // A binding of an inert policy refuses nothing.

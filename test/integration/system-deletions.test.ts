@@ -17,7 +17,7 @@ import {
 } from '../unit/api-server/support/cluster.ts';
 import { installCrds } from './support/crds.ts';
 import { configurationPath, createPolicy } from './support/requests.ts';
-import { startServe, untilCalled, type ServeProcess } from './support/serve-process.ts';
+import { startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
 /** LIMIT: a policy change has to reach lockwarden, and its configuration the API server, which is slow on a busy machine. */
 const patience = { timeout: 30_000, interval: 100 };
@@ -71,7 +71,7 @@ beforeAll(async () => {
   await installCrds(admin);
   await Namespace.create(admin, 'lockwarden-system');
   lockwarden = startServe({ kubeconfig: controlPlane.kubeconfig });
-  await untilCalled(admin);
+  await untilInCharge(admin);
 });
 
 afterAll(async () => {

@@ -20,7 +20,7 @@ import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ElectorGroup } from './support/pod-elector.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { clientFor } from './support/requests.ts';
-import { untilCalled } from './support/serve-process.ts';
+import { untilInCharge } from './support/serve-process.ts';
 
 /** LIMIT: what takes seconds on an idle machine takes minutes on one that runs other tests too. */
 const timeout = 400_000;
@@ -104,7 +104,7 @@ beforeAll(async () => {
   await replicas.untilReady();
   router = await routeEachCall(replicas, client);
   for (const { process } of replicas.replicas) await process.untilLine('canary proven');
-  await untilCalled(client);
+  await untilInCharge(client);
   team = await createTestNamespace(controlPlane.kubeconfig, 'two-replicas');
   electors = new ElectorGroup(team);
   await team.serviceAccount('candidate');

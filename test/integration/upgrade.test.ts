@@ -201,6 +201,7 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
       { ...patience, interval: 1_000 },
     );
     await Promise.all([load.stop(), locks.stop()]);
+    expect(load.failures).toEqual([]);
     const metrics = await readMetrics();
     const failed = { name: failing, error_type: 'calling_webhook_error' };
     expect(sumOf(metrics, 'apiserver_admission_webhook_rejection_count', failed)).toBeNull();

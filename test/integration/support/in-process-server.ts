@@ -11,6 +11,7 @@ import type { RejectionRecord } from '../../../src/reports/records/record-schema
 import { failureOf, leaderAnnotation } from '../../unit/api-server/support/cluster.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 import { clientFor, createOwnNamespace, ownNamespace } from './requests.ts';
+import { untilInCharge } from './serve-process.ts';
 
 export interface LogLine {
   readonly level: number;
@@ -40,7 +41,7 @@ export async function startInProcessServer(
   const { server, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
   try {
     await server.start();
-    await untilCalled(kubeconfig, server);
+    await untilCalled(kubeconfig, server, options);
   } catch (error) {
     await server.stop();
     throw error;
@@ -89,12 +90,17 @@ async function ensureOwnNamespace(kubeconfig: string): Promise<void> {
   }
 }
 
-async function untilCalled(kubeconfig: string, server: Server): Promise<void> {
+async function untilCalled(
+  kubeconfig: string,
+  server: Server,
+  { standIn }: Partial<ServeOptions>,
+): Promise<void> {
   const client = clientFor(kubeconfig);
   const deadline = AbortSignal.timeout(patienceMs);
   const name = 'asks-whether-it-is-guarded';
   const annotations = { [leaderAnnotation]: JSON.stringify(staleRecord) };
   try {
+    if (standIn !== false) await untilInCharge(client);
     for (;;) {
       const called = await Promise.all([
         reachesWebhook(client, '/apis/coordination.k8s.io/v1/namespaces/default/leases', {

@@ -73,7 +73,11 @@ export class ReplicaSet {
 
   /** Resolves once every replica gets connections. */
   async untilReady(): Promise<void> {
-    await Promise.all(this.replicas.map(({ process }) => process.untilReady()));
+    for (const { name, process } of this.replicas) {
+      // The balancer probes on its own schedule.
+      do await process.untilReady().then(() => sleep(10));
+      while (!this.balancer.isReady(name));
+    }
   }
 
   /** The replica that the election's Lease names, or null. */

@@ -7,8 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
+import { pathOfLock } from '../../../src/api-server/lock-resources.ts';
+import { objectAt } from '../../../src/core/locks/json.ts';
+import { recordOf } from '../../../src/election/record.ts';
+import { isBeating } from '../../../src/enforcement/stand-in/guard.ts';
+import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import { rejectionMessage } from '../../../src/reports/records/record.ts';
 import { endWithParent } from '../../../src/commands/sandbox/parent-watch.ts';
+import { findObject, ownNamespace } from './requests.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 
 /** The command that users of a checkout run. */
@@ -156,10 +162,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
   const get: ServeProcess['get'] = async (path) => {
     const { healthPort } = await untilLine('health port listening');
     try {
-      // A pooled connection could be closed as idle while the request is on its way.
-      const request = httpGet({ host: '127.0.0.1', port: Number(healthPort), path, agent: false });
-      const [response] = (await once(request, 'response')) as [IncomingMessage];
-      return { status: response.statusCode ?? 0, text: await textOf(response) };
+      return await getPage('127.0.0.1', Number(healthPort), path);
     } catch (cause) {
       const end = output.split('\n').slice(-5).join('\n');
       throw new Error(`${path}: ${String(cause)}; the output ends with:\n${end}`, { cause });
@@ -211,6 +214,25 @@ export async function untilCalled(client: KubeClient): Promise<void> {
     if (deadline.aborted) throw new Error('lockwarden is not called');
     await sleep(pollMs);
   }
+}
+
+/** Waits for the first heartbeat too. Until then, the stand-in may refuse a theft before the webhook sees it. */
+export async function untilInCharge(client: KubeClient): Promise<void> {
+  await untilCalled(client);
+  const deadline = AbortSignal.timeout(patienceMs);
+  const path = pathOfLock({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName });
+  while (!isBeating(recordOf(objectAt(await findObject(client, path), 'spec')), Date.now())) {
+    if (deadline.aborted) throw new Error('the stand-in does not sleep');
+    await sleep(pollMs);
+  }
+}
+
+/** Uses a new connection, because a pooled one could be closed as idle while the request is on its way. */
+export async function getPage(host: string, port: number, path: string): ReturnType<ServeProcess['get']> {
+  const [response] = (await once(httpGet({ host, port, path, agent: false }), 'response')) as [
+    IncomingMessage,
+  ];
+  return { status: response.statusCode ?? 0, text: await textOf(response) };
 }
 
 function spawnLockwarden(
