@@ -17,6 +17,7 @@ import { crdsPath, policyCrds } from './support/crds.ts';
 import { createRecordedServer, type LogLine } from './support/in-process-server.ts';
 import { loopbackCertificate } from './support/https.ts';
 import { configurationPath, createPolicy, getObject, ownNamespace } from './support/requests.ts';
+import { getPage } from './support/serve-process.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { logDuration } from './support/timing.ts';
 
@@ -85,8 +86,7 @@ async function start({
   });
   running.push(server);
   await server.start();
-  const get = async (path: string): Promise<string> =>
-    (await fetch(`http://${bindAddress}:${healthPort}${path}`)).text();
+  const get = async (path: string): Promise<string> => (await getPage(bindAddress, healthPort, path)).text;
   return {
     server,
     lines,
@@ -310,6 +310,9 @@ describe('the canary detects within ten seconds', () => {
 
     // A writer that keeps overwriting the configuration wins for a while, and the canary reports it.
     const authority = await foreignAuthority();
+    // A probe may have met the first bundle, and the same cause is logged again only after a proof.
+    const proofs = await metric(provenAttempts);
+    await until(async () => (await metric(provenAttempts)) > proofs);
     const from = lines.length;
     const begunAt = performance.now();
     const stopInterfering = keepRepeating(() => writeBundle(authority));
@@ -394,12 +397,18 @@ describe('the canary detects within ten seconds', () => {
         expect(await metric('lockwarden_canary_proven')).toBe(0);
         expect(server.readiness.ready).toBe(true);
         proxy.pass();
-        proxy.hangUp();
         logDuration('open path found', await until(() => linesOf('canary proven', from).length > 0));
         expect(await metric('lockwarden_canary_proven')).toBe(1);
         await proxy.close();
-        logDuration('closed port found', await until(() => linesOf('canary not proven', from).length > 1));
-        expect(linesOf('canary not proven', from)[1]).toMatchObject({ cause: 'refused' });
+        const causes = () =>
+          linesOf('canary not proven', from)
+            .map(({ cause }) => cause)
+            .join(' ');
+        const closedMs = await until(() => causes().includes('refused'));
+        logDuration('closed port found', closedMs);
+        expect(closedMs).toBeLessThan(foundWithinMs);
+        // Closing the port cuts off a call that is under way.
+        expect(causes()).toMatch(/^timeout (?:callFailed )?refused$/);
       } finally {
         await proxy.close();
       }

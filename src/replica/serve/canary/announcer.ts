@@ -70,12 +70,18 @@ export class Announcer {
     // `notPossible` does not depend on API servers loading the registration.
     const isEarly =
       this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
-    if (isEarly || this.#logged?.cause === cause || at - (this.#logged?.at ?? -Infinity) < otherCauseMs)
-      return;
+    if (isEarly || !this.#isNews(cause, at)) return;
     this.#logged = { cause, at };
     // Only a warning if no probe was possible, because the webhook may still work.
     const level = isConclusive({ cause, detail }) ? 'error' : 'warn';
     logger[level]({ cause, remedy: remedies[cause], detail }, 'canary not proven');
+  }
+
+  #isNews(cause: CanaryFailure['cause'], at: number): boolean {
+    const last = this.#logged;
+    if (last === null) return true;
+    // A fault often begins by cutting off a call, and only the next call shows what is wrong.
+    return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
   }
 
   #logServers(view: View): void {

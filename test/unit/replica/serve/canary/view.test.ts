@@ -110,6 +110,10 @@ describe('a probe', () => {
     ['0:allowed 4:allowed', '4:allowed'],
     ['0:notPossible 3:notPossible', '0:notPossible'],
     ['0:proven 3:timeout 6:allowed 32:allowed 33:allowed 36:allowed', '0:proven 3:timeout 33:allowed'],
+    [
+      '0:proven 3:callFailed 4:callFailed 5:refused 6:callFailed 7:refused',
+      '0:proven 3:callFailed 5:refused',
+    ],
     ['0:proven 3:timeout 6:proven 9:timeout', '0:proven 3:timeout 6:proven 9:timeout'],
   ])('in %j is logged as %j', (probes, logged) => expect(play(probes)).toBe(logged));
 
