@@ -23,12 +23,15 @@ const urlSettleMs = 5_000;
 const standaloneSettleMs = 200;
 /** LIMIT: a normal stop takes a tenth of this. Anything slower is waiting for an unresponsive API server. */
 const hurryMs = 1_000;
+/** LIMIT: five of the ten seconds that a pod has after the default grace period. The summary and the facts need at most three. */
+const lastWritesShare = 0.05;
 /** LIMIT: a call takes at most two seconds, and a replica keeps answering for longer than this after SIGTERM. */
 const wakeStandInTimeoutMs = 1_000;
 
-/** Resolves `hurryMs` after `hurry` aborts, or after the grace period of a replica. */
+/** Resolves `hurryMs` after `hurry` aborts, or after a replica has had the time for its drain and its last writes. */
 export async function shutdownDeadline(context: Context, hurry: AbortSignal): Promise<void> {
-  await (context.isStandalone ? untilAborted(hurry) : context.sleep(context.config.shutdownGraceMs, hurry));
+  const limitMs = context.config.shutdownGraceMs * (1 + lastWritesShare);
+  await (context.isStandalone ? untilAborted(hurry) : context.sleep(limitMs, hurry));
   await context.sleep(hurryMs, new AbortController().signal);
 }
 

@@ -115,3 +115,11 @@ test('the later groups are stopped although one hangs', async () => {
   await done;
   expect(calls.slice(-2)).toEqual(['reporter', 'rest']);
 });
+
+test('after the longest drain, the last writes have their three seconds before the pod is killed', async () => {
+  let waitedMs = 0;
+  const count = (ms: number) => Promise.resolve(void (waitedMs += ms));
+  await shutdownDeadline({ ...configure({}), sleep: count }, new AbortController().signal);
+  expect(waitedMs).toBeGreaterThan(103_000);
+  expect(waitedMs).toBeLessThan(110_000);
+});
