@@ -1,6 +1,7 @@
 /** Says for each cause what to change, and for an unknown one which evidence would tell. Pure. */
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { shellWord } from '../../text/print/shell.ts';
+import { listed } from '../../text/print/words.ts';
 import type { Circumstances } from './circumstances.ts';
 import type { Cause, Loss } from './evidence.ts';
 import { isTimeout, laterFailure, tellingFailure, tellingSign } from './failed-requests.ts';
@@ -139,14 +140,24 @@ function missing(around: Circumstances): string {
     return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has run out; if so, update the candidate’s client.';
   if (failures.length > 0) return behindFailures(around);
   if (loss.gaveUpMs !== null)
-    return 'No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. lockwarden’s log or the audit log (--audit-log) would tell.';
+    return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
   if (loss.ending === 'silent')
     return 'The holder’s log (--log) or lockwarden’s would tell whether it released the lock.';
   if (end !== null && !wasKilled(end) && loss.isLastRenewal)
     return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
-  if (loss.ending === 'replaced')
+  if (end !== null && wasKilled(end) && around.isDeletedNearEnd)
+    return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The holder’s log (--log) would show whether it crashed.';
+  if (loss.ending === 'replaced' && !around.isAudited)
     return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time. If the holder missed its renew deadline, a longer deadline and lease help.';
-  return 'The holder’s log (--log), the status of its pod or the audit log (--audit-log) would tell.';
+  return wouldTell(around, 'The holder’s log (--log)', 'the status of its pod', auditLog);
+}
+
+const auditLog = 'the audit log (--audit-log)';
+
+/** Leaves out the audit log if it was read. */
+function wouldTell({ isAudited }: Circumstances, ...sources: readonly string[]): string {
+  const unread = sources.filter((each) => !isAudited || each !== auditLog);
+  return `${listed(unread, 'or')} would tell.`;
 }
 
 function waitForOwner(owner: string): string {
@@ -171,5 +182,5 @@ function behindFailures(around: Circumstances): string {
   const suspects = hasWritten
     ? 'The network, a slow webhook and a busy API server all'
     : 'The network and a busy API server both';
-  return `${suspects} look like this. lockwarden’s log, the audit log (--audit-log) or the logs of other leaders would tell.`;
+  return `${suspects} look like this. ${wouldTell(around, 'lockwarden’s log', auditLog, 'the logs of other leaders')}`;
 }

@@ -35,6 +35,8 @@ export interface Circumstances {
   readonly end: FactOf<'ended'> | null;
   /** A deletion of the holder's pod that came before renewals stopped. */
   readonly deletion: FactOf<'deleted'> | null;
+  /** Whether the pod was deleted so soon after `end` that the deletion may have come first. */
+  readonly isDeletedNearEnd: boolean;
   /** Until when the processes that held the lock are known to have run. */
   readonly ranUntilMs: number | null;
   /** The longest silence of the holder's node that began with the loss. */
@@ -45,12 +47,16 @@ export interface Circumstances {
   readonly outage: FactOf<'outage'> | null;
   /** Set if the API server served others while the lease ran out. */
   readonly served: FactOf<'served'> | null;
+  /** Whether an audit log of that time was read. */
+  readonly isAudited: boolean;
 }
 
 /** LIMIT: the time for a renewal to reach the API server, or for a runtime to notice an exit. */
 const latencyMs = 750;
 /** LIMIT: the API server accepts the token of a deleted pod for ten seconds, and a runtime takes a few to kill it. */
 const afterGraceMs = 15_000;
+/** LIMIT: a node dates the end of a container, and the API server a renewal or a deletion. Their clocks can differ by this much unnoticed. */
+const nodeSkewMs = 4_000;
 /** LIMIT: the kubelet waits at most five minutes before it restarts a container. */
 const backOffMs = 300_000;
 
@@ -126,11 +132,20 @@ export class FactIndex {
       end,
       probeKill: probeKillOf(loss, leaseMs, end, ofPod('probeKill')),
       deletion: deletionOf(loss, stoppedMs, ofPod('deleted')),
+      isDeletedNearEnd:
+        end !== null && ofPod('deleted').some(({ fromMs }) => Math.abs(fromMs - end.atMs) <= nodeSkewMs),
       ranUntilMs: ranUntil(loss, ofPod('ended'), ofPod('running')),
       ...nodeOf(loss, dueMs, ofPod('node')),
       outage: this.#outageOf(loss, fromMs, stoppedMs ?? fromMs + waitMs),
       served: dueMs === null ? null : this.#servedDuring(loss.atMs + 0.4 * leaseMs, loss.atMs + leaseMs),
+      isAudited: this.#isAuditedAt(loss.atMs),
     };
+  }
+
+  #isAuditedAt(ms: number): boolean {
+    return this.#of('served')
+      .near(ms, nearMax)
+      .some((each) => each.isAudited && each.fromMs <= ms + roundingMs && each.toMs >= ms - roundingMs);
   }
 
   #of<Kind extends Fact['kind']>(kind: Kind, subject?: string): Timeline<FactOf<Kind>> {
@@ -302,7 +317,7 @@ function ranUntil(
   runs: readonly FactOf<'running'>[],
 ): number | null {
   // On a node whose clock is behind, the restart that ended the term seems to lie before it.
-  const sinceMs = atMs - (isClockOff ? backOffMs : 4 * roundingMs);
+  const sinceMs = atMs - (isClockOff ? backOffMs : nodeSkewMs);
   if (ends.some((each) => each.atMs > sinceMs && each.atMs <= atMs)) return null;
   return runs.findLast(({ fromMs }) => fromMs <= atMs)?.toMs ?? null;
 }

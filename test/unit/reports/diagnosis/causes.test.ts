@@ -173,6 +173,20 @@ describe('the end of the leader’s process', () => {
   );
 
   it.each([
+    ['Unknown', 110],
+    ['Crashed', 112],
+  ])('gives %s for a kill at 107 by its node, and a deletion at %i by the API server', (cause, second) => {
+    const evidence = noEvidence();
+    const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
+    evidence.losses.push(
+      lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+    );
+    const period = { fromMs: ms(second), toMs: ms(second) };
+    evidence.facts.push(endedAt(107, 137), { kind: 'deleted', pod: 'team/a', ...period, reason: '' });
+    expect(causesOf(evidence)).toEqual([cause]);
+  });
+
+  it.each([
     ['Released', 116],
     ['Unknown', 110],
   ])(
