@@ -47,7 +47,7 @@ export function* findingsIn(facts: CertsFacts): Generator<string> {
   if (state === 'NotInstalled') {
     yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
   } else if (state === 'NotStarted') {
-    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`; ${standaloneHint}`;
+    yield `no replica of lockwarden has ever run in the namespace \`${namespace}\`, or its objects there were deleted; ${standaloneHint}`;
   } else {
     // Without a replica, the lack of a leader is no finding of its own.
     const checks = [
