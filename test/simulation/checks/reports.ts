@@ -35,6 +35,7 @@ export class Reports implements Check {
   readonly #requests = new Map<Process, number>();
   readonly #loaded = new Set<Process>();
   #leaseChangedAt = 0;
+  #lastProblems: readonly string[] = [];
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -126,7 +127,12 @@ export class Reports implements Check {
       ...protection.complaints({ apartFrom: 'suspension' }),
       ...(isAsleep ? [] : ['the stand-in is awake']),
     ];
-    trace.check(withoutFault, problems.length === 0, problems.join('; '));
+    // The first policy for the Leases of nodes starts a list, which is truly missing until it has arrived.
+    const lasting = problems.filter(
+      (each) => !each.endsWith('without NodeLease') || this.#lastProblems.includes(each),
+    );
+    this.#lastProblems = problems;
+    trace.check(withoutFault, lasting.length === 0, lasting.join('; '));
   }
 
   async #checkGauges(replica: Replica): Promise<void> {
