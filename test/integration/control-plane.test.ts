@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import type { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
-import { startElector } from './support/pod-elector.ts';
+import { startElector, untilRenewed } from './support/pod-elector.ts';
 
 const kubeconfig = inject('kubeconfig');
 const binaries = inject('binaries');
@@ -97,6 +97,7 @@ describe('client-go electors without lockwarden', () => {
   test('a holder that stops gracefully releases the lock, and exits with 0', async () => {
     const holder = await start('d', 'release', true);
     await holder.until('started-leading');
+    await untilRenewed(namespace, 'release');
     await expect(holder.stop()).resolves.toBe(0);
     expect(holder.events.at(-1)?.event).toBe('stopped-leading');
     expect(await holderOf('release')).toBe('');

@@ -7,6 +7,7 @@ import { afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
 import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { Contest, timing, type Contestant, type Kind } from './support/contest.ts';
+import { untilRenewed } from './support/pod-elector.ts';
 
 /** A fault that is injected into the leader. It is over when the promise resolves, and another candidate leads by then or soon after. */
 type Fault = (leader: Contestant, next: () => Promise<Contestant>) => Promise<unknown>;
@@ -102,6 +103,7 @@ describe('two candidates never act at once', () => {
       await leader.process.until('started-leading');
       const successor = await election.enter(second);
       await successor.process.untilFollowing(leader.identity);
+      await untilRenewed(namespace, `after-${first}`);
       const stoppedAtMs = Date.now();
       await leader.stop();
       expect(await election.next(leader)).toBe(successor);

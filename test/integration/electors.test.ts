@@ -12,7 +12,7 @@ import { failureOf } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
-import { ElectorGroup } from './support/pod-elector.ts';
+import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
 import { clientFor, mergePatch } from './support/requests.ts';
 import { startServe, sumOf, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
@@ -195,6 +195,7 @@ describe('under lockwarden', () => {
 
   test('after a release another leads without waiting for the lease', async () => {
     const { leader, others } = await elect('release', 3, { releaseOnCancel: true });
+    await untilRenewed(namespace, 'release');
     await expect(leader.stop()).resolves.toBe(0);
     await next(others);
     const writes = (await writesTo('release')).filter(stored);

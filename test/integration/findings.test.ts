@@ -20,7 +20,7 @@ import { createTestNamespace, type TestNamespace } from '../support/identities.t
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { startCluster } from './support/cluster.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
-import { ElectorGroup } from './support/pod-elector.ts';
+import { ElectorGroup, untilRenewed } from './support/pod-elector.ts';
 import { configurationsPath, mergePatch } from './support/requests.ts';
 
 /** LIMIT: no delay on a busy machine takes half of this lease. */
@@ -144,6 +144,7 @@ async function release(lock: string, isDeleted: boolean): Promise<void> {
     releaseOnCancel: true,
   });
   await runPod(name, lock, 'a', true);
+  await untilRenewed(namespace, lock);
   await elector.stop();
   if (isDeleted)
     await admin.request({ method: 'DELETE', path: `/api/v1/namespaces/${namespace.name}/pods/${name}` });

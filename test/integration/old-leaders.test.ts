@@ -14,6 +14,7 @@ import { files, read } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startCluster } from './support/cluster.ts';
 import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
+import { untilRenewed } from './support/pod-elector.ts';
 import { bindClusterRole, clientFor, createPolicy, mergePatch } from './support/requests.ts';
 import { onAnyPort, startServe, untilInCharge, type ServeProcess } from './support/serve-process.ts';
 
@@ -191,6 +192,7 @@ test('client-go leads on through the installation and a theft, and releases its 
   );
   expect(refusal?.message).toContain('U11 ForeignRelease');
   expect(elector.events.map(({ event }) => event)).not.toContain('stopped-leading');
+  await untilRenewed(team, 'client-go');
   await expect(elector.stop()).resolves.toBe(0);
   const { body } = await client.request({ method: 'GET', path: release.path });
   expect(textAt(body, 'spec', 'holderIdentity')).toBe('');

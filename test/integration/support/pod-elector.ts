@@ -1,5 +1,5 @@
 /** Runs client-go's electors with the credentials of pods. */
-import { inject } from 'vitest';
+import { inject, vi } from 'vitest';
 
 import { Elector, type ElectorOptions } from '../../../src/commands/sandbox/demo/elector.ts';
 import type { TestNamespace } from '../../support/identities.ts';
@@ -37,4 +37,15 @@ export class ElectorGroup {
   async killAll(): Promise<void> {
     await Promise.all(this.all.splice(0).map((each) => each.kill()));
   }
+}
+
+/**
+ * Resolves just after the next renewal of a Lease. Stop a leader then if its release matters: client-go cancels a renewal that is under
+ * way, and if that is stored all the same, the release ends in a conflict.
+ */
+export async function untilRenewed({ admin, name: namespace }: TestNamespace, name: string): Promise<void> {
+  const version = async () =>
+    (await admin.coordination.readNamespacedLease({ namespace, name })).metadata?.resourceVersion;
+  const before = await version();
+  await vi.waitUntil(async () => (await version()) !== before, { timeout: 20_000, interval: 20 });
 }

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { failureOf } from './support/cluster.ts';
@@ -23,11 +23,15 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
+  vi.useRealTimers();
   await server.close();
   rmSync(folder, { recursive: true });
 });
 
 const get = { method: 'GET', path: '/x' } as const;
+
+/** A real deadline could pass before the request is even sent. */
+const holdDeadlines = () => vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
 
 /** Sends a successful request, and returns what the server received. */
 async function roundTrip(client = server.client): Promise<Asked> {
@@ -132,10 +136,16 @@ describe('a request', () => {
   });
 
   test('times out without a response, or with half of one', async () => {
-    expect((await failureOf(server.client.request({ ...get, timeoutMs: 20 })))?.kind).toBe('timeout');
+    holdDeadlines();
+    const unanswered = failureOf(server.client.request({ ...get, timeoutMs: 20 }));
     await server.next();
+    vi.advanceTimersByTime(20);
+    expect((await unanswered)?.kind).toBe('timeout');
     const half = failureOf(server.client.request({ ...get, timeoutMs: 200 }));
     (await server.next()).stream().send('{"a":');
+    // The half arrives before the response to a later request.
+    await roundTrip();
+    vi.advanceTimersByTime(200);
     const message = 'the API server did not answer within 200 ms';
     expect(await half).toMatchObject({ kind: 'timeout', message });
   });
@@ -235,12 +245,12 @@ describe('a stream', () => {
   });
 
   test('has no timeout after its headers', async () => {
+    holdDeadlines();
     const opening = server.client.stream({ ...get, timeoutMs: 100 });
     const sent = (await server.next()).stream();
     const reader = (await opening).chunks[Symbol.asyncIterator]();
     const reading = reader.next();
-    // Another request's deadline, set later and as long, has passed before anything is sent.
-    expect((await failureOf(server.client.request({ ...get, timeoutMs: 100 })))?.kind).toBe('timeout');
+    vi.advanceTimersByTime(1_000);
     sent.send('late');
     expect(String((await reading).value)).toBe('late');
   });
