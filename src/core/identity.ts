@@ -7,7 +7,7 @@
  */
 import type { Bindings, PodRef } from './facts.ts';
 import { podNamesIn } from './holder-pod.ts';
-import type { Requester } from './lock.ts';
+import type { LockWrite, Requester } from './lock.ts';
 import { hasPodName, hostNameOf, hostOf, uuidsIn } from './pod-names.ts';
 
 /**
@@ -139,6 +139,11 @@ export function isSystemDeleter(requester: Requester): boolean {
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
 export const releasersGroup = 'lockwarden:releasers';
+
+export function asReleaser(write: LockWrite): LockWrite {
+  const { requester } = write;
+  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
+}
 
 /** Whether violations by `requester` only warn: the API server itself, and whomever the policy exempts. */
 export function isExempt(

@@ -8,6 +8,7 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { Facts } from '../../core/facts.ts';
+import { asReleaser } from '../../core/identity.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import { strict } from '../../core/reasons.ts';
 import { overridden, type Settings } from '../../core/settings.ts';
@@ -171,7 +172,8 @@ export class History {
 
   #judge(seen: SeenWrite, change: Change, settings: Settings): void {
     const history = this.locks.open(seen.lock);
-    const write = lockWriteOf(seen, change);
+    const sent = lockWriteOf(seen, change);
+    const write = isOfReplica(seen, this.options.ownNamespace) ? asReleaser(sent) : sent;
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
     const isDenied = decision.outcome === 'Deny';
@@ -267,6 +269,14 @@ function decideAfterwards(write: LockWrite, facts: Facts, settings: Settings): D
   if (decision.question === null) return decision;
   const bindings = { ...facts.bindings, holderProcess: 'running' } as const;
   return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
+}
+
+/** A replica releases a lock only where a policy asks for it, and then lets that write pass. Its account may have any name. */
+function isOfReplica({ request }: SeenWrite, ownNamespace: string): boolean {
+  return (
+    request?.agent === 'lockwarden' &&
+    request.requester.username.startsWith(`system:serviceaccount:${ownNamespace}:`)
+  );
 }
 
 function describeWriter(request: SeenWrite['request'], manager: string): string {

@@ -7,7 +7,7 @@ import { canarySettings, isCanaryAttempt } from '../../core/canary.ts';
 import { belatedAttribution, decide, questionAfterTakeover } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { Facts, ProcessQuestion } from '../../core/facts.ts';
-import { releasersGroup } from '../../core/identity.ts';
+import { asReleaser } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -128,11 +128,6 @@ export class Judge {
     if (attribution !== null && write.before !== null)
       memories.attributed(write.lock, write.before, attribution, monotonicNow());
   }
-}
-
-function asReleaser(write: LockWrite): LockWrite {
-  const { requester } = write;
-  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
 }
 
 function withProcess(facts: Facts, holderProcess: ProcessState): Facts {

@@ -185,6 +185,21 @@ describe('an audit log', () => {
     expect(denials(watched)).toEqual([]);
   });
 
+  it.each([
+    ['lockwarden-system', 'lockwarden', '', []],
+    ['team', 'lockwarden', '', ['U11 ForeignRelease']],
+    ['lockwarden-system', 'kubectl', '', ['U11 ForeignRelease']],
+    ['lockwarden-system', 'lockwarden', 'x-0', ['U15 PrematureTakeover']],
+  ])(
+    'lets only a replica release early: an account in %s, with %s, writes %j',
+    (namespace, agent, holderIdentity, denied) => {
+      const user = { ...eve, username: `system:serviceaccount:${namespace}:guard` };
+      const writes = withUpdate(untilRenewal('go-lease-release'), 200, user, { holderIdentity });
+      const last = { ...writes.at(-1)!, agent };
+      expect(denials(auditReport(writes.with(-1, last).map(eventOf)))).toEqual(denied);
+    },
+  );
+
   it('shows who deletes a lock, so that an early re-creation is denied and not only warned about', () => {
     const writes = withUpdate(untilRenewal('go-lease'), 900, eve, { holderIdentity: 'x-0' });
     const { request, ...last } = writes.pop()!;
