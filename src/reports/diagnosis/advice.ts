@@ -145,7 +145,7 @@ function missing(around: Circumstances): string {
     return 'The holder’s log (--log) or lockwarden’s would tell whether it released the lock.';
   if (end !== null && !wasKilled(end) && loss.isLastRenewal)
     return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
-  if (end !== null && wasKilled(end) && around.isDeletedNearEnd)
+  if (around.isKilledNearDeletion)
     return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The holder’s log (--log) would show whether it crashed.';
   if (loss.ending === 'replaced' && !around.isAudited)
     return 'The audit log (--audit-log) would tell, and so would lockwarden’s log if it ran at that time. If the holder missed its renew deadline, a longer deadline and lease help.';

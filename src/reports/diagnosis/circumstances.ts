@@ -35,8 +35,8 @@ export interface Circumstances {
   readonly end: FactOf<'ended'> | null;
   /** A deletion of the holder's pod that came before renewals stopped. */
   readonly deletion: FactOf<'deleted'> | null;
-  /** Whether the pod was deleted so soon after `end` that the deletion may have come first. */
-  readonly isDeletedNearEnd: boolean;
+  /** Whether `end` is a kill so close to the pod's deletion that either may have come first. */
+  readonly isKilledNearDeletion: boolean;
   /** Until when the processes that held the lock are known to have run. */
   readonly ranUntilMs: number | null;
   /** The longest silence of the holder's node that began with the loss. */
@@ -132,8 +132,7 @@ export class FactIndex {
       end,
       probeKill: probeKillOf(loss, leaseMs, end, ofPod('probeKill')),
       deletion: deletionOf(loss, stoppedMs, ofPod('deleted')),
-      isDeletedNearEnd:
-        end !== null && ofPod('deleted').some(({ fromMs }) => Math.abs(fromMs - end.atMs) <= nodeSkewMs),
+      isKilledNearDeletion: isKilledNear(end, ofPod('deleted')),
       ranUntilMs: ranUntil(loss, ofPod('ended'), ofPod('running')),
       ...nodeOf(loss, dueMs, ofPod('node')),
       outage: this.#outageOf(loss, fromMs, stoppedMs ?? fromMs + waitMs),
@@ -309,6 +308,11 @@ function deletionOf(
   const beforeMs = stoppedMs ?? loss.releasedMs ?? loss.next?.atMs ?? loss.atMs;
   const aliveMs = loss.isLastRenewal ? loss.atMs : (stoppedMs ?? loss.heldMs ?? loss.atMs);
   return deletions.find(({ fromMs, toMs }) => fromMs <= beforeMs && toMs + afterGraceMs >= aliveMs) ?? null;
+}
+
+function isKilledNear(end: Circumstances['end'], deletions: readonly FactOf<'deleted'>[]): boolean {
+  if (end === null || !wasKilled(end)) return false;
+  return deletions.some(({ fromMs }) => Math.abs(fromMs - end.atMs) <= nodeSkewMs);
 }
 
 function ranUntil(

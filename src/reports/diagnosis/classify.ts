@@ -198,7 +198,7 @@ function containerEnd(around: Circumstances): Cause | null {
   const { end, loss, dueMs, leaseMs } = around;
   if (end === null || loss.gaveUpMs !== null || around.deletion !== null) return null;
   const isOom = end.reason === 'OOMKilled';
-  const cause = isOom ? 'OutOfMemory' : wasKilled(end) && around.isDeletedNearEnd ? 'Unknown' : 'Crashed';
+  const cause = isOom ? 'OutOfMemory' : around.isKilledNearDeletion ? 'Unknown' : 'Crashed';
   if (dueMs === null) {
     // A process that exits by itself may have released its lock, or have given up. Only its log excludes the latter.
     const isAbrupt = isOom || (loss.isLogged && end.exitCode !== 0 && end.exitCode !== 143);
