@@ -4,6 +4,7 @@ import type { Requester } from '../../core/lock.ts';
 import type { Reason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { printable } from '../../text/print/text.ts';
+import { listed } from '../../text/print/words.ts';
 import { isUntracked, type Attempt, type Target, type Way } from './thefts.ts';
 
 /** Each cause, with the reason and the remedy for people. The keys are public: JSON has them. */
@@ -155,10 +156,9 @@ export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
   // A thief that can simply take the lock needs no other way.
   const shown = ways.includes('Take') ? [] : ways;
   const steps = shown.map((way) => firstSteps[way]);
-  const last = steps.pop();
-  const first = steps.length === 0 ? last : `${steps.join(', ')} or ${last ?? ''}`;
   return {
-    thief: first === undefined ? 'a thief can take it' : `a thief can ${first}, and then take it`,
+    thief:
+      steps.length === 0 ? 'a thief can take it' : `a thief can ${listed(steps, 'or')}, and then take it`,
     why: `${why} ${named}`.trimEnd(),
     remedy,
   };
