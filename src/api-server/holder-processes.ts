@@ -46,10 +46,10 @@ export class HolderProcesses {
     this.#deadlineMs = deadlineMs;
   }
 
-  lookUp(question: ProcessQuestion): ProcessAnswer {
+  lookUp(question: ProcessQuestion, deadlineMs = this.#deadlineMs): ProcessAnswer {
     const late = this.report(question).then((report) => answerTo(question, report));
     const answered = new AbortController();
-    const overdue = this.#sleep(this.#deadlineMs, answered.signal).then(() =>
+    const overdue = this.#sleep(deadlineMs, answered.signal).then(() =>
       this.#stateWhenOverdue(question),
     );
     const soon = Promise.race([late, overdue]).finally(() => answered.abort());

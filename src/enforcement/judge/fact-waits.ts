@@ -7,7 +7,6 @@ import type { MonotonicClock, Sleep } from '../../api-server/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { headStartMs, missingFor, type Case, type Missing } from '../../core/missing.ts';
-import type { ProcessState } from '../../core/process.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
@@ -58,12 +57,9 @@ export class FactWaits {
     return leftMs > 0 ? this.#ifRoom(review, () => sleep(leftMs, new AbortController().signal)) : null;
   }
 
-  /** Gives a lookup only the time that the review has left. */
-  inTime({ at }: Review, state: Promise<ProcessState>): Promise<ProcessState> {
-    const { clock, sleep } = this.#ports;
-    const answered = new AbortController();
-    const overdue = sleep(Math.max(1, at + lookupDeadlineMs - clock.monotonicMs()), answered.signal);
-    return Promise.race([state, overdue.then(() => 'unknown' as const)]).finally(() => answered.abort());
+  /** The time that the review has left for a lookup. */
+  leftMs({ at }: Review): number {
+    return Math.max(1, at + lookupDeadlineMs - this.#ports.clock.monotonicMs());
   }
 
   #missing(review: Review): Missing | null {

@@ -31,7 +31,7 @@ export interface JudgePorts {
   /** Whether lockwarden itself writes a lock that it may release early. It then counts as in `releasersGroup`. Default: false. */
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
-  readonly processOf: (question: ProcessQuestion) => ProcessAnswer;
+  readonly processOf: (question: ProcessQuestion, deadlineMs?: number) => ProcessAnswer;
   /** Default: no review waits for the watch or for other replicas. */
   readonly waits?: FactWaits;
   readonly metrics?: JudgeMetrics;
@@ -70,10 +70,7 @@ export class Judge {
     const at = monotonicNow();
     const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
     if (isCanary || waits === undefined) return this.#decide(review, processOf);
-    const hurried: LookUp = (question) => {
-      const { soon, late } = processOf(question);
-      return { soon: waits.inTime(review, soon), late };
-    };
+    const hurried: LookUp = (question) => processOf(question, waits.leftMs(review));
     const decideAgain = () => this.#decide({ ...review, facts: memories.factsFor(write, at) }, hurried);
     return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
   }

@@ -44,7 +44,7 @@ export function createWebhookServer(
     isReleaser: ({ lock, requester }) =>
       requester.username === identity.username &&
       store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
-    processOf: (question) => processes.lookUp(question),
+    processOf: (question, deadlineMs) => processes.lookUp(question, deadlineMs),
     metrics,
   });
   const app = {

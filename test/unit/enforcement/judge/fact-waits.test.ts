@@ -1,12 +1,13 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 
+import type { KubeClient } from '../../../../src/api-server/client.ts';
+import { HolderProcesses } from '../../../../src/api-server/holder-processes.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
-import type { ProcessState } from '../../../../src/core/process.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { FactWaits } from '../../../../src/enforcement/judge/fact-waits.ts';
-import { answered, Judge } from '../../../../src/enforcement/judge/judge.ts';
+import { answered, Judge, type JudgePorts } from '../../../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import { suspendedSettings } from '../../../../src/enforcement/judge/suspension.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
@@ -28,7 +29,7 @@ import {
 class Replica {
   readonly memories = new LockMemories();
   settings = builtInDefaults;
-  process = answered('running');
+  processOf: JudgePorts['processOf'] = () => answered('running');
   exists = false;
   readonly #judge: Judge;
 
@@ -41,7 +42,7 @@ class Replica {
       memories,
       monotonicNow: now,
       settingsFor: () => this.settings,
-      processOf: () => this.process,
+      processOf: (question, deadlineMs) => this.processOf(question, deadlineMs),
       waits: new FactWaits({ memories, clock: time, sleep: time.sleep, exists }),
     });
   }
@@ -203,9 +204,15 @@ test('a write passes after 700 ms without the fact', async () => {
   expect(await review()).toBe('Allow');
 });
 
-test('a wait and a pod lookup take 800 ms together', async () => {
-  const { promise } = Promise.withResolvers<ProcessState>();
-  B.process = { soon: promise, late: promise };
+const never = () => new Promise(() => undefined);
+const replaced = () => Promise.resolve({ body: { metadata: { name: 'a', uid: 'another' }, spec: {}, status: {} } });
+
+test.for([
+  ['gets no answer', never, 'Allow'],
+  ['finds that the lock has outlived its pod', replaced, 'Deny'],
+] as const)('a wait and a pod lookup that %s take 800 ms together', async ([, request, outcome]) => {
+  const processes = new HolderProcesses({ request, stream: never } as unknown as KubeClient, undefined, time.sleep);
+  B.processOf = (question, deadlineMs) => processes.lookUp({ ...question, mayBeCarriedOn: true }, deadlineMs);
   B.show();
   const review = B.review(release);
   time.advance(600);
@@ -214,7 +221,7 @@ test('a wait and a pod lookup take 800 ms together', async () => {
   time.advance(199);
   expect(await review()).toBe('waits');
   time.advance(1);
-  expect(await review()).toBe('Allow');
+  expect(await review()).toBe(outcome);
 });
 
 test.for([
