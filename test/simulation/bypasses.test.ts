@@ -1,5 +1,6 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
+import { objectAt } from '../../src/core/locks/json.ts';
 import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
 import { bypassMessage, bypassReason, describeBypass } from '../../src/reports/records/bypass.ts';
 import { recentBypasses, bypassesName } from '../../src/stored/bypasses.ts';
@@ -264,6 +265,34 @@ test.for([
     { replicas: 2 },
   ),
 );
+
+test('a deletion that waits for a finalizer is reported once', () =>
+  play(async (scenario) => {
+    const { api } = scenario.cluster;
+    const { stage } = await heldLock(scenario);
+    const deletionTimestamp = new Date(api.nowMs()).toISOString();
+    api.etcd.put({
+      ...stage.stored!,
+      metadata: { ...objectAt(stage.stored, 'metadata'), finalizers: ['a/b'], deletionTimestamp },
+    });
+    await stage.wait(500);
+    api.etcd.delete(stage.stored!);
+    expect(await reported(scenario)).toEqual(['delete']);
+  }));
+
+test('an allowed takeover is not reported if its replica has just published another write, and then dies', () =>
+  play(async (scenario) => {
+    const { cluster } = scenario;
+    const { stage } = await heldLock(scenario);
+    const neighbour = new Stage(cluster, 'neighbour', 'another write');
+    await stage.wait(3_000);
+    stage.betweenStepsMs = neighbour.betweenStepsMs = 300;
+    cluster.service.pinned = cluster.replicas[0]!;
+    await neighbour.hold(neighbour.pod('first'), 'first', 'passes');
+    await stage.hold(stage.person('system:apiserver'), 'next', 'warns of PrematureTakeover');
+    await whileSilent(scenario, 'has died', () => Promise.resolve());
+    expect(await reported(scenario)).toEqual([]);
+  }));
 
 test('an allowed takeover is not reported if its replica dies a moment later', () =>
   play(async (scenario) => {

@@ -19,7 +19,13 @@ import { messageOf } from '../../../runtime/errors.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { bypassSchema, type Bypass } from '../../../reports/records/bypass.ts';
 import { BypassLists, compareMs } from '../../../stored/bypass-lists.ts';
-import { bypassesName, outdatedBypassKeys, readBypassEntries, writeKeyOf } from '../../../stored/bypasses.ts';
+import {
+  bypassesName,
+  outdatedBypassKeys,
+  readBypassEntries,
+  writeKeyOf,
+  type BypassEntry,
+} from '../../../stored/bypasses.ts';
 import type { ProtectionReport } from '../canary/protection-report.ts';
 import type { Roster } from '../certificates/roster.ts';
 import type { Context } from '../context.ts';
@@ -51,6 +57,8 @@ const snapshotsMax = 180;
 const repairMs = 10_000;
 /** LIMIT: the API server waits this long for an answer. */
 const callMs = 2_000;
+/** LIMIT: a tenant whose policy allows early takeovers can cause four writes a second. */
+const urgentMs = 250;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
@@ -59,6 +67,8 @@ export class BypassCheck extends Publisher {
   readonly #lists: BypassLists;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
+  /** Whether an allowed write is unpublished that the others would report if this replica died now. */
+  #isUrgent = false;
 
   constructor(context: Context, sources: BypassSources) {
     super(context, {
@@ -96,12 +106,17 @@ export class BypassCheck extends Publisher {
     if (this.#lists.isOpen(key) && endsOthersLease(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
     this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
+    const looksStolen =
+      decision.transition === 'takeover' || (before !== null && isByStranger(before, after));
+    this.#isUrgent ||= !isStandalone && looksStolen && decision.expiry.verdict === 'live';
     this.wake();
   }
 
   /** Takes a watch event before the memory does. `state` is the object's last one if it `isDeleted`. */
   event(lock: LockRef, before: Stored | null, state: LockState, isDeleted: boolean): void {
-    const [after, arrival] = [isDeleted ? null : state, this.#arrival()];
+    // With a finalizer, the deletion is the write that begins it.
+    const isDeletion = isDeleted || (state.terminating && before?.state.terminating === false);
+    const [after, arrival] = [isDeletion ? null : state, this.#arrival()];
     const ending = before?.holder == null ? shownEnding(this.context.memories.memoryOf(lock), arrival) : null;
     const end = earlyEndOf({ before, after, ending }, arrival);
     const settings = end && this.#sources.store.effectiveFor(lock)?.settings;
@@ -181,13 +196,21 @@ export class BypassCheck extends Publisher {
   async #compare(signal: AbortSignal): Promise<number> {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? compareMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
-    await this.context.sleep(compareMs, signal);
+    for (let restedMs = 0; restedMs < compareMs && !signal.aborted; restedMs += urgentMs) {
+      await this.context.sleep(urgentMs, signal);
+      if (this.#isUrgent) await this.write(this.#entry(), signal);
+    }
     return this.#lists.isBusy ? 0 : repairMs;
+  }
+
+  #entry(): BypassEntry | null {
+    this.#isUrgent = false;
+    return this.#lists.entry(Math.floor(this.context.nowMs()), this.context.clock.monotonicMs());
   }
 
   /** Resolves to false if there was nothing to write. @throws KubeError */
   async #publish(signal: AbortSignal): Promise<boolean> {
-    const own = this.#lists.entry(Math.floor(this.context.nowMs()), this.context.clock.monotonicMs());
+    const own = this.#entry();
     if (own === null) return false;
     const entries = readBypassEntries(await this.write(own, signal));
     for (const each of this.#lists.compare(entries)) this.#sources.report(each.bypass, each);
