@@ -23,6 +23,8 @@ export interface StatusFacts {
     readonly states: readonly string[];
     readonly counts: string;
     readonly gaps: readonly string[];
+    /** Why the states may be wrong. */
+    readonly doubt?: string | null;
   };
   readonly isSuspended?: boolean;
   /** Whether the holders of its locks could take them again. Absent if the policy does not restrict who may. */
@@ -124,7 +126,8 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
 const tooLarge =
   'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
-function enforcing({ states, counts, gaps }: NonNullable<StatusFacts['protection']>): Condition {
+function enforcing({ states, counts, gaps, doubt }: NonNullable<StatusFacts['protection']>): Condition {
+  if (doubt != null) return ['Unknown', 'ReplicaFails', `protection is not known: ${doubt}`];
   if (states.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const reason = commonReason(states);
   return [reason === 'Enforcing' ? 'True' : 'False', reason, firstOf([`its locks: ${counts}`, ...gaps])];

@@ -9,8 +9,10 @@ import { parseVersion, type ResourceVersion } from '../core/resource-version.ts'
 import { builtInDefaults } from '../core/settings.ts';
 import type { Interval, MonotonicMs } from '../core/time.ts';
 import { textAt } from '../core/locks/json.ts';
+import type { Failure } from '../enforcement/judge/failures.ts';
 import { CanaryLease, type Attempted } from './canary-lease.ts';
 import { failureOfError, isConclusive } from './canary-outcome.ts';
+import { failuresIn } from './failures.ts';
 
 /** LIMIT: one lost call, as to a replica that has just died, must not wake the stand-in. */
 export const failuresToBlame = 2;
@@ -40,6 +42,8 @@ export interface Probed extends Pick<Attempted, 'isUnsuspended'> {
   /** Both are null if the server did not answer. */
   readonly date: ServerTimeSample | null;
   readonly offsetMs: Interval | null;
+  /** The tasks that fail at the replica that has answered. */
+  readonly failures?: readonly Failure[];
   readonly sentAt: MonotonicMs;
   readonly at: MonotonicMs;
 }
@@ -77,12 +81,18 @@ export class CanaryConnection {
     const { clock, namespace, signal } = this.#options;
     const sentAt = clock.monotonicMs();
     const lease = new CanaryLease(this.#client, namespace, timeoutMs);
-    const { outcome, dateMs, isUnsuspended = false } = await attempt(lease, signal).catch(failedAttempt);
+    const {
+      outcome,
+      dateMs,
+      warnings,
+      isUnsuspended = false,
+    } = await attempt(lease, signal).catch(failedAttempt);
     const isNamed = this.#greeted === null ? likelyName !== null : this.#isSameServer();
     const dated = dateMs === null ? null : { sentAt, receivedAt: clock.monotonicMs(), dateMs };
     const isGreeted = outcome === 'proven' ? dated === null || !isNamed : outcome.cause !== 'unreachable';
     const date = (isGreeted ? await this.#greet() : null) ?? dated;
-    return { ...this.#result(outcome, sentAt, date), name: this.#greeted?.name ?? likelyName, isUnsuspended };
+    const name = this.#greeted?.name ?? likelyName;
+    return { ...this.#result(outcome, sentAt, date), name, isUnsuspended, failures: failuresIn(warnings) };
   }
 
   /** The stored version of one of lockwarden's Leases; 0 if it does not exist, and null without an answer. */

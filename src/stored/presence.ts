@@ -37,7 +37,7 @@ const lineSchema = z.object({
   brought: text.optional().catch(undefined),
   /** The rotation plan. Only the leader reports it, because the lifetimes come from the leader's flags. */
   plan: planSchema.optional().catch(undefined),
-  /** Its tasks that fail; absent if none does. */
+  /** Its tasks that fail, and those of replicas that cannot write their lines; absent if none does. */
   failures: z.array(failureSchema).optional().catch(undefined),
   /** The replica is shutting down, and answers only the remaining calls. */
   leaves: z.literal(true).optional().catch(undefined),

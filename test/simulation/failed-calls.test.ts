@@ -64,3 +64,33 @@ test('calls that are lost for three seconds do not wake the stand-in', () =>
     loseCalls(scenario, 3_000, () => true);
     await expectThroughout(scenario, 20_000, false);
   }));
+
+test('the stand-in stays awake while one API server loses the calls of 24 seconds in 30', () =>
+  play(
+    async (scenario) => {
+      const node = scenario.cluster.nodes[1]!;
+      scenario.cluster.protection.disturb(100_000, { hitsOnlyCalls: true });
+      node.isCutOffFromPods = true;
+      await scenario.wait(24_000);
+      for (const ms of [6_000, 24_000, 6_000, 24_000]) {
+        node.isCutOffFromPods = !node.isCutOffFromPods;
+        await expectThroughout(scenario, ms, true);
+      }
+      node.isCutOffFromPods = false;
+      await scenario.within(70_000, 'the stand-in sleeps', () => !isAwake(scenario));
+    },
+    { nodes: 2, replicas: 2, exposure: 'each has an address' },
+  ));
+
+test('the stand-in sleeps within 25 seconds after a single outage of one API server', () =>
+  play(
+    async (scenario) => {
+      const node = scenario.cluster.nodes[1]!;
+      scenario.cluster.protection.disturb(60_000, { hitsOnlyCalls: true });
+      node.isCutOffFromPods = true;
+      await scenario.wait(60_000);
+      node.isCutOffFromPods = false;
+      await scenario.within(25_000, 'the stand-in sleeps', () => !isAwake(scenario));
+    },
+    { nodes: 2, replicas: 2, exposure: 'each has an address' },
+  ));

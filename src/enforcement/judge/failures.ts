@@ -64,6 +64,12 @@ export function describeFailure(failure: Failure): string {
   return `cannot ${traitsOf(failure).words}: ${printable(failure.reason, reasonMax)}`;
 }
 
+/** Why nobody can tell by which settings the replicas judge; null if they follow the stored policies. */
+export function doubtAboutSettings(failures: readonly Failure[] = []): string | null {
+  const failure = failures.find((each) => traitsOf(each).outdatesSettings);
+  return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
+}
+
 /** Takes the place of a replica's name if a command has tried the replica's write itself. */
 export const ownDryRun = 'a dry run by this command';
 

@@ -12,7 +12,7 @@ import { recordOf } from '../../core/stamps.ts';
 import { holderPodOf, type Tenure } from '../../core/stored.ts';
 import type { Effective } from '../../policy/effective.ts';
 import { readsRequester } from '../../policy/policy.ts';
-import { describeFailure, traitsOf, type Failure } from './failures.ts';
+import { describeFailure, doubtAboutSettings, traitsOf, type Failure } from './failures.ts';
 import { causeOf, type Cause, type ProtectionGap } from './gaps.ts';
 import {
   attempt,
@@ -69,6 +69,8 @@ export interface Guard {
   readonly isStandInAwake: boolean;
   /** The clocks of API servers differ by at least this much. Absent if they agree. */
   readonly clockSkewMs?: number;
+  /** Whether the watch of Leases stays behind at any replica. */
+  readonly isViewStale?: boolean;
   /** The tasks that fail at any replica. */
   readonly failures?: readonly Failure[];
 }
@@ -94,7 +96,7 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
     const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
-    return withFailures(protectionWhileCalled(target, settings), target.lock, guard.failures ?? []);
+    return withFailures(protectionWhileCalled(target, settings), target.lock, guard);
   }
   const { by } = protectionWhileDown(guard, target, settings);
   if (by === 'Closed') {
@@ -108,12 +110,25 @@ export function protectionOf(guard: Guard, target: Target, settings: Settings | 
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
+/** Why the states that `protectionOf` derives from the settings may be wrong; null if they are certain. */
+export function doubtAbout({ isSuspended, webhook, failures }: Guard): string | null {
+  return webhook === 'called' && !isSuspended ? doubtAboutSettings(failures) : null;
+}
+
 /** A replica refuses these only if it knows which pod holds the lock, that this pod runs, and who made the first step. */
 const waysThatNeedFacts: readonly Way[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
 
+const staleView: Failure = { replica: '', task: 'LeaseWatch', reason: 'the watch is behind what is stored' };
+
 /** Nobody can tell which facts a failing replica lacks, so every way that needs one counts as open. */
-function withFailures(protection: Protection, { kind }: LockRef, failures: readonly Failure[]): Protection {
-  const failure = failures.find((each) => traitsOf(each).opens?.includes(kind));
+function withFailures(
+  protection: Protection,
+  { kind }: LockRef,
+  { failures = [], isViewStale = false }: Guard,
+): Protection {
+  const failure = (isViewStale ? [...failures, staleView] : failures).find((each) =>
+    traitsOf(each).opens?.includes(kind),
+  );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
   // The failure may be why the holder's pod is not known, and the advice to change its identity would then be wrong.

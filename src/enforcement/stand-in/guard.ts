@@ -59,6 +59,7 @@ export function guardOf(facts: GuardFacts): Guard {
       return settings && { ...settings, toleranceMs: settings.toleranceMs + (facts.notedSkewMs ?? skew.max) };
     },
     isStandInAwake: !isAsleep,
+    ...(servers?.isViewStale === true && { isViewStale: true }),
     ...(skew.min > 0 && { clockSkewMs: skew.min }),
   };
 }

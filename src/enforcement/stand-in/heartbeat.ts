@@ -160,7 +160,9 @@ export class Heartbeat {
   proven({ serverAt, sentAt }: CanaryProof): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
-    this.#failedCalls = controls?.isTurnedOff === true ? null : afterProof(this.#failedCalls);
+    if (controls?.isTurnedOff === true) this.#failedCalls = null;
+    // While one API server fails, a proof from another is no recovery, and the next failure no relapse.
+    else if (!this.#surveyed?.uncalled.length) this.#failedCalls = afterProof(this.#failedCalls);
     if (sentAt < proofsCountFrom(this.#failedCalls)) return;
     // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);

@@ -12,10 +12,14 @@ import { accessOf, outcomeOf } from '../../stored/own-objects.ts';
 
 /** LIMIT: a retry after a lost request or a broken connection succeeds within this time. */
 const lastingMs = 4_000;
+/** LIMIT: an API server that cannot serve a watch may accept it, and send its error as the first event. */
+const firstEventMs = 2_000;
+/** LIMIT: ten rounds of probes all miss one of two replicas once in a thousand times. */
+const overheardMs = 30_000;
 
 interface Entry {
   readonly since: number;
-  readonly endsAt: number;
+  endsAt: number;
   /** Null while the error may be a passing one. */
   readonly failure: Failure | null;
 }
@@ -24,6 +28,7 @@ export class Failures {
   readonly #config: ServeConfig;
   readonly #clock: MonotonicClock;
   readonly #entries = new Map<string, Entry>();
+  #overheard: { readonly endsAt: number; readonly failure: Failure }[] = [];
   #onChange = (): void => undefined;
 
   constructor(config: ServeConfig, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
@@ -38,6 +43,23 @@ export class Failures {
     const now = this.#clock.monotonicMs();
     const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
     return taskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
+  }
+
+  /** The failures in the recent answers of other replicas to the canary. */
+  get overheard(): readonly Failure[] {
+    return this.#overheard.flatMap(({ endsAt, failure }) =>
+      this.#clock.monotonicMs() < endsAt ? failure : [],
+    );
+  }
+
+  /** Takes the failures in one answer, which are all of the same replica. */
+  overhear(failures: readonly Failure[]): void {
+    const [now, replica] = [this.#clock.monotonicMs(), failures[0]?.replica];
+    if (replica === this.#config.replicaName) return;
+    this.#overheard = this.#overheard.filter(
+      ({ endsAt, failure }) => now < endsAt && failure.replica !== replica,
+    );
+    this.#overheard.push(...failures.map((failure) => ({ endsAt: now + overheardMs, failure })));
   }
 
   /** Returns a client that records the outcome of each request for one of lockwarden's own objects, whichever component sends it. */
@@ -75,6 +97,12 @@ export class Failures {
     };
     this.#entries.set(key, { since, endsAt: now + lastsMs, failure: counts ? failure : null });
     if (counts && before === null) this.#onChange();
+  }
+
+  /** A watch has opened. Its failure ends unless the watch breaks again at once. */
+  connected(task: Task, part = ''): void {
+    const entry = this.#entries.get(`${task} ${part}`);
+    if (entry?.endsAt === Infinity) entry.endsAt = this.#clock.monotonicMs() + firstEventMs;
   }
 
   worked(task: Task, part = ''): void {

@@ -126,7 +126,7 @@ export class LockWatches {
         memories.deleted({ kind, namespace, name }, null, clock.monotonicMs()),
       connected: () => {
         memories.watched(watchName, true);
-        failures.worked(`${kind}Watch`, watchName);
+        failures.connected(`${kind}Watch`, watchName);
         metrics.watch.connected.set({ kind: watchName }, 1);
         if (wasConnected) metrics.watch.restarts.inc({ kind: watchName });
         wasConnected = true;

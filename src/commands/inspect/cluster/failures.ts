@@ -2,7 +2,7 @@
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError, nullIf } from '../../../api-server/errors.ts';
 import { patchConfigMap } from '../../../api-server/patch-config-map.ts';
-import { describeFailure, ownDryRun, traitsOf, type Failure } from '../../../enforcement/judge/failures.ts';
+import { doubtAboutSettings, ownDryRun, type Failure } from '../../../enforcement/judge/failures.ts';
 import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { isStoppedByOthers } from '../../../stored/own-objects.ts';
 import { living, presenceLabels, presenceName, readReplicas } from '../../../stored/presence.ts';
@@ -36,9 +36,8 @@ export async function readFailures(client: KubeClient, known: Known): Promise<Fa
   const replicas = living(listed, nowMs);
   const all = [...unbound, ...replicas.flatMap((each) => each.failures ?? []), ...(answered ?? [])];
   const failures = [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
-  const outdated = failures.find((each) => traitsOf(each).outdatesSettings);
-  if (outdated !== undefined) return { failures, doubt: `a replica ${describeFailure(outdated)}` };
-  if (answered !== null || replicas.length > 0) return { failures, doubt: null };
+  const doubt = doubtAboutSettings(failures);
+  if (doubt !== null || answered !== null || replicas.length > 0) return { failures, doubt };
   const unknown = 'whether the replicas work is not known';
   if (roster.kind === 'refused') return { failures, doubt: `${unknown}: ${roster.why}` };
   const silent = `${unknown}: none has written \`configmap/${presenceName}\` lately, and the canary could not be tried`;

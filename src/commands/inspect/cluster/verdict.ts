@@ -114,6 +114,7 @@ function surveyOf(reading: GuardReading, view: View): Survey {
   const selectsAll = {
     ...guard,
     failures: [],
+    isViewStale: false,
     failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore',
   };
   const { state: byDefault } = protectionOf(
@@ -148,6 +149,7 @@ function answerOf(reading: GuardReading, survey: Survey, view: View): [Verdict['
     ];
   const failure = reading.guard.failures?.find(limitsProtection);
   if (failure !== undefined) return ['partly', `a replica ${describeFailure(failure)}`];
+  if (gap?.kind === 'StaleView') return ['not known', gap.why];
   const stealable = [...new Set(exposed.flatMap((each) => each.locks))];
   const [first] = stealable;
   if (first !== undefined)

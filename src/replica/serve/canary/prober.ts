@@ -212,7 +212,7 @@ export class Prober {
 
   #take(connection: number, probed: Probed): void {
     this.#stopping.signal.throwIfAborted();
-    const { serverTime, controls } = this.#context;
+    const { serverTime, controls, failures } = this.#context;
     const { outcome, offsetMs, date, sentAt, at } = probed;
     const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
     const answer: Answer = { ...probed, kind: 'answer', connection };
@@ -220,6 +220,7 @@ export class Prober {
     const isTimeKnown = !isTimeInDoubt(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
+    failures.overhear(probed.failures ?? []);
     this.#heartbeat?.surveyed(this.#report);
     if (outcome === 'proven') {
       this.#provenSince = Math.min(this.#provenSince, at);
@@ -229,7 +230,7 @@ export class Prober {
       return;
     }
     if (this.#view.latest === answer) this.#provenSince = Infinity;
-    if (isFailedCall(outcome) && !this.servers?.uncalled.length) this.#heartbeat?.failed(sentAt);
+    if (isFailedCall(outcome)) this.#heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
       this.#writer.recheck();
     // Each watch has its own connection, so any of them may be with that server.

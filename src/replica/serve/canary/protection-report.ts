@@ -10,6 +10,7 @@ import {
   noLocks,
   protectionOrder,
   dependsOnHolder,
+  doubtAbout,
   protectionOf,
   protectionWhileDown,
   withoutLease,
@@ -33,7 +34,7 @@ import type { WebhookWriter } from '../webhook-writer.ts';
 interface Sources {
   readonly store: PolicyStore;
   readonly holders: Pick<Holders, 'holdingOf'>;
-  readonly roster: Pick<Roster, 'living'>;
+  readonly roster: Pick<Roster, 'failures'>;
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
   readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
@@ -56,7 +57,7 @@ const restMsPerLock = 0.4;
 export class ProtectionReport implements LeaderTask {
   readonly #context: Context;
   readonly #sources: Sources;
-  /** Null unless this replica leads. */
+  /** Null unless this replica leads, and the states are known. */
   #counts: ProtectionCounts | null = null;
   /** The inputs of the last count. Null if a lock has changed since. */
   #counted: string | null = null;
@@ -70,13 +71,8 @@ export class ProtectionReport implements LeaderTask {
   }
 
   get guard(): Guard {
-    const { config, failures } = this.#context;
     // A thief can try again until its write reaches the replica that fails.
-    const others = this.#sources.roster.living().filter(({ name }) => name !== config.replicaName);
-    return {
-      ...guardOf(this.#facts()),
-      failures: [...failures.current, ...others.flatMap((each) => each.failures ?? [])],
-    };
+    return { ...guardOf(this.#facts()), failures: this.#sources.roster.failures() };
   }
 
   /** The protection of a lock now, and while lockwarden is down. */
@@ -159,7 +155,7 @@ export class ProtectionReport implements LeaderTask {
     const { guard } = this;
     // The stand-in matters only while the webhook is not called, and may wake at any time then.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
-    const failing = guard.failures?.map(({ task }) => task).join();
+    const failing = [guard.isViewStale, guard.failures?.map(({ task }) => task)].join();
     const inputs =
       guard.webhook === 'called'
         ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period} ${failing}`
@@ -172,7 +168,7 @@ export class ProtectionReport implements LeaderTask {
       seen += 1;
       counts[this.#protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
     });
-    this.#counts = counts;
+    this.#counts = doubtAbout(guard) === null ? counts : null;
     const restMs = Math.floor(restMsPerLock * seen);
     if (restMs > 0) await sleep(restMs, signal);
     return Math.max(0, intervalMs - restMs);

@@ -2,6 +2,7 @@
 import { objectAt, type JsonObject } from '../../../core/locks/json.ts';
 import { ObservedObject } from '../../../api-server/observed-object.ts';
 import { abortAfter, untilAborted } from '../../../api-server/ports.ts';
+import type { Failure } from '../../../enforcement/judge/failures.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { Context } from '../context.ts';
 import { Publisher } from '../publisher.ts';
@@ -102,6 +103,21 @@ export class Roster extends Publisher {
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
+  /** The tasks that fail at any replica. */
+  failures(): readonly Failure[] {
+    const others = this.living().filter(({ name }) => name !== this.#name);
+    return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
+  }
+
+  /** A replica that cannot write its line may still answer calls, so the others repeat what it has told the canary. */
+  #failuresToReport(): readonly Failure[] {
+    const { current, overheard } = this.context.failures;
+    return [
+      ...current,
+      ...overheard.filter(({ replica }) => this.living().every(({ name }) => name !== replica)),
+    ];
+  }
+
   /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
   unheard(): readonly Replica[] {
     const names = new Set(this.living().map(({ name }) => name));
@@ -156,7 +172,7 @@ export class Roster extends Publisher {
   /** Null: there is nothing to report yet, or the time is not known. */
   #line(): object | null {
     const saidAtMs = this.context.serverTime.atLeastMs;
-    const failures = this.context.failures.current;
+    const failures = this.#failuresToReport();
     // A replica that cannot read its certificate has no state, and must still say why.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;

@@ -157,24 +157,26 @@ export class SharedFacts {
     const { facts, dropped } = encodable(all);
     this.#drop('size', dropped);
     if (facts.asserted.length === 0 && facts.deleted === null) return;
-    const batch = this.#queue.get(shardOf(lock));
-    const isFull = batch !== undefined && batch.size >= batchMax && !batch.has(describeLock(lock));
     if (this.#isStopped) this.#drop('stopped', 1);
-    else if (isFull) this.#drop(this.#refused.has(shardOf(lock)) ? 'unavailable' : 'queue', 1);
-    else {
+    else if (this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() })) {
       this.#metrics.published.inc();
-      this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() });
       this.#loop.wake();
     }
   }
 
-  #enqueue({ lock, facts, since }: Queued): void {
+  /** False if the queue is full. */
+  #enqueue({ lock, facts, since }: Queued): boolean {
     const name = shardOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
     const before = batch.get(describeLock(lock));
+    if (before === undefined && batch.size >= batchMax) {
+      this.#drop(this.#refused.has(name) ? 'unavailable' : 'queue', 1);
+      return false;
+    }
     const all = mergeFacts(before?.facts ?? noFacts, facts, storedAssertionsMax);
     batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
     this.#queue.set(name, batch);
+    return true;
   }
 
   /** Writes the ConfigMap whose turn it is. */
@@ -289,7 +291,7 @@ export class SharedFacts {
       this.#drop('room', dropped);
       const shard = this.#receive(stored);
       const since = [...(shard.written?.since ?? []), ...[...batch.values()].map((each) => each.since)];
-      shard.written = { version: stored.resourceVersion, since };
+      shard.written = { version: stored.resourceVersion, since: since.slice(-batchMax) };
       this.#measureWindow(shard);
     } catch (error) {
       this.#metrics.writeFailures.inc();
@@ -350,7 +352,7 @@ export class SharedFacts {
       deletedUnseen: drop,
       connected: () => {
         isLogged = false;
-        failures.worked('FactWatch');
+        failures.connected('FactWatch');
       },
       disconnected: (error) => {
         failures.failed('FactWatch', error);

@@ -44,8 +44,8 @@ const sustainedMs = 1_000;
 const burstMs = 30 * sustainedMs;
 /** LIMIT: the first policy should take effect soon after the CRDs are installed. */
 const backoff = { capMs: 5_000 };
-/** LIMIT: a starting API server does not serve custom resources at once. Three 404 responses span about ten seconds. */
-const notFoundMax = 3;
+/** LIMIT: a starting API server answers 404 for custom resources, for a few seconds. */
+const startingMs = 10_000;
 /**
  * LIMIT: a missed change of a policy is noticed within 15 s, as one of a Lease is. A missed first policy, or a label of a namespace, takes
  * longer, because every installation pays for these lists. None reads more than 50 objects a second.
@@ -108,7 +108,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #policySink(kind: PolicyRef['kind']): WatchSink {
-    const { logger } = this.#context;
+    const { logger, clock, failures } = this.#context;
     const put = (object: WatchedObject): void =>
       this.#put({ kind, namespace: object.namespace, name: object.name }, object);
     const remove = ({ namespace, name }: VanishedObject): void => {
@@ -117,22 +117,23 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
       this.#forget(ref);
       logger.info({ policy: describePolicy(ref) }, 'lock policy deleted');
     };
-    let notFound = 0;
+    let missingSince: number | null = null;
     return {
       ...this.#sink(kind, put, remove),
       connected: () => {
-        notFound = 0;
-        this.#context.failures.worked('PolicyWatch', kind);
+        missingSince = null;
+        failures.connected('PolicyWatch', kind);
       },
       disconnected: (error, retryInMs) => {
         if (error.kind !== 'not-found') {
+          missingSince = null;
           this.#interrupted(kind, error, retryInMs);
           return;
         }
-        this.#context.failures.worked('PolicyWatch', kind);
-        notFound += 1;
-        if (notFound === 1) this.#synced(kind);
-        if (notFound !== notFoundMax) return;
+        failures.worked('PolicyWatch', kind);
+        if (missingSince === null) this.#synced(kind);
+        missingSince ??= clock.monotonicMs();
+        if (clock.monotonicMs() - missingSince < startingMs) return;
         const deleted = this.store.deleteAll(kind);
         for (const ref of deleted) this.#forget(ref);
         if (deleted.length > 0) logger.warn({ kind }, 'lock policies are gone with their CRD');
@@ -161,7 +162,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
       modified: put,
       deleted: remove,
       deletedUnseen: remove,
-      connected: () => this.#context.failures.worked('PolicyWatch', kind),
+      connected: () => this.#context.failures.connected('PolicyWatch', kind),
       disconnected: (error, retryInMs) => this.#interrupted(kind, error, retryInMs),
     };
   }

@@ -12,6 +12,7 @@ import { retryAfterOf } from '../../../api-server/loop.ts';
 import { describeGap, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
 import {
   describeCounts,
+  doubtAbout,
   noLocks,
   protectionOrder,
   type Guard,
@@ -232,6 +233,7 @@ export class PolicyStatusWriter {
       states,
       counts: describeCounts(coverage.protection),
       gaps: describeExamples(coverage.gaps),
+      doubt: doubtAbout(this.#sources.protection.guard),
     };
     const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
     const isSuspended = this.#context.controls.suspension !== null;

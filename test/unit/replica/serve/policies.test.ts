@@ -55,8 +55,11 @@ test('policies return after the API server has answered 404 for a while', { time
   };
 
   (await next()).reply(200, list);
-  for (let attempt = 0; attempt < 3; attempt += 1) (await next()).reply(404, failure(404, 'NotFound'));
-  (await next()).reply(200, list);
+  const startedAt = time.monotonicMs();
+  let request = await next();
+  for (; policies.watched.size > 0; request = await next()) request.reply(404, failure(404, 'NotFound'));
+  expect(time.monotonicMs() - startedAt).toBeGreaterThanOrEqual(10_000);
+  request.reply(200, list);
   await next();
   expect(logger.lines).toEqual([
     'info lock policy in force',

@@ -20,6 +20,9 @@ const cannotWrite =
   'warn shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 const lock = named('election');
 const name = 'lockwarden-facts-27';
+const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${i}`))
+  .filter((each) => shardOf(each) === name)
+  .slice(0, 520);
 const configMap = (version: number, lines: readonly (string | null)[], of = name): object => ({
   metadata: { name: of, namespace: 'own', uid: 'x', resourceVersion: String(version) },
   data: { facts: lines.map((each) => `${each ?? ''}\n`).join('') },
@@ -287,13 +290,31 @@ describe('published facts', () => {
     expect(await metric('shared_facts_dropped_total{cause="refused"}')).toBe(1);
   });
 
+  it('stay within the limit if a failed write is queued again', async () => {
+    await start();
+    for (const each of sameShard.slice(0, 260)) shared.publish(each, facts(5));
+    const write = await server.next();
+    for (const each of sameShard.slice(260)) shared.publish(each, facts(5));
+    write.reply(500, failure(500, 'InternalError'));
+    await logger.until('warn shared facts not written yet');
+    expect(await metric('shared_facts_dropped_total{cause="queue"}')).toBe(8);
+  });
+
+  it('keep a limited number of times to measure while the watch is silent', async () => {
+    const stream = await start();
+    for (const version of [101, 102]) {
+      for (const each of sameShard.slice(0, 300)) shared.publish(each, facts(version));
+      (await server.next()).reply(200, configMap(version, []));
+      time.advance(await time.asleep(1, 1_000));
+    }
+    stream.event('ADDED', configMap(102, []));
+    await expect.poll(() => metric('shared_facts_window_seconds_count')).toBe(512);
+  });
+
   it('are dropped and counted beyond the limits', async () => {
     await start();
     shared.publish(lock, facts(5, 'h'.repeat(300)));
     expect(await metric('shared_facts_dropped_total{cause="size"}')).toBe(1);
-    const sameShard = Array.from({ length: 40_000 }, (_, i) => named(`l${i}`))
-      .filter((each) => shardOf(each) === name)
-      .slice(0, 520);
     for (const each of sameShard) shared.publish(each, facts(5));
     shared.publish(named('l0'), facts(5));
     expect(await metric('shared_facts_dropped_total{cause="queue"}')).toBe(8);
