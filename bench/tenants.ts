@@ -66,6 +66,10 @@ const policyCases: Readonly<Record<string, (id: number) => object>> = {
   'match.names, full': (id) => ({ ...scalars(id), match: { names: [`${id}`, lock.name] } }),
   'match.names, overlapping': (id) => ({ ...scalars(id), match: { names: ['*', `${id}`] } }),
   'match.names, many stars': (id) => excluding([`${'*a'.repeat(120)}*${id}`]),
+  'match.names, crossing': (id) => ({
+    match: { names: [id % 2 === 0 ? `${id}-*` : `*-${id}`] },
+    exempt: { users: texts(id, 8, 32) },
+  }),
   'match.excludeNames and rules': (id) => ({
     ...scalars(id),
     rules: rules(id),
@@ -145,10 +149,16 @@ function timeReview(store: PolicyStore, kind: string, spec: unknown): number {
   return timed(() => reviewer.warningsFor(request));
 }
 
-function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object): object {
+function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object, floor?: object): object {
   const before = heapMiB();
   const store = new PolicyStore(own);
   store.putNamespace('team', {});
+  if (floor !== undefined)
+    store.put({
+      ref: { kind: 'ClusterLockPolicy', namespace: '', name: 'floor' },
+      generation: 1,
+      spec: floor,
+    });
   const put = (id: number): number => {
     const ref = { kind, namespace: kind === 'LockPolicy' ? 'team' : '', name: String(id).padStart(253, '0') };
     const spec = received(specOf(id));
@@ -224,6 +234,12 @@ const selected = <T>(kind: string, cases: Readonly<Record<string, T>>): (readonl
     .filter(([name]) => name.includes(filter));
 for (const [name, specOf] of selected('LockPolicy', policyCases))
   results[name] = measurePolicies('LockPolicy', specOf);
+const floor = {
+  floor: { enforcement: 'Deny', exemptions: 'Allowed' },
+  match: { names: times(32, (id) => `${id}*`) },
+};
+for (const [name, specOf] of selected('under a floor:', policyCases))
+  results[name] = measurePolicies('LockPolicy', specOf, floor);
 for (const [name, specOf] of selected('ClusterLockPolicy', clusterCases))
   results[name] = measurePolicies('ClusterLockPolicy', specOf);
 for (const [name, writesOf] of selected('LockFence', fenceCases))

@@ -1,8 +1,20 @@
 /** Patterns over names, in which `*` stands for any run of characters. Linear in the name: there is nothing to backtrack into. */
 
 export function matchesPattern(pattern: string, name: string): boolean {
-  return patternOf(pattern)(name);
+  // Most patterns fail at once, and need not be compiled.
+  return pattern.includes('*') ? endsAgree(pattern, name) && patternOf(pattern)(name) : pattern === name;
 }
+
+/** Whether neither the first nor the last characters of two patterns rule out a common name. Called for millions of pairs. */
+function endsAgree(a: string, b: string): boolean {
+  const tail = Math.min(a.length - a.lastIndexOf('*'), b.length - b.lastIndexOf('*')) - 1;
+  if (!a.endsWith(b.slice(b.length - tail))) return false;
+  const head = Math.min(headLength(a), headLength(b));
+  return a.slice(0, head) === b.slice(0, head);
+}
+
+const headLength = (pattern: string): number =>
+  pattern.includes('*') ? pattern.indexOf('*') : pattern.length;
 
 /** Compiles a pattern once, to match many names. */
 export function patternOf(pattern: string): (name: string) => boolean {
@@ -46,14 +58,11 @@ const nameNarrowness = 1_000;
 export function intersectPatterns(a: string, b: string): string | null {
   if (!a.includes('*')) return matchesPattern(b, a) ? a : null;
   if (!b.includes('*')) return matchesPattern(a, b) ? b : null;
+  if (!endsAgree(a, b)) return null;
   const [headA = '', ...restA] = a.split('*');
   const [headB = '', ...restB] = b.split('*');
-  const head = longer(headA, headB, (long, short) => long.startsWith(short));
-  const tail = longer(restA.pop() ?? '', restB.pop() ?? '', (long, short) => long.endsWith(short));
-  return head === null || tail === null ? null : [head, ...restA, ...restB, tail].join('*');
+  const tail = longer(restA.pop() ?? '', restB.pop() ?? '');
+  return [longer(headA, headB), ...restA, ...restB, tail].join('*');
 }
 
-function longer(a: string, b: string, agree: (long: string, short: string) => boolean): string | null {
-  const [long, short] = a.length >= b.length ? [a, b] : [b, a];
-  return agree(long, short) ? long : null;
-}
+const longer = (a: string, b: string): string => (a.length >= b.length ? a : b);

@@ -3,66 +3,79 @@
  * a namespace whose patterns are too long. A team could cause both. In those cases its patterns are ignored, and each of its policies counts
  * for all of its locks, as far as the floor allows. That is less exact, but refuses nothing that lockwarden would allow. Pure.
  */
-import { isDeepStrictEqual } from 'node:util';
-import { allReasons, milder } from '../../core/reasons.ts';
-import type { Settings } from '../../core/settings.ts';
+import { allReasons } from '../../core/reasons.ts';
 import { levelOf } from '../../policy/floor.ts';
+import { isWithin } from '../../policy/lint/names.ts';
 import { intersectPatterns, typicalName } from '../../policy/pattern.ts';
-import type { Policy } from '../../policy/policy.ts';
+import type { Layer, Policy } from '../../policy/policy.ts';
 import { Scope } from '../../policy/scope.ts';
-import { settingsByName } from './overrides.ts';
-import { mildestOf, settingsForName, union, type NamespaceSettings } from './scope.ts';
-
-/** The policies for the Leases of a namespace, and the settings that some of them give to a pattern. */
-export interface NamespacePolicies {
-  readonly policies: readonly Policy[];
-  readonly settingsFor: (pattern: string, policies: readonly Policy[]) => Settings | undefined;
-}
+import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
+import { convert, settingsByName } from './overrides.ts';
+import { allExempt, settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
 
 export const isOfCluster = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
 /** The stand-in can only refuse, so milder floors ask nothing of it. */
-export function hasRefusingFloor({ spec: { floor } }: Policy): boolean {
+function hasRefusingFloor({ spec: { floor } }: Policy): boolean {
   return floor !== undefined && levelOf(floor, 'PrematureTakeover') === 'Deny';
 }
 
-/** The coverage without the patterns of LockPolicies. `inherited` is that of the ClusterLockPolicies alone. */
+/** The coverage without the patterns of LockPolicies. Null if there is no such policy, or no lock that a floor keeps guarded. */
 export function coverageAtFloor(
-  { policies, settingsFor }: NamespacePolicies,
-  inherited: NamespaceSettings,
+  policies: readonly Policy[],
+  settingsAmong: (policies: readonly Policy[]) => RefusingSettings,
 ): NamespaceSettings | null {
-  const cluster = policies.filter(isOfCluster);
-  const floors = cluster.filter(hasRefusingFloor);
-  const widened = policies
-    .filter((each) => !isOfCluster(each))
-    .map((each) => ({ ...each, scope: new Scope(each.ref, {}) }));
-  const floored = intersections(
-    floors.flatMap(({ spec }) => spec.match?.names ?? '*'),
-    inherited.names ?? ['*'],
+  const [cluster, team] = [policies.filter(isOfCluster), policies.filter((each) => !isOfCluster(each))];
+  const [floors, [first]] = [cluster.filter(hasRefusingFloor), team];
+  if (first === undefined || floors.length === 0) return null;
+  const inherited = regionsOf(cluster, settingsAmong(cluster));
+  const mildest = { ...first, scope: new Scope(first.ref, {}), layer: mildestLayer(team) };
+  const relaxedFor = settingsAmong([...cluster, mildest]);
+  const { held = [], outside = [] } = Object.groupBy(inherited.refusing, ({ pattern }) =>
+    isUnder(floors, pattern) ? 'held' : 'outside',
   );
-  const entries = union([patternsOf(cluster), floored]).flatMap((pattern) => {
-    if (inherited.excludeNames.includes(pattern)) return [];
-    const own = settingsFor(pattern, cluster);
-    if (own?.enforcement.PrematureTakeover !== 'Deny') return [];
-    const mildest = widened
-      .flatMap((each) => settingsFor(pattern, [...cluster, each]) ?? [])
-      .reduce(milderOf, milderOf(own, own));
-    const isHeld = isUnder(floors, pattern);
-    return {
-      pattern,
-      settings: isHeld ? mildest : own,
-      isLost: !isHeld && !isDeepStrictEqual(mildest, milderOf(own, own)),
-    };
+  const relaxed = held.map(({ pattern, settings }) => ({
+    pattern,
+    settings: relaxedFor(pattern) ?? settings,
+  }));
+  const isIntact = outside.every(({ pattern, settings }) => {
+    const least = relaxedFor(pattern);
+    return least !== undefined && !isMilder(convert(least), convert(settings));
   });
-  const { names, excludeNames } = inherited;
-  if (!entries.some(({ isLost }) => isLost)) return { names, excludeNames, ...settingsByName(entries) };
+  if (isIntact) return coverageOf({ ...inherited, refusing: [...inherited.refusing, ...relaxed] });
   // The team has relaxed locks outside the floors, and without its patterns nobody knows which.
-  const outside = floors
-    .flatMap(({ spec }) => spec.match?.excludeNames ?? [])
-    .filter((pattern) => !isUnder(floors, pattern));
-  return floored.length === 0
-    ? null
-    : { names: floored, excludeNames: union([excludeNames, outside]), ...settingsByName(entries) };
+  const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
+  const lost = outside
+    .map(({ pattern }) => pattern)
+    .filter((each) => named.some((wider) => isWithin(each, wider)));
+  if (held.length === 0) return null;
+  return {
+    names: widest(held.map(({ pattern }) => pattern)),
+    excludeNames: union([inherited.excluded, widest(lost)]),
+    ...settingsByName(inherited.guarded, [...held, ...relaxed]),
+  };
+}
+
+/** Relaxes each value that the stand-in reads as far as any of the policies does. `Warn` stands for all that does not refuse. */
+function mildestLayer(policies: readonly Policy[]): Layer {
+  const valuesOf = <F extends keyof Layer>(field: F) =>
+    policies.map(({ layer }) => layer[field]).filter((value) => value != null);
+  const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
+  // Any profile cancels the cluster's rules.
+  const layer: Layer = { profile: valuesOf('profile')[0] };
+  for (const field of ['enforcement', ...allReasons.map((reason) => `rules[${reason}]` as const)] as const)
+    if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
+  if (tolerances.length > 0) layer.tolerance = Math.max(...tolerances);
+  if (exempt.length > 0) layer.exempt = allExempt(exempt);
+  return layer;
+}
+
+function widest(patterns: readonly string[]): readonly string[] {
+  let kept: readonly string[] = [];
+  for (const pattern of patterns)
+    if (!kept.some((wider) => isWithin(pattern, wider)))
+      kept = [...kept.filter((each) => !isWithin(each, pattern)), pattern];
+  return kept.toSorted();
 }
 
 /** LIMIT: each name is compared with up to 512 patterns, which takes a tenth of a second for this many. */
@@ -76,13 +89,14 @@ export function fallsBelow(
 ): boolean {
   const floors = policies.filter(hasRefusingFloor);
   const ofCluster = union([patternsOf(policies.filter(isOfCluster)), atFloor.names ?? []]);
-  const patterns = intersections(ofCluster, patternsOf(policies)).filter((pattern) =>
-    isUnder(floors, pattern),
-  );
+  const patterns = intersections(
+    ofCluster,
+    union([patternsOf(policies), coverage?.excludeNames ?? []]),
+  ).filter((pattern) => isUnder(floors, pattern));
   if (coverage === null || patterns.length > namesMax) return true;
   return patterns.map(typicalName).some((name) => {
     const [least, actual] = [settingsForName(atFloor, name), settingsForName(coverage, name)];
-    return least !== null && (actual === null || !isDeepStrictEqual(mildestOf([least, actual]), least));
+    return least !== null && (actual === null || isMilder(actual, least));
   });
 }
 
@@ -101,13 +115,19 @@ function intersections(a: readonly string[], b: readonly string[]): readonly str
   return union(a.map((one) => b.flatMap((other) => intersectPatterns(one, other) ?? [])));
 }
 
-/** Combines only the values that the stand-in reads. */
-function milderOf(a: Settings, b: Settings): Settings {
-  const enforcement = { ...a.enforcement };
-  for (const reason of allReasons) enforcement[reason] = milder(enforcement[reason], b.enforcement[reason]);
-  const exempt = {
-    usernames: union([a.exempt.usernames, b.exempt.usernames]),
-    groups: union([a.exempt.groups, b.exempt.groups]),
-  };
-  return { ...a, enforcement, exempt, toleranceMs: Math.max(a.toleranceMs, b.toleranceMs) };
+/** Whether `a` allows something that `b` refuses. */
+function isMilder(a: StandInSettings, b: StandInSettings): boolean {
+  const exemptsMore = (list: 'usernames' | 'groups') =>
+    a.exempt[list].some((name) => !setOf(b.exempt[list]).has(name));
+  const checksLess = (b.shortening && !a.shortening) || (b.stamps && !a.stamps);
+  return checksLess || a.toleranceMs > b.toleranceMs || exemptsMore('usernames') || exemptsMore('groups');
+}
+
+/** A team may exempt thousands of users, and that list is compared for each of its patterns. */
+const sets = new WeakMap<readonly string[], ReadonlySet<string>>();
+
+function setOf(list: readonly string[]): ReadonlySet<string> {
+  const set = sets.get(list) ?? new Set(list);
+  sets.set(list, set);
+  return set;
 }

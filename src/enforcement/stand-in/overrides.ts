@@ -1,8 +1,7 @@
 /** Works out which of the stand-in's settings apply to which lock names of one namespace. Pure. */
 import type { Reason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
-import { isWithin } from '../../policy/lint/names.ts';
-import { intersectPatterns, narrownessOf } from '../../policy/pattern.ts';
+import { intersectPatterns, narrownessOf, patternOf } from '../../policy/pattern.ts';
 import { mildestOf, type Override, type StandInSettings } from './scope.ts';
 
 /** The settings that the policies give to the names of one pattern. */
@@ -19,28 +18,22 @@ interface StandInPattern {
 /**
  * The settings of the widest pattern, and overrides for the narrower ones.
  *
- * INVARIANT: no lock gets stricter settings than its policies give it. A name may match two patterns of which neither contains the other,
- * and take values from the policies of both. So the earlier one of such a pair gets the milder value of each setting.
+ * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in goes by the narrowest pattern that a name matches. So
+ * each of `patterns` gets the mildest settings of all `regions` for which it is the narrowest.
  */
 export function settingsByName(
-  given: readonly PatternSettings[],
+  patterns: readonly string[],
+  regions: readonly PatternSettings[],
 ): StandInSettings & { readonly overrides?: readonly Override[] } {
-  const intern = interner();
-  const entries = [...Map.groupBy(given, ({ settings }) => settings)]
-    .flatMap(([configured, patterns]) => {
-      const settings = intern(convert(configured));
-      return patterns.map(({ pattern }): StandInPattern => ({ pattern, settings }));
-    })
-    .sort((a, b) => narrownessOf(b.pattern) - narrownessOf(a.pattern) || (a.pattern < b.pattern ? -1 : 1));
+  const entries = narrowestFirst(patterns, regions);
   const usual = entries.at(-1)?.settings ?? convert(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: StandInPattern[] = [];
-  for (const [index, entry] of [...entries.entries()].reverse()) {
-    const settings = intern(mildestWith(entry, entries.slice(index + 1)));
+  for (const entry of entries.toReversed()) {
     // An entry with the usual settings is needed only to hide a wider one.
-    const hides = (later: StandInPattern): boolean =>
-      intersectPatterns(entry.pattern, later.pattern) !== null;
-    if (settings !== usual || kept.some(hides)) kept.unshift({ ...entry, settings });
+    const hides = ({ pattern }: StandInPattern): boolean =>
+      intersectPatterns(entry.pattern, pattern) !== null;
+    if (entry.settings !== usual || kept.some(hides)) kept.unshift(entry);
   }
   for (const { pattern, settings } of kept) {
     const last = overrides.at(-1);
@@ -50,23 +43,28 @@ export function settingsByName(
   return overrides.length === 0 ? usual : { ...usual, overrides };
 }
 
-function mildestWith(
-  { pattern, settings }: StandInPattern,
-  later: readonly StandInPattern[],
-): StandInSettings {
-  if (!pattern.includes('*')) return settings;
-  const crossing = later.filter(
-    (each) =>
-      each.settings !== settings &&
-      !isWithin(pattern, each.pattern) &&
-      intersectPatterns(pattern, each.pattern) !== null,
-  );
-  return crossing.length === 0
-    ? settings
-    : mildestOf([settings, ...new Set(crossing.map((each) => each.settings))]);
+function narrowestFirst(
+  patterns: readonly string[],
+  regions: readonly PatternSettings[],
+): readonly StandInPattern[] {
+  const intern = interner();
+  const entries = patterns
+    .toSorted((a, b) => narrownessOf(b) - narrownessOf(a) || starsOf(a) - starsOf(b) || (a < b ? -1 : 1))
+    .map((pattern) => ({ pattern, contains: patternOf(pattern), found: new Set<StandInSettings>() }));
+  for (const [settings, alike] of Map.groupBy(regions, (each) => each.settings)) {
+    const converted = intern(convert(settings));
+    for (const { pattern } of alike) entries.find(({ contains }) => contains(pattern))?.found.add(converted);
+  }
+  return entries.flatMap(({ pattern, found: [first, ...others] }) => {
+    if (first === undefined) return [];
+    return { pattern, settings: others.length === 0 ? first : intern(mildestOf([first, ...others])) };
+  });
 }
 
-function convert({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
+/** `db*` lies within `*db*`, although both are equally specific. */
+const starsOf = (pattern: string): number => pattern.split('*').length;
+
+export function convert({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
   const denies = (...rules: readonly Reason[]): boolean =>
     rules.every((rule) => enforcement[rule] === 'Deny');
   const stamps = denies('StrippedTiming', 'EvidenceTampered');
@@ -77,13 +75,10 @@ function convert({ toleranceMs, exempt, enforcement }: Settings): StandInSetting
 /** The function returns the same object for equal settings. */
 function interner(): (settings: StandInSettings) => StandInSettings {
   const byText = new Map<string, StandInSettings>();
-  const known = new Set<StandInSettings>();
   return (settings) => {
-    if (known.has(settings)) return settings;
     const text = JSON.stringify(settings);
     const first = byText.get(text) ?? settings;
     byText.set(text, first);
-    known.add(first);
     return first;
   };
 }

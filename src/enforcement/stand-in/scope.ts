@@ -82,12 +82,16 @@ export function settingsForName(coverage: NamespaceSettings, name: string): Stan
 export function mildestOf(all: readonly StandInSettings[]): StandInSettings {
   return {
     toleranceMs: Math.max(...all.map(({ toleranceMs }) => toleranceMs)),
-    exempt: {
-      usernames: union(all.map(({ exempt }) => exempt.usernames)),
-      groups: union(all.map(({ exempt }) => exempt.groups)),
-    },
+    exempt: allExempt(all.map(({ exempt }) => exempt)),
     shortening: all.every(({ shortening }) => shortening),
     stamps: all.every(({ stamps }) => stamps),
+  };
+}
+
+export function allExempt(lists: readonly Settings['exempt'][]): Settings['exempt'] {
+  return {
+    usernames: union(lists.map(({ usernames }) => usernames)),
+    groups: union(lists.map(({ groups }) => groups)),
   };
 }
 
