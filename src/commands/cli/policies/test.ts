@@ -122,7 +122,7 @@ async function runOnce(settings: Settings, io: TestIo, watch?: FileWatch): Promi
 
 /** Also prints the faults of the invalid ones. */
 async function readSuites(
-  { paths }: Settings,
+  { paths, cluster }: Settings,
   io: TestIo,
   watch?: FileWatch,
 ): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
@@ -130,7 +130,13 @@ async function readSuites(
   const valid: Suite[] = [];
   const invalid: SuiteResult[] = [];
   for (const path of new Set(paths.flatMap((each) => findSuites(each, warn)))) {
-    const { suite, faults, files } = readSuite(path, await readText(path, () => io.stdin));
+    const text = await readText(path, () => io.stdin).catch((error: unknown) => {
+      if (!cluster || !(error instanceof LockwardenError)) throw error;
+      warn(error.message);
+      invalid.push(invalidSuite(path, error.message));
+    });
+    if (text === undefined) continue;
+    const { suite, faults, files } = readSuite(path, text);
     watch?.followFiles(files);
     const lines = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
     for (const line of lines) io.stderr.write(`${printable(line)}\n`);

@@ -32,12 +32,19 @@ export function confined(policies: readonly Policy[], surroundings: Surroundings
   return narrowed(inNamespaces, toTestedNames, surroundings) ?? inNamespaces;
 }
 
-/** A webhook selects namespaces, so two settings also change how the API server treats the locks that a policy does not cover. */
+/**
+ * A webhook selects namespaces, so two settings also change how the API server treats the locks that a policy does not cover. So does a floor
+ * that turns them on again.
+ */
 export function affects(policy: Policy, lock: LockRef, surroundings: Surroundings): boolean {
   const { spec, scope } = policy;
   const { namespace } = lock;
+  const turnsOff = ({ ref, spec: own }: Policy): boolean =>
+    ref.namespace === namespace && (own.failurePolicy === 'Ignore' || own.inspectRenewals === false);
+  const restores = spec.floor !== undefined && surroundings.installed.some(turnsOff);
   const changesCalls =
-    (spec.failurePolicy === 'Fail' || spec.inspectRenewals === true) && !isUnguardedNamespace(namespace);
+    (spec.failurePolicy === 'Fail' || spec.inspectRenewals === true || restores) &&
+    !isUnguardedNamespace(namespace);
   return changesCalls
     ? scope.namespaceRank(namespace, surroundings.labelsOf(namespace)) !== null
     : covers(policy, lock, surroundings);

@@ -127,11 +127,11 @@ export class LiveRunner {
     await session.sleep(this.#policiesChangedMs + settleMs - session.clock.monotonicMs());
   }
 
-  /** Runs tests concurrently. Those in the same namespace run one after another, because they may share a lock. */
+  /** Runs tests concurrently. Those that use the same namespace run one after another, because they may share a lock or an actor. */
   async #runJobs(suite: Suite, jobs: readonly Job[]): Promise<readonly LiveResult[]> {
     const { clock } = this.#session;
     const { progress, intervalMs } = this.#output;
-    const queues = [...Map.groupBy(jobs, ({ moved }) => moved.lock.namespace).values()];
+    const queues = queuesOf(jobs);
     const endMs = clock.monotonicMs() + Math.max(...queues.map(durationOf));
     const results: LiveResult[] = [];
     const showProgress = (): void => {
@@ -187,19 +187,36 @@ export class LiveRunner {
   }
 }
 
+/** The namespaces of a test's lock and of its actors. */
+function namespacesOf({ moved }: Job): readonly string[] {
+  const accounts = principalsOf(moved).filter((as) => as.kind === 'account');
+  return [moved.lock, ...accounts].map(({ namespace }) => namespace);
+}
+
+/** No two queues use the same namespace. */
+function queuesOf(jobs: readonly Job[]): readonly (readonly Job[])[] {
+  const byNamespace = new Map<string, readonly Job[]>();
+  for (const job of jobs) {
+    const queue = [...new Set(namespacesOf(job).flatMap((each) => byNamespace.get(each) ?? [])), job];
+    for (const namespace of queue.flatMap(namespacesOf)) byNamespace.set(namespace, queue);
+  }
+  return [...new Set(byNamespace.values())];
+}
+
 function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
   const locks = jobs.map(({ moved }) => moved.lock);
-  const accounts = jobs.flatMap(({ moved }) => principalsOf(moved)).filter((as) => as.kind === 'account');
   const generated = jobs.filter(({ test }) => test.lock.namespace === defaultNamespace);
   const policies = suite.policies.flatMap((policy) => {
     if (policy.ref.kind === 'ClusterLockPolicy' || policy.hasNamespace) return policy;
     return generated.map(({ id }) => ({ ...policy, ref: { ...policy.ref, namespace: id } }));
   });
   const local = policies.map(({ ref }) => ref).filter(({ kind }) => kind === 'LockPolicy');
-  const namespaces = [...locks, ...accounts, ...local].map(({ namespace }) => {
-    const isGenerated = jobs.some(({ id }) => id === namespace);
-    return [namespace, suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {}] as const;
-  });
+  const namespaces = [...jobs.flatMap(namespacesOf), ...local.map((ref) => ref.namespace)].map(
+    (namespace) => {
+      const isGenerated = jobs.some(({ id }) => id === namespace);
+      return [namespace, suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {}] as const;
+    },
+  );
   return { namespaces: new Map(namespaces), policies, locks };
 }
 

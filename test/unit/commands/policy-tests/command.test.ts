@@ -3,8 +3,10 @@ import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { test, type TestOptions } from '../../../../src/commands/cli/policies/test.ts';
+import { LiveRunner } from '../../../../src/commands/policy-tests/live/run.ts';
+import { configFor } from '../../api-server/support/fake-api-server.ts';
 import { read, root } from '../../../project/style/tree.ts';
 import { clock, folder, header, policy, put, timeline } from './suites.ts';
 
@@ -272,4 +274,15 @@ describe('lockwarden test --watch', () => {
     stop.abort();
     expect(await running).toMatchObject({ code: 0 });
   });
+});
+
+it('on a cluster, a file that cannot be read does not keep the other suites from running', async () => {
+  put('orders.locktest.yaml', good);
+  await symlink('missing', join(folder, 'broken.locktest.yaml'));
+  const kubeconfig = put('kubeconfig', configFor('https://127.0.0.1:1').exportConfig());
+  const runner = vi.spyOn(LiveRunner.prototype, 'run').mockResolvedValue([]);
+  onTestFinished(() => runner.mockRestore());
+  const { code, stdout } = await run({ cluster: true, kubeconfig, output: 'junit' });
+  expect([code, runner.mock.calls[0]?.[0].length]).toEqual([2, 1]);
+  expect(stdout).toContain('broken.locktest.yaml');
 });

@@ -63,3 +63,12 @@ it.each([{ failurePolicy: 'Fail' }, { inspectRenewals: true }])(
     expect(affectedBy([policyOf('p', spec)])).toEqual(['shop/tested', 'shop/real']);
   },
 );
+
+it.each([{ failurePolicy: 'Ignore' }, { inspectRenewals: false }])(
+  'knows that a floor can cancel a team’s %j',
+  (spec) => {
+    const floor = policyOf('floor', { floor: { enforcement: 'Deny' } });
+    expect(affectedBy([floor], [team])).toEqual(['shop/tested']);
+    expect(affectedBy([floor], [policyOf('team', spec, 'shop')])).toEqual(['shop/tested', 'shop/real']);
+  },
+);

@@ -4,6 +4,7 @@ import { textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { SuiteResult } from '../../../../src/commands/policy-tests/result.ts';
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import { LiveActors } from '../../../../src/commands/policy-tests/live/actors.ts';
+import { LiveCluster } from '../../../../src/commands/policy-tests/live/cluster.ts';
 import { CreatedObjects } from '../../../../src/commands/policy-tests/live/created.ts';
 import { LiveRunner } from '../../../../src/commands/policy-tests/live/run.ts';
 import { Session } from '../../../../src/commands/policy-tests/live/session.ts';
@@ -182,4 +183,25 @@ it('deletes only what it may have created, the newest first, and reports leftove
   expect(await created.removeAll()).toEqual(['/stuck']);
   expect(await writes).toEqual(['DELETE /stuck', 'DELETE /lost', 'DELETE /ours']);
   expect(await created.removeAll()).toEqual([]);
+});
+
+it.each([
+  ['at once if each has its own namespace', '{}', 2],
+  ['one after another if their actors share a namespace', '{ namespace: shop }', 1],
+])('runs tests %s', async (_, actor, expected) => {
+  serve();
+  const [running, counts] = [new Set<LiveActors>(), [0]];
+  const read = vi.spyOn(LiveCluster.prototype, 'read').mockResolvedValue(null);
+  vi.spyOn(LiveActors.prototype, 'create').mockImplementation(function (this: LiveActors) {
+    counts.push(running.add(this).size);
+    return Promise.resolve();
+  });
+  const remove = vi.spyOn(LiveActors.prototype, 'remove').mockImplementation(function (this: LiveActors) {
+    running.delete(this);
+    return Promise.resolve([]);
+  });
+  onTestFinished(() => [read, remove].forEach((spy) => spy.mockRestore()));
+  const tests = ['t', 'u'].map((name) => `{ name: ${name}, steps: [{ actor: a, action: freeze }] }`);
+  await run(`actors: { a: ${actor} }\ntests: [${tests.join()}]`);
+  expect(counts).toEqual([0, 1, expected]);
 });
