@@ -34,12 +34,22 @@ import { mayHaveSucceededKeeper, passesOnceEnded } from './succession.ts';
 
 /** Judges a write to a lock. */
 export function decide(write: LockWrite, facts: Facts, settings: Settings): Decision {
+  const decision = decideBy(write, facts, settings);
+  if (decision.outcome === 'Allow') return decision;
+  const cause = settings.tightened?.find(
+    ({ values }) => decideBy(write, facts, { ...settings, ...values }).outcome === 'Allow',
+  );
+  return cause === undefined ? decision : decideBy(write, facts, settings, cause.policy);
+}
+
+/** @param responsible the policy to name, instead of those that set the rules */
+function decideBy(write: LockWrite, facts: Facts, settings: Settings, responsible?: string): Decision {
   const context = contextOf(write, facts, settings);
-  let found = violationsIn(context);
+  let found = violationsIn(context, responsible);
   const contexts = [context];
   for (const { values, atMost } of settings.floors ?? []) {
     const ofFloor = contextOf(write, facts, { ...settings, ...values });
-    found = withViolationsOfFloor(found, violationsIn(ofFloor, atMost));
+    found = withViolationsOfFloor(found, violationsIn(ofFloor, responsible, atMost));
     contexts.push(ofFloor);
   }
   const violations = found.map(({ violation }) => violation);
@@ -67,9 +77,10 @@ function strictestFirst(a: Found, b: Found): number {
   return severity[b.violation.enforcement] - severity[a.violation.enforcement];
 }
 
-function violationsIn(context: Context, caps?: FloorCheck['atMost']): readonly Found[] {
+function violationsIn(context: Context, responsible?: string, caps?: FloorCheck['atMost']): readonly Found[] {
   const found = findings(context).map((finding) => {
-    const { reason, atMost = 'Deny', policy = policyFor(context.settings, reason) } = finding;
+    const { reason, atMost = 'Deny' } = finding;
+    const policy = responsible ?? finding.policy ?? policyFor(context.settings, reason);
     const cap = milder(caps?.[reason] ?? 'Deny', isSpared(finding, context) ? 'Warn' : 'Deny');
     const capped = cap !== 'Deny' && { atMost: milder(atMost, cap) };
     return { violation: violationOf({ ...finding, ...capped, policy }, context), policy };

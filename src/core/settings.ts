@@ -34,6 +34,12 @@ export interface FloorCheck {
   readonly atMost: Settings['enforcement'];
 }
 
+/** The milder values that a policy has replaced. If a refused write would pass with them, that policy is responsible. */
+export interface Tightened {
+  readonly policy: string;
+  readonly values: Partial<Pick<Settings, 'toleranceMs' | 'exempt'>>;
+}
+
 /** The settings of one decision. */
 export interface Settings {
   /** The name of the most specific policy, or `built-in defaults`. */
@@ -41,6 +47,7 @@ export interface Settings {
   /** The policy that is responsible for a rule, if that is not `policy`. */
   readonly origins?: Readonly<Partial<Record<Reason, string>>>;
   readonly floors?: readonly FloorCheck[];
+  readonly tightened?: readonly Tightened[];
   /** The rules that at most warn of the holder's own renewals. */
   readonly sparesHolder?: readonly Reason[];
   /** How much before its end a lease may be taken without being refused, in milliseconds, at least 0. */

@@ -8,7 +8,7 @@ import {
   type Enforcement,
   type Reason,
 } from '../core/reasons.ts';
-import type { FloorCheck, Settings } from '../core/settings.ts';
+import type { FloorCheck, Settings, Tightened } from '../core/settings.ts';
 import { isObject } from '../core/locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
@@ -132,6 +132,8 @@ interface Snapshot {
 export class SettingsBuilder {
   readonly #base: Settings;
   readonly #values: Layer = {};
+  /** The values that the last policy to set a field has replaced. */
+  readonly #inherited: Layer = {};
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<Field, string>();
   readonly #changedBy = new Map<Reason, string>();
@@ -167,12 +169,14 @@ export class SettingsBuilder {
       this.#pick(group, field, priorities[field] as (value: unknown) => number);
   }
 
-  build(): Effective {
+  /** @param isKeptInspected see `keepsInspection` */
+  build(isKeptInspected = false): Effective {
     const wanted = this.#snapshot();
     const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();
     const floorSpecs = this.#policies.flatMap(({ spec }) => spec.floor ?? []);
-    const sparesHolder = sparedRules(floorSpecs, wanted.values, values);
+    const sparesHolder = sparedRules(floorSpecs, wanted.values, values, isKeptInspected);
+    const tightened = this.#tightened(values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
       this.#sources.set('conditions', withConditions.map(({ ref }) => describePolicy(ref)).join(', '));
@@ -180,6 +184,7 @@ export class SettingsBuilder {
       settings: {
         ...this.#settings(values, origins, floors),
         ...(sparesHolder.length > 0 && { sparesHolder }),
+        ...(tightened.length > 0 && { tightened }),
       },
       renewals: values.inspectRenewals ? 'inspect' : 'skip',
       failurePolicy: values.failurePolicy,
@@ -191,6 +196,19 @@ export class SettingsBuilder {
       ...(this.#replaced.length > 0 && { replaced: this.#replaced }),
       ...(this.#overruled.length > 0 && { overruled: this.#overruled }),
     };
+  }
+
+  /** The policies that have replaced a longer tolerance, or other exemptions. Values that a floor has restored do not count. */
+  #tightened({ tolerance, exempt }: Merged): readonly Tightened[] {
+    const { tolerance: toleranceMs = 0, exempt: replaced } = this.#inherited;
+    const by = (field: Field, values: Tightened['values']): readonly Tightened[] => {
+      const policy = this.#sources.get(field) ?? '';
+      return isPolicyKey(policy) ? [{ policy, values }] : [];
+    };
+    return [
+      ...(toleranceMs > tolerance ? by('tolerance', { toleranceMs }) : []),
+      ...(replaced === undefined || isSame(replaced, exempt) ? [] : by('exempt', { exempt: replaced })),
+    ];
   }
 
   /** Enforcement and profile override the single rules of less specific policies too. */
@@ -218,6 +236,7 @@ export class SettingsBuilder {
     if (setters.length === 0) return;
     const valueOf = ({ layer }: Policy): Values[F] => layer[field] as Values[F];
     const winner = setters.reduce((a, b) => (priority(valueOf(b)) > priority(valueOf(a)) ? b : a));
+    this.#inherited[field] = this.#values[field];
     this.#set(field, winner.layer[field], describePolicy(winner.ref));
     const [from, compound] = [this.#setters.get(field), compoundFields.find((each) => each === field)];
     if (from !== undefined && compound !== undefined)

@@ -9,7 +9,7 @@ import { allReasons, compatible, milder, severity, type Enforcement, type Reason
 import type { FloorCheck, Settings } from '../core/settings.ts';
 import { deadHolderActions, type ClusterLockPolicySpec } from './api.ts';
 import { durationMs } from './duration.ts';
-import type { DeadHolder, SingleField, Values } from './policy.ts';
+import type { DeadHolder, Policy, SingleField, Values } from './policy.ts';
 import {
   bothBounds,
   bothCandidates,
@@ -125,12 +125,25 @@ function limitDeadHolder(under: UnderFloor): DeadHolder | undefined {
 const seenIfInspected: readonly Reason[] = ['TransitionsOdd', 'AcquireTimeChanged'];
 const aboutRenewals: readonly Reason[] = ['RenewTimeSkewed', 'RenewTimeBackward', ...seenIfInspected];
 
+/** Whether a floor may keep a namespace's renewals inspected against a team's wish. That concerns all its locks, also those outside the floor. */
+export function keepsInspection(ofNamespace: readonly Policy[]): boolean {
+  const sets = (kind: Policy['ref']['kind'], value: boolean): boolean =>
+    ofNamespace.some(({ ref, layer }) => ref.kind === kind && layer.inspectRenewals === value);
+  const hasFloor = ofNamespace.some(({ spec }) => spec.floor !== undefined);
+  return hasFloor && sets('ClusterLockPolicy', true) && sets('LockPolicy', false);
+}
+
 /**
  * The rules that would refuse a holder's renewals only because the floors have turned the `wanted` values into the `actual` ones. A client
  * that breaks such a rule does so in every renewal, and would lose its lock. A floor can still ask for that by naming the rule.
  */
-export function sparedRules(floors: readonly FloorSpec[], wanted: Merged, actual: Merged): readonly Reason[] {
-  const isNewlyInspected = actual.inspectRenewals && !wanted.inspectRenewals;
+export function sparedRules(
+  floors: readonly FloorSpec[],
+  wanted: Merged,
+  actual: Merged,
+  isKeptInspected: boolean,
+): readonly Reason[] {
+  const isNewlyInspected = isKeptInspected && !wanted.inspectRenewals;
   return aboutRenewals.filter(
     (reason) =>
       actual.rules[reason] === 'Deny' &&

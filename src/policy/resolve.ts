@@ -10,6 +10,7 @@ import type { Enforcement } from '../core/reasons.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import { builtInSettings, isUnguardedNamespace } from './built-in.ts';
 import { SettingsBuilder, type Effective } from './effective.ts';
+import { keepsInspection } from './floor.ts';
 import type { Policy } from './policy.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
@@ -49,14 +50,25 @@ export function resolve(request: ResolveRequest, shared?: Map<string, Effective>
   // Ties are broken by name, so that the result never depends on the API server's list order.
   covering.sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1));
 
-  const key = [base?.policy, isSystem, ...covering.map(({ name, rank }) => `${name} ${rank}`)].join('\n');
+  // The first check is cheap, and nearly always false.
+  const isKeptInspected =
+    keepsInspection(policies) &&
+    keepsInspection(
+      policies.filter(({ scope }) => scope.namespaceRank(lock.namespace, namespaceLabels) !== null),
+    );
+  const key = [
+    base?.policy,
+    isSystem,
+    isKeptInspected,
+    ...covering.map(({ name, rank }) => `${name} ${rank}`),
+  ].join('\n');
   const known = shared?.get(key);
   if (known !== undefined) return known;
 
   const builder = new SettingsBuilder(base ?? builtInDefaults, enforcement);
   for (const group of Map.groupBy(covering, ({ rank }) => rank).values())
     builder.applyGroup(group.map(({ policy }) => policy));
-  const merged = builder.build();
+  const merged = builder.build(isKeptInspected);
   // The control plane's own locks never wait for lockwarden.
   const effective: Effective = isSystem ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' } : merged;
   shared?.set(key, effective);

@@ -35,10 +35,12 @@ export function* combinationRemarks(
     const policies = [...new Set([policy, ...partners, ...ofCluster])];
     const shared = new Map<string, Effective>();
     for (const example of sharedLocks([policy, ...partners], context)) {
+      const known = shared.size;
       const effective = resolve({ ...example, policies, ownNamespace: context.ownNamespace }, shared);
-      const remarks = (effective === null ? [] : remarksForLock(policy, effective)).filter(
-        ({ message }) => !reported.has(message),
-      );
+      // An example that meets the same policies as an earlier one has the same remarks.
+      const remarks = (
+        effective === null || shared.size === known ? [] : remarksForLock(policy, effective)
+      ).filter(({ message }) => !reported.has(message));
       for (const { message } of remarks) reported.add(message);
       yield remarks;
       if (reported.size >= remarksMax) return;

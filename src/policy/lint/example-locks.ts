@@ -84,7 +84,9 @@ function sharedNames(kind: NameKind, lists: readonly (readonly string[] | undefi
     const patterns = shared.flatMap((one) => list.flatMap((other) => intersectPatterns(one, other) ?? []));
     shared = [...new Set(patterns)].slice(0, examplesMax);
   }
-  return new Set(shared.flatMap((pattern) => nameFor(pattern, kind) ?? []));
+  // The shortest name of `orders*` is `orders`, which a policy may exclude or name by itself.
+  const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
+  return new Set([...shared, ...longer].flatMap((pattern) => nameFor(pattern, kind) ?? []));
 }
 
 /** The namespace patterns of a policy. Names that its selector asks for take precedence. */

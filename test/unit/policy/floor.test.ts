@@ -34,6 +34,7 @@ import {
   update,
   user,
 } from '../../support/locks.ts';
+import { combinationsInStore } from '../../../src/policy/lint/combinations.ts';
 import { generated } from './generated.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 
@@ -348,4 +349,31 @@ describe('under a floor', () => {
     expect(standIn()).toBeNull();
     expect(standIn(floor)).toMatchObject({ toleranceMs: 1_000 });
   });
+});
+
+it('a floor that keeps another lock inspected does not refuse this leader’s renewals', () => {
+  const inspecting = cluster('platform', { match: { names: ['other'] }, inspectRenewals: true });
+  const renewal = { ...theft, holder: 'a', requester: pod('a'), transitions: 0 };
+  const verdict = (spec: LockPolicySpec) =>
+    verdictOf(renewal, floor, inspecting, team({ profile: 'Strict', ...spec }));
+  expect(verdict({ inspectRenewals: false })).toBe('Warn AcquireTimeChanged p');
+  expect(verdict({})).toBe('Deny AcquireTimeChanged p');
+});
+
+describe('without a floor, a refusal names the team only if the cluster would allow the write', () => {
+  const platform = cluster('platform', { enforcement: 'Deny', tolerance: '5s', exempt: { groups: ['sre'] } });
+
+  it.each<[LockPolicySpec, Partial<Write>]>([
+    [{ tolerance: '2s' }, { ageMs: 12_000 }],
+    [{ exempt: { users: ['dana'] } }, { ...theft, requester: user('sam', ['sre']) }],
+  ])('%j', (spec, write) => {
+    expect(verdictOf(write, platform, team(spec), note)).toBe('Deny PrematureTakeover p');
+    expect(verdictOf(theft, platform, team(spec), note)).toBe('Deny PrematureTakeover platform');
+  });
+});
+
+it('a cancelled value is reported although the floor excludes the shortest name of its pattern', () => {
+  const lax = team({ match: { names: ['orders*'] }, enforcement: 'Audit' });
+  const store = storeWith(cluster('floor', { ...floor.spec, match: { excludeNames: ['orders'] } }), lax);
+  expect([...combinationsInStore(lax, store, ownNamespace)].flat()).toMatchObject([{ rule: 'BelowFloor' }]);
 });

@@ -1,4 +1,5 @@
 /** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
+import type { Pacer } from '../../../api-server/pacer.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import type { LockFence } from '../../../enforcement/fence/api.ts';
 import { fenceHolderOf, type FenceHolder } from '../../../enforcement/fence/gaps.ts';
@@ -67,13 +68,15 @@ export class PolicyChecks {
   }
 
   /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
-  warningsAbout(policy: Policy): readonly string[] {
+  async warningsAbout(policy: Policy, pacer: Pacer): Promise<readonly string[]> {
     const among = this.#store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
     if (known?.among === among) return known.warnings;
     const { namespace } = this.#context.config;
-    const own = policyRemarks(policy, namespace).flat().filter(isSurprising);
-    const warnings = [...combinationsInStore(policy, this.#store, namespace), own].flat().map(describeRemark);
+    const warnings: string[] = [];
+    const combinations = combinationsInStore(policy, this.#store, namespace);
+    await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeRemark)));
+    warnings.push(...policyRemarks(policy, namespace).flat().filter(isSurprising).map(describeRemark));
     this.#warnings.set(policy, { among, warnings });
     return warnings;
   }

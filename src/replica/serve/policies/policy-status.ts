@@ -59,6 +59,7 @@ class LockTally {
   readonly releaseDeniedIn = new Set<string>();
   readonly refusedHolders: string[] = [];
   unknownHolders = 0;
+  warnings: readonly string[] = [];
 }
 
 /** LIMIT: passes take a twentieth of the leader's time, however often a tenant touches its policies. */
@@ -96,7 +97,7 @@ export class PolicyStatusWriter {
   }
 
   async #writeAll(): Promise<void> {
-    const { policies, leadership } = this.#sources;
+    const { policies, leadership, checks } = this.#sources;
     const { clock, sleep, failures } = this.#context;
     const { signal } = this.#stopping;
     if (policies.watched.size === 0) {
@@ -109,9 +110,11 @@ export class PolicyStatusWriter {
     const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
     let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
+      const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
+      if (coverage && checks && policy.inForce)
+        coverage.warnings = await checks.warningsAbout(policy.inForce, pacer);
       // Thousands of writes take a while. If leadership is lost meanwhile, the next leader writes the rest.
       if (signal.aborted || (coverages !== null && !leadership.leads)) return;
-      const coverage = coverages && (coverages.get(describePolicy(policy.ref)) ?? new LockTally());
       const error = await this.#write(policy, coverage, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
       hasFailed ||= error !== null;
@@ -262,7 +265,7 @@ export class PolicyStatusWriter {
     return {
       reelections: restricts(inForce) ? reelections : undefined,
       mistakes: checks.mistakesIn(inForce),
-      warnings: checks.warningsAbout(inForce),
+      warnings: coverage.warnings,
     };
   }
 }

@@ -1,5 +1,6 @@
 /** A policy that would leave a lock without a leader is noticed when it is applied, and in its status. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Pacer } from '../../../../src/api-server/pacer.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import { emptyRecord, stampsAt, type LockState, type Requester } from '../../../../src/core/lock.ts';
 import type { AdmissionRequest } from '../../../../src/enforcement/judge/review.ts';
@@ -179,10 +180,11 @@ describe('what lint finds', () => {
     async (rule, inherited, own) => {
       const spec = { ...own, match: { names: ['not-created-yet'] } };
       const inForce = policies.store.put(team(spec)).inForce!;
-      expect(checks.warningsAbout(inForce)).toEqual([]);
+      const pacer = new Pacer(context, new AbortController().signal);
+      expect(await checks.warningsAbout(inForce, pacer)).toEqual([]);
       expect(apply(inherited, 'ClusterLockPolicy', '')).toMatch(new RegExp(`^lockpolicy/team/p: .*${rule}`));
       const { ref } = policies.store.put(cluster('platform', inherited));
-      expect(checks.warningsAbout(inForce)).toHaveLength(1);
+      expect(await checks.warningsAbout(inForce, pacer)).toHaveLength(1);
       expect(apply(spec)).toContain(`[${rule}]`);
       expect(await conditionOf(spec, 'HasWarnings')).toMatch(new RegExp(`^True LintWarnings .*${rule}`));
       policies.store.delete(ref);
