@@ -70,6 +70,10 @@ const policyCases: Readonly<Record<string, (id: number) => object>> = {
     match: { names: [id % 2 === 0 ? `${id}-*` : `*-${id}`] },
     exempt: { users: texts(id, 8, 32) },
   }),
+  'match.excludeNames, crossing': (id) => ({
+    ...scalars(id),
+    match: id < 44 ? { excludeNames: [id % 2 === 0 ? `${id}x*` : `*y${id}`] } : {},
+  }),
   'match.excludeNames and rules': (id) => ({
     ...scalars(id),
     rules: rules(id),

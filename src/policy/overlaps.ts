@@ -14,8 +14,6 @@ export interface Overlaps {
   readonly leftOut: readonly string[];
 }
 
-/** LIMIT: each list can multiply the number of overlaps, and each overlap costs as much as one of a namespace's 512 patterns. */
-const overlapsMax = 512;
 /** LIMIT: about 20 ms. Two usual patterns take 50 steps, but the steps grow exponentially with the number of stars. */
 const stepsMax = 200_000;
 
@@ -24,7 +22,8 @@ interface Budget {
   overlaps: number;
 }
 
-export function withOverlaps(lists: readonly (readonly string[])[]): Overlaps {
+/** Each list can multiply the number of overlaps, so the caller limits it. */
+export function withOverlaps(lists: readonly (readonly string[])[], overlapsMax: number): Overlaps {
   const budget = { steps: stepsMax, overlaps: overlapsMax };
   const patterns = new Set<string>();
   const leftOut: string[] = [];

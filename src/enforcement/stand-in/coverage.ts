@@ -3,8 +3,8 @@ import type { Settings } from '../../core/settings.ts';
 import { isAnything } from '../../policy/lint/names.ts';
 import { withOverlaps } from '../../policy/overlaps.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { settingsByName, type PatternSettings } from './overrides.ts';
-import { union, type NamespaceSettings } from './scope.ts';
+import { convert, settingsByName, type PatternSettings } from './overrides.ts';
+import { mildestOf, union, type NamespaceSettings } from './scope.ts';
 
 /** The settings that some policies give to the typical name of a pattern; undefined if they do not refuse its takeover. */
 export type RefusingSettings = (pattern: string) => Settings | undefined;
@@ -17,7 +17,12 @@ export interface Regions {
   readonly refusing: readonly PatternSettings[];
   /** The names that the stand-in must leave alone. */
   readonly excluded: readonly string[];
+  /** Patterns with too many overlaps. The settings of their names are not known. */
+  readonly unresolved: readonly string[];
 }
+
+/** LIMIT: an overlap costs as much as one of a namespace's 512 patterns, and more for each policy that may cover it. */
+const [overlapsMax, mergesMax] = [512, 8_192];
 
 export function regionsOf(policies: readonly Policy[], settingsFor: RefusingSettings): Regions {
   const lists = policies
@@ -25,9 +30,9 @@ export function regionsOf(policies: readonly Policy[], settingsFor: RefusingSett
     .map((list) => list.filter((pattern) => !isAnything(pattern)));
   const given = new Map(union([['*'], ...lists]).map((pattern) => [pattern, settingsFor(pattern)]));
   // The other patterns are excluded as a whole, so their overlaps do not matter.
-  const { patterns, leftOut } = withOverlaps(
-    lists.map((list) => list.filter((each) => given.get(each) !== undefined)),
-  );
+  const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
+  const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
+  const { patterns, leftOut } = withOverlaps(guardedLists, Math.min(overlapsMax, mergesMax / wide.length));
   const refusing = ['*', ...patterns].flatMap((pattern) => {
     const settings = given.get(pattern) ?? settingsFor(pattern);
     return settings === undefined ? [] : { pattern, settings };
@@ -36,16 +41,34 @@ export function regionsOf(policies: readonly Policy[], settingsFor: RefusingSett
   return {
     guarded: [...given.keys()].filter((pattern) => kept.has(pattern)),
     refusing,
-    excluded: union([leftOut, [...lists.flat(), ...patterns].filter((pattern) => !kept.has(pattern))]),
+    excluded: [...lists.flat(), ...patterns].filter(
+      (each) => !kept.has(each) && given.get(each) === undefined,
+    ),
+    unresolved: leftOut,
   };
 }
 
-/** Null if the stand-in covers no lock. */
-export function coverageOf({ guarded, refusing, excluded }: Regions): NamespaceSettings | null {
+/**
+ * Null if the stand-in covers no lock.
+ *
+ * @param bounds no combination of the policies is milder than all of these. If they refuse takeovers, they stand for the unresolved patterns
+ */
+export function coverageOf(
+  regions: Regions,
+  bounds: readonly RefusingSettings[] = [],
+): NamespaceSettings | null {
+  const { guarded, refusing, excluded, unresolved } = regions;
   if (guarded.length === 0) return null;
+  const names = guarded.includes('*') ? null : guarded;
+  const settings = settingsByName(guarded, refusing);
+  const mildest = unresolved.length === 0 ? [] : bounds.flatMap((settingsFor) => settingsFor('*') ?? []);
+  if (mildest.length === 0 || mildest.length < bounds.length)
+    return { names, excludeNames: union([excluded, unresolved]), ...settings };
+  const first = { names: union([unresolved]), settings: mildestOf(mildest.map(convert)) };
   return {
-    names: guarded.includes('*') ? null : guarded,
-    excludeNames: excluded,
-    ...settingsByName(guarded, refusing),
+    names,
+    excludeNames: union([excluded]),
+    ...settings,
+    overrides: [first, ...(settings.overrides ?? [])],
   };
 }

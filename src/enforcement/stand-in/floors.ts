@@ -3,15 +3,14 @@
  * a namespace whose patterns are too long. A team could cause both. In those cases its patterns are ignored, and each of its policies counts
  * for all of its locks, as far as the floor allows. That is less exact, but refuses nothing that lockwarden would allow. Pure.
  */
-import { allReasons } from '../../core/reasons.ts';
 import { levelOf } from '../../policy/floor.ts';
 import { isWithin } from '../../policy/lint/names.ts';
 import { intersectPatterns, typicalName } from '../../policy/pattern.ts';
-import type { Layer, Policy } from '../../policy/policy.ts';
-import { Scope } from '../../policy/scope.ts';
+import type { Policy } from '../../policy/policy.ts';
 import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
+import { mergedToMildest } from './mildest-policy.ts';
 import { convert, settingsByName } from './overrides.ts';
-import { allExempt, settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
+import { settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
 
 export const isOfCluster = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
@@ -26,11 +25,10 @@ export function coverageAtFloor(
   settingsAmong: (policies: readonly Policy[]) => RefusingSettings,
 ): NamespaceSettings | null {
   const [cluster, team] = [policies.filter(isOfCluster), policies.filter((each) => !isOfCluster(each))];
-  const [floors, [first]] = [cluster.filter(hasRefusingFloor), team];
-  if (first === undefined || floors.length === 0) return null;
+  const floors = cluster.filter(hasRefusingFloor);
+  if (team.length === 0 || floors.length === 0) return null;
   const inherited = regionsOf(cluster, settingsAmong(cluster));
-  const mildest = { ...first, scope: new Scope(first.ref, {}), layer: mildestLayer(team) };
-  const relaxedFor = settingsAmong([...cluster, mildest]);
+  const relaxedFor = settingsAmong([...cluster, ...mergedToMildest(team)]);
   const { held = [], outside = [] } = Object.groupBy(inherited.refusing, ({ pattern }) =>
     isUnder(floors, pattern) ? 'held' : 'outside',
   );
@@ -51,23 +49,9 @@ export function coverageAtFloor(
   if (held.length === 0) return null;
   return {
     names: widest(held.map(({ pattern }) => pattern)),
-    excludeNames: union([inherited.excluded, widest(lost)]),
+    excludeNames: union([inherited.excluded, inherited.unresolved, widest(lost)]),
     ...settingsByName(inherited.guarded, [...held, ...relaxed]),
   };
-}
-
-/** Relaxes each value that the stand-in reads as far as any of the policies does. `Warn` stands for all that does not refuse. */
-function mildestLayer(policies: readonly Policy[]): Layer {
-  const valuesOf = <F extends keyof Layer>(field: F) =>
-    policies.map(({ layer }) => layer[field]).filter((value) => value != null);
-  const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
-  // Any profile cancels the cluster's rules.
-  const layer: Layer = { profile: valuesOf('profile')[0] };
-  for (const field of ['enforcement', ...allReasons.map((reason) => `rules[${reason}]` as const)] as const)
-    if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
-  if (tolerances.length > 0) layer.tolerance = Math.max(...tolerances);
-  if (exempt.length > 0) layer.exempt = allExempt(exempt);
-  return layer;
 }
 
 function widest(patterns: readonly string[]): readonly string[] {

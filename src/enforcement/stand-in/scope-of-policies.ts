@@ -14,6 +14,7 @@ import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
 import { coverageAtFloor, fallsBelow, isOfCluster } from './floors.ts';
+import { concernsStandIn, mergedToMildest } from './mildest-policy.ts';
 import { union, type NamespaceSettings, type StandInScope } from './scope.ts';
 import { fitToSizeLimit } from './tables.ts';
 
@@ -42,7 +43,7 @@ function coveragesIn(store: PolicyStore): Coverages {
     const policies = store.policiesFor(namespace);
     const cached = cache.get(policies);
     if (cached !== undefined) return cached;
-    const sorted = forLeases(policies);
+    const sorted = relevantOf(policies, namespace);
     const texts = sorted.map((each) =>
       isOfCluster(each)
         ? [each.ref.name, each.scope.namespaceRank(namespace, store.labelsOf(namespace))]
@@ -64,9 +65,11 @@ function keyed(wanted: NamespaceSettings | null, namespace: string): KeyedCovera
 }
 
 /** If there are too many overlaps, the last patterns are left out. They should be a team's, and the same in every replica. */
-function forLeases(policies: readonly Policy[]): readonly Policy[] {
+function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
+  // In a system namespace, even an empty policy turns protection on.
+  const matters = (policy: Policy) => concernsStandIn(policy) || isUnguardedNamespace(namespace);
   return policies
-    .filter(({ scope }) => scope.kinds.includes('Lease'))
+    .filter((policy) => policy.scope.kinds.includes('Lease') && matters(policy))
     .sort((a, b) => Number(isOfCluster(b)) - Number(isOfCluster(a)) || (a.ref.name < b.ref.name ? -1 : 1));
 }
 
@@ -80,12 +83,12 @@ function coverageWithFloors(
     return (pattern) => {
       // The real locks are not known here, so a made-up name stands for each pattern.
       const lock = { kind: 'Lease', namespace, name: typicalName(pattern) } as const;
-      const { settings } =
-        (among === policies ? store.resolve(lock) : store.resolveAmong(lock, among, shared)) ?? {};
+      const settings = store.resolveAmong(lock, among, shared)?.settings;
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
     };
   };
-  const exact = keyed(coverageOf(regionsOf(policies, settingsAmong(policies))), namespace);
+  const bounds = [[], mergedToMildest(policies)].map(settingsAmong);
+  const exact = keyed(coverageOf(regionsOf(policies, settingsAmong(policies)), bounds), namespace);
   const atFloor = keyed(coverageAtFloor(policies, settingsAmong), namespace);
   if (atFloor.coverage === null) return exact;
   return fallsBelow(exact.coverage, atFloor.coverage, policies) ? atFloor : { ...exact, atFloor };

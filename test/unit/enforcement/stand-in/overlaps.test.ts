@@ -1,6 +1,6 @@
 /** Whatever patterns overlap, the stand-in refuses nothing that the policies allow, and a team cannot take a lock from under a floor. */
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../../src/enforcement/stand-in/scope.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
@@ -29,11 +29,24 @@ it('takes the cluster’s tolerance for a name that a stricter team excludes', (
   expect(['app-db', 'web-db'].map((name) => standIn(name)?.toleranceMs)).toEqual([5_000, 0]);
 });
 
-it('leaves out the patterns with too many overlaps, unless a floor covers them', () => {
-  const crossing = Array.from('abcdefgh', (name) => team({ match: { names: [`*${name}*`] } }, name));
-  for (const policies of [crossing, crossing.toReversed()])
-    expect(['a', 'h', 'x'].filter(standInOf(...policies))).toEqual(['a', 'x']);
-  expect(['a', 'h', 'x'].filter(standInOf(exceptDev, ...crossing))).toEqual(['a', 'h', 'x']);
+describe('patterns with too many overlaps', () => {
+  const crossing = (spec: LockPolicySpec) =>
+    Array.from('abcdefgh', (name) => team({ ...spec, match: { names: [`*${name}*`] } }, name));
+  const [tolerant, audit] = [crossing({ tolerance: '2s' }), apps({ enforcement: 'Audit' })];
+
+  it.each<[string, Policy[], (number | undefined)[]]>([
+    ['get the mildest settings', [...tolerant, apps({ tolerance: '5s' })], [2_000, 5_000, 1_000]],
+    ['are left out if any policy lets takeovers pass', [...tolerant, audit], [2_000, undefined, 1_000]],
+    ['stay covered under a floor', [...tolerant, audit, exceptDev], [1_000, 1_000, 1_000]],
+    [
+      'do not count if they change nothing for the stand-in',
+      [...crossing({ deletion: 'Deny' }), audit],
+      [1_000, 1_000, 1_000],
+    ],
+  ])('%s', (_, policies, tolerances) => {
+    for (const standIn of [standInOf(...policies), standInOf(...policies.toReversed())])
+      expect(['a', 'h', 'x'].map((name) => standIn(name)?.toleranceMs)).toEqual(tolerances);
+  });
 });
 
 const some = <T extends object>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }) =>

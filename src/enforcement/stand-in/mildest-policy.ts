@@ -1,0 +1,39 @@
+/** The part of a policy that the stand-in reads, and a bound on that of many policies. Pure. */
+import type { Layer, Policy } from '../../policy/policy.ts';
+import { Scope } from '../../policy/scope.ts';
+import { allExempt } from './scope.ts';
+
+const enforcementFields = [
+  'enforcement',
+  'rules[PrematureTakeover]',
+  'rules[ForeignRelease]',
+  'rules[StrippedTiming]',
+  'rules[EvidenceTampered]',
+] as const;
+const fields = [...enforcementFields, 'profile', 'tolerance', 'exempt'] as const;
+
+export function concernsStandIn({ spec, layer }: Policy): boolean {
+  return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
+}
+
+/** Replaces the policies by at most one. It has no floor, covers all locks, and relaxes each value as far as any of them does. */
+export function mergedToMildest(policies: readonly Policy[]): readonly Policy[] {
+  const layer = mildestLayer(policies);
+  return policies
+    .slice(0, 1)
+    .map((first) => ({ ...first, spec: {}, scope: new Scope(first.ref, {}), layer }));
+}
+
+/** `Warn` stands for all that does not refuse. */
+function mildestLayer(policies: readonly Policy[]): Layer {
+  const valuesOf = <F extends keyof Layer>(field: F) =>
+    policies.map(({ layer }) => layer[field]).filter((value) => value != null);
+  const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
+  // Any profile cancels the cluster's rules.
+  const layer: Layer = { profile: valuesOf('profile')[0] };
+  for (const field of enforcementFields)
+    if (valuesOf(field).some((value) => value !== 'Deny')) layer[field] = 'Warn';
+  if (tolerances.length > 0) layer.tolerance = Math.max(...tolerances);
+  if (exempt.length > 0) layer.exempt = allExempt(exempt);
+  return layer;
+}
