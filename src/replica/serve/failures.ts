@@ -28,7 +28,7 @@ export class Failures {
   readonly #config: ServeConfig;
   readonly #clock: MonotonicClock;
   readonly #entries = new Map<string, Entry>();
-  #overheard: { readonly endsAt: number; readonly failure: Failure }[] = [];
+  readonly #overheard = new Map<string, { endsAt: number; failures: readonly Failure[] }>();
   #onChange = (): void => undefined;
 
   constructor(config: ServeConfig, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
@@ -45,21 +45,18 @@ export class Failures {
     return taskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
   }
 
-  /** The failures in the recent answers of other replicas to the canary. */
-  get overheard(): readonly Failure[] {
-    return this.#overheard.flatMap(({ endsAt, failure }) =>
-      this.#clock.monotonicMs() < endsAt ? failure : [],
-    );
+  /** The failures in recent answers to the canary. Those of `reporting` replicas are dropped, because their own reports are better. */
+  overheardExcept(reporting: readonly string[]): readonly Failure[] {
+    const now = this.#clock.monotonicMs();
+    for (const [replica, { endsAt }] of this.#overheard)
+      if (now >= endsAt || reporting.includes(replica)) this.#overheard.delete(replica);
+    return [...this.#overheard.values()].flatMap(({ failures }) => failures);
   }
 
   /** Takes the failures in one answer, which are all of the same replica. */
   overhear(failures: readonly Failure[]): void {
-    const [now, replica] = [this.#clock.monotonicMs(), failures[0]?.replica];
-    if (replica === this.#config.replicaName) return;
-    this.#overheard = this.#overheard.filter(
-      ({ endsAt, failure }) => now < endsAt && failure.replica !== replica,
-    );
-    this.#overheard.push(...failures.map((failure) => ({ endsAt: now + overheardMs, failure })));
+    const endsAt = this.#clock.monotonicMs() + overheardMs;
+    if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
   }
 
   /** Returns a client that records the outcome of each request for one of lockwarden's own objects, whichever component sends it. */
@@ -73,7 +70,7 @@ export class Failures {
     });
   }
 
-  /** `listener` is called when a failure begins or ends. */
+  /** `listener` is called when a failure begins, or when `worked` ends it. */
   onChange(listener: () => void): void {
     this.#onChange = listener;
   }

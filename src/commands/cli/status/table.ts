@@ -56,6 +56,9 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
+  const silent = (status.silentReplicas ?? []).map(
+    (name) => `${name} (silent: it hangs, is cut off, or has died)`,
+  );
   const standIn = status.suspension !== null || state === 'TurnedOff' ? [] : [standInLine(status)];
   const validity = certificates.notAfter === null ? 'in order' : `valid until ${certificates.notAfter}`;
   const hasCertificates =
@@ -76,7 +79,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ['Webhook', webhookLines(status)],
     ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],
     ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
-    ['Replicas', replicas],
+    ['Replicas', [...replicas, ...firstOf(silent)]],
     [
       'Certificates',
       !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,

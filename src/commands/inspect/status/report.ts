@@ -52,6 +52,8 @@ export interface ClusterStatus {
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: Proof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
+  /** The replicas that have stopped reporting without leaving the list; absent if there are none. */
+  readonly silentReplicas?: readonly string[];
   readonly certificates: {
     readonly ok: boolean;
     /** False if the user may not read them. `findings` then says so. */
@@ -108,6 +110,8 @@ export function clusterStatus({
   const protection = afterBypass(verdictOf(reading, view), bypasses[0], reading.nowMs);
   const called = reading.obstacle === null;
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
+  // Only a running replica removes old lines, so without one they say nothing about the present.
+  const silent = running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives }) => !lives);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
   const isAlone = called && certs.replicas?.length === 0;
   const { failures = [] } = reading.guard;
@@ -137,6 +141,7 @@ export function clusterStatus({
     })),
     lastProof: reading.lastProof,
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
+    ...(silent.length > 0 && { silentReplicas: silent.map(({ name }) => name) }),
     certificates: {
       ok: findings.length === 0,
       isKnown: certs.state !== 'Unread' && !isUnreported,

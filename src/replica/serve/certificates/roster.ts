@@ -111,11 +111,8 @@ export class Roster extends Publisher {
 
   /** A replica that cannot write its line may still answer calls, so the others repeat what it has told the canary. */
   #failuresToReport(): readonly Failure[] {
-    const { current, overheard } = this.context.failures;
-    return [
-      ...current,
-      ...overheard.filter(({ replica }) => this.living().every(({ name }) => name !== replica)),
-    ];
+    const reporting = [this.#name, ...this.living().map(({ name }) => name)];
+    return [...this.context.failures.current, ...this.context.failures.overheardExcept(reporting)];
   }
 
   /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */

@@ -80,3 +80,12 @@ it('the warnings fit into an answer even if every task fails', () => {
   expect(warnings.join('').length).toBeLessThan(4_096);
   expect(failuresIn(warnings).length).toBeGreaterThan(4);
 });
+
+it('the failure in another replica’s answer counts for 30 s, or until that replica reports by itself', () => {
+  const { failures } = context;
+  const [b, c] = ['b', 'c'].map((replica) => [{ replica, task: 'PodLookups', reason: 'no' }]);
+  for (const each of [b!, c!, []]) failures.overhear(each);
+  expect([failures.overheardExcept(['b']), failures.overheardExcept([])]).toEqual([c, c]);
+  time.advance(30_000);
+  expect(failures.overheardExcept([])).toEqual([]);
+});

@@ -93,6 +93,14 @@ describe('a task that fails at a replica', () => {
     expect((await data()).protected).toBe(code === 0);
   });
 
+  it('gives way to a note if that replica has stopped reporting', async () => {
+    report('PolicyStatus');
+    expect(await data()).not.toHaveProperty('silentReplicas');
+    report('PolicyStatus', 20_000);
+    expect(await data()).toMatchObject({ replicas: [{ name: 'a' }], silentReplicas: ['b'], failures: [] });
+    expect((await run()).text).toContain('b (silent: it hangs, is cut off, or has died)');
+  });
+
   it.each(['PodLookups', 'PolicyWatch', 'Heartbeat'])('is named by explain too: %s', async (task) => {
     if (task === 'Heartbeat') objects.set(heartbeat, proof(60));
     report(task);
