@@ -134,6 +134,8 @@ export class SettingsBuilder {
   readonly #values: Layer = {};
   /** The values that the last policy to set a field has replaced. */
   readonly #inherited: Layer = {};
+  /** The values of the ClusterLockPolicies alone, if a LockPolicy follows them. */
+  #ofCluster: Layer | undefined;
   readonly #policies: Policy[] = [];
   readonly #sources = new Map<Field, string>();
   readonly #changedBy = new Map<Reason, string>();
@@ -163,6 +165,7 @@ export class SettingsBuilder {
   applyGroup(group: readonly Policy[]): void {
     if (group[0]?.ref.kind === 'LockPolicy' && this.#policies.some(({ spec }) => spec.floor !== undefined))
       this.#cluster ??= this.#snapshot();
+    if (group[0]?.ref.kind === 'LockPolicy') this.#ofCluster ??= { ...this.#values };
     this.#policies.push(...group);
     for (const field of generalFields) this.#pickForAllRules(group, field);
     for (const field of otherFields)
@@ -200,14 +203,16 @@ export class SettingsBuilder {
 
   /** The policies that have replaced a longer tolerance, or other exemptions. Values that a floor has restored do not count. */
   #tightened({ tolerance, exempt }: Merged): readonly Tightened[] {
-    const { tolerance: toleranceMs = 0, exempt: replaced } = this.#inherited;
+    const earlier = [this.#inherited, this.#ofCluster];
+    const toleranceMs = Math.max(...earlier.map((layer) => layer?.tolerance ?? 0));
+    const lists = new Set(earlier.flatMap((layer) => layer?.exempt ?? []));
     const by = (field: Field, values: Tightened['values']): readonly Tightened[] => {
       const policy = this.#sources.get(field) ?? '';
       return isPolicyKey(policy) ? [{ policy, values }] : [];
     };
     return [
       ...(toleranceMs > tolerance ? by('tolerance', { toleranceMs }) : []),
-      ...(replaced === undefined || isSame(replaced, exempt) ? [] : by('exempt', { exempt: replaced })),
+      ...[...lists].flatMap((list) => (isSame(list, exempt) ? [] : by('exempt', { exempt: list }))),
     ];
   }
 

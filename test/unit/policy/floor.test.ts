@@ -368,6 +368,8 @@ describe('without a floor, a refusal names the team only if the cluster would al
     [{ exempt: { users: ['dana'] } }, { ...theft, requester: user('sam', ['sre']) }],
   ])('%j', (spec, write) => {
     expect(verdictOf(write, platform, team(spec), note)).toBe('Deny PrematureTakeover p');
+    const named = team({ ...spec, match: { names: ['orders'] } }, 'named');
+    expect(verdictOf(write, platform, team(spec), named)).toBe('Deny PrematureTakeover named');
     expect(verdictOf(theft, platform, team(spec), note)).toBe('Deny PrematureTakeover platform');
   });
 });
