@@ -55,7 +55,7 @@ const partial = { condition: 'False Partial', protectedLocks: 0 };
 const unknown = { condition: 'Unknown ReplicaFails', protectedLocks: undefined };
 
 test.for([
-  ['a replica answers calls, but its own requests hang', requestsHang, partial, ['PodLookups']],
+  ['a replica answers calls, but its own requests hang', requestsHang, unknown, ['PolicyWatch']],
   ['the watch of Leases stays behind', cacheStandsStill, partial, []],
   [
     'a watch of shared facts breaks each time it opens',
@@ -76,7 +76,7 @@ test.for([
 
       scenario.cluster.protection.disturb(200_000);
       const end = begin(scenario);
-      await scenario.wait(40_000);
+      await scenario.wait(30_000);
       expect(await claimsOf(scenario)).toEqual(claims);
       const stored = readReplicas(scenario.own('ConfigMap', presenceName)).flatMap(
         ({ failures }) => failures ?? [],

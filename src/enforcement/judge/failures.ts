@@ -59,6 +59,11 @@ export function limitsProtection(failure: Failure): boolean {
   return opens !== undefined || outdatesSettings;
 }
 
+/** The failure that limits protection most. */
+export function worstOf(failures: readonly Failure[] = []): Failure | undefined {
+  return failures.find((each) => traitsOf(each).outdatesSettings) ?? failures.find(limitsProtection);
+}
+
 /** `cannot look up pods: …`. It is printable. */
 export function describeFailure(failure: Failure): string {
   return `cannot ${traitsOf(failure).words}: ${printable(failure.reason, reasonMax)}`;

@@ -2,7 +2,7 @@
 import { describedLock } from '../../../core/lock.ts';
 import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
-import { blockerOf, headlineOf, limitsProtection, ownDryRun } from '../../../enforcement/judge/failures.ts';
+import { blockerOf, headlineOf, worstOf, ownDryRun } from '../../../enforcement/judge/failures.ts';
 import { protectionStates } from '../../../enforcement/judge/protection.ts';
 import { addOnCommand } from '../../../policy/add-ons.ts';
 import type { Style } from '../../../text/print/terminal.ts';
@@ -96,7 +96,7 @@ const failureRemedy =
 
 /** Null unless a failure is the reason for the verdict. A mild default lets more thefts pass, so it comes first. */
 function withFailure({ failures, protection }: ClusterStatus): StatusVerdict | null {
-  const failure = failures.find(limitsProtection);
+  const failure = worstOf(failures);
   if (failure === undefined || (protection.isCertain && protection.remedy !== null)) return null;
   const cause = headlineOf(failure);
   const headline = protection.isCertain

@@ -2,7 +2,7 @@
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import type { ProcessState } from '../../../core/process.ts';
 import type { Settings } from '../../../core/settings.ts';
-import { blockerOf, describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
+import { blockerOf, describeFailure, worstOf } from '../../../enforcement/judge/failures.ts';
 import { isHeartbeat } from '../../../reports/diagnosis/elections.ts';
 import { holderOf } from '../../history/holder.ts';
 import type { HolderPod } from '../../history/pods.ts';
@@ -131,7 +131,7 @@ function claimsOf(
   // `Unknown` is reported only if the answer depends on something that could not be read.
   const isDownKnown = standIn !== 'Unknown' || target.lock.kind !== 'Lease' || gap?.cause !== 'NoStandIn';
   const failures = guard.failures ?? [];
-  const failure = obstacle?.isUnprovable ? blockerOf(failures, 'proof') : failures.find(limitsProtection);
+  const failure = obstacle?.isUnprovable ? blockerOf(failures, 'proof') : worstOf(failures);
   const isKnown = doubt === null && (hasFacts || protection.gaps[0]?.cause !== 'HolderUnknown');
   return {
     ...(isKnown ? { protection } : failure && { failure: `a replica ${describeFailure(failure)}` }),

@@ -220,6 +220,9 @@ export class Prober {
     const isTimeKnown = !isTimeInDoubt(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
+    // A watch whose connection hangs looks healthy for minutes. Probes show sooner that nothing gets through.
+    if (date !== null) failures.worked('PolicyWatch');
+    else if (at - this.#view.provenAt > provenMs) failures.failed('PolicyWatch', 'no API server answers it');
     failures.overhear(probed.failures ?? []);
     this.#heartbeat?.surveyed(this.#report);
     if (outcome === 'proven') {

@@ -111,7 +111,8 @@ export class Roster extends Publisher {
 
   /** A replica that cannot write its line may still answer calls, so the others repeat what it has told the canary. */
   #failuresToReport(): readonly Failure[] {
-    const reporting = [this.#name, ...this.living().map(({ name }) => name)];
+    const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
+    const reporting = [this.#name, ...punctual.map(({ name }) => name)];
     return [...this.context.failures.current, ...this.context.failures.overheardExcept(reporting)];
   }
 

@@ -93,6 +93,12 @@ describe('a task that fails at a replica', () => {
     expect((await data()).protected).toBe(code === 0);
   });
 
+  it('heads the report if it is the worst of several', async () => {
+    const failures = ['PodLookups', 'PolicyWatch'].map((task) => ({ replica: 'b', task, reason: 'no' }));
+    objects.set(roster, { data: { b: JSON.stringify({ saidAtMs: t0, failures }) } });
+    expect((await run()).text).toMatch(/^Protection is not known: a replica cannot watch policies/);
+  });
+
   it('gives way to a note if that replica has stopped reporting', async () => {
     report('PolicyStatus');
     expect(await data()).not.toHaveProperty('silentReplicas');
