@@ -64,7 +64,10 @@ function keyed(wanted: NamespaceSettings | null, namespace: string): KeyedCovera
   return { coverage, key: JSON.stringify(coverage) };
 }
 
-/** If there are too many overlaps, the last patterns are left out. They should be a team's, and the same in every replica. */
+/**
+ * The policies that shape the stand-in. They are sorted, so that the patterns beyond the limit of overlaps are a team's, and the same in
+ * every replica.
+ */
 function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
   // In a system namespace, even an empty policy turns protection on.
   const matters = (policy: Policy) => concernsStandIn(policy) || isUnguardedNamespace(namespace);
