@@ -49,9 +49,7 @@ export class HolderProcesses {
   lookUp(question: ProcessQuestion, deadlineMs = this.#deadlineMs): ProcessAnswer {
     const late = this.report(question).then((report) => answerTo(question, report));
     const answered = new AbortController();
-    const overdue = this.#sleep(deadlineMs, answered.signal).then(() =>
-      this.#stateWhenOverdue(question),
-    );
+    const overdue = this.#sleep(deadlineMs, answered.signal).then(() => this.#stateWhenOverdue(question));
     const soon = Promise.race([late, overdue]).finally(() => answered.abort());
     return { soon, late };
   }

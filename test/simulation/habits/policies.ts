@@ -71,6 +71,9 @@ export const ofPolicies: Habits = {
     await stage.applyPolicy({ match: { names: ['wor*'] }, tolerance: '1s', exempt: { users: ['root'] } });
     await stage.applyPolicy({ match: { names: ['*s'] }, ...milder }, 'plurals');
     await stage.hold(stage.pod(), 'first', 'passes');
+    // The narrower policy replaces the milder values, also for `works`. Then it inherits them.
+    await stage.expectSoon('StandIn', () => conditionOf(stage, 'StandIn'), 'True');
+    await stage.applyPolicy({ match: { names: ['wor*'] }, enforcement: 'Deny' });
     await stage.expectSoon('StandIn', () => conditionOf(stage, 'StandIn'), 'False');
   },
   'a policy is strict': async (stage) => {

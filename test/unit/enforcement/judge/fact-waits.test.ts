@@ -205,13 +205,18 @@ test('a write passes after 700 ms without the fact', async () => {
 });
 
 const never = () => new Promise(() => undefined);
-const replaced = () => Promise.resolve({ body: { metadata: { name: 'a', uid: 'another' }, spec: {}, status: {} } });
+const replaced = () =>
+  Promise.resolve({ body: { metadata: { name: 'a', uid: 'another' }, spec: {}, status: {} } });
 
 test.for([
   ['gets no answer', never, 'Allow'],
   ['finds that the lock has outlived its pod', replaced, 'Deny'],
 ] as const)('a wait and a pod lookup that %s take 800 ms together', async ([, request, outcome]) => {
-  const processes = new HolderProcesses({ request, stream: never } as unknown as KubeClient, undefined, time.sleep);
+  const processes = new HolderProcesses(
+    { request, stream: never } as unknown as KubeClient,
+    undefined,
+    time.sleep,
+  );
   B.processOf = (question, deadlineMs) => processes.lookUp({ ...question, mayBeCarriedOn: true }, deadlineMs);
   B.show();
   const review = B.review(release);
