@@ -419,3 +419,19 @@ test('a replica that hung while lockwarden was turned off reports no takeover of
     },
     { replicas: 2 },
   ));
+
+test('a takeover is not reported if its replica wakes just in time to allow it', () =>
+  play(
+    async (scenario) => {
+      const { cluster } = scenario;
+      const { stage } = await heldLock(scenario);
+      // The write comes at the end of a second, so its stamp is nearly a second early.
+      await scenario.wait(1_950 - (cluster.api.nowMs() % 1_000));
+      cluster.protection.disturb(30_000);
+      pause(cluster, cluster.replicas[0]!.process, 4_800);
+      await scenario.wait(3_000);
+      await stage.hold(stage.person('system:apiserver'), 'next', 'warns of PrematureTakeover');
+      expect(await reported(scenario)).toEqual([]);
+    },
+    { replicas: 1 },
+  ));

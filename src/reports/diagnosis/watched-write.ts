@@ -55,7 +55,7 @@ function ageOf(promise: Stored, after: LockState | null, stamp: number | null, a
 }
 
 /** The writer's own time refines a stamp, but only within its second. */
-function refined(stamp: number, state: LockState | null): number {
+export function refined(stamp: number, state: LockState | null): number {
   const writtenMs = writtenAt(state);
   return agree(writtenMs, stamp) ? Math.min(Math.max(writtenMs, stamp), stamp + stampResolutionMs) : stamp;
 }

@@ -14,7 +14,7 @@ import { recordOf } from '../../../core/stamps.ts';
 import type { Stored } from '../../../core/stored.ts';
 import { earlyEndOf, isByStranger, shownEnding } from '../../../reports/diagnosis/early-end.ts';
 import { timeAt } from '../../../reports/diagnosis/pod-facts.ts';
-import { stampOf, type Arrival } from '../../../reports/diagnosis/watched-write.ts';
+import { refined, stampOf, type Arrival } from '../../../reports/diagnosis/watched-write.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { bypassSchema, type Bypass } from '../../../reports/records/bypass.ts';
@@ -159,7 +159,7 @@ export class BypassCheck extends Publisher {
     const [stamp, pod] = [stampOf(before, after), podOf(requester)];
     if (waitedMs === 0 || (pod !== null && hasPodName(recordOf(before)?.holder ?? '', pod.name)))
       return false;
-    const writtenMs = stamp ?? recordOf(after)?.renewTime?.at;
+    const writtenMs = stamp === null ? recordOf(after)?.renewTime?.at : refined(stamp, after);
     // A deletion has no time, so its review may also have come just now.
     if (writtenMs == null) return expiry.verdict === 'expired';
     const isSuspect = expiry.verdict !== 'live' || (before !== null && isByStranger(before, after));
