@@ -173,7 +173,7 @@ export class SettingsBuilder {
   }
 
   /** @param isKeptInspected see `keepsInspection` */
-  build(isKeptInspected = false): Effective {
+  build(isKeptInspected: boolean): Effective {
     const wanted = this.#snapshot();
     const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();

@@ -60,7 +60,7 @@ export function limitsProtection(failure: Failure): boolean {
 }
 
 /** The failure that limits protection most. */
-export function worstOf(failures: readonly Failure[] = []): Failure | undefined {
+export function worstOf(failures: readonly Failure[]): Failure | undefined {
   return failures.find((each) => traitsOf(each).outdatesSettings) ?? failures.find(limitsProtection);
 }
 

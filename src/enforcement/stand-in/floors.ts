@@ -9,6 +9,7 @@ import { intersectPatterns, typicalName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
 import { mergedToMildest } from './mildest-policy.ts';
+import { widest } from './overlaps.ts';
 import { convert, settingsByName } from './overrides.ts';
 import { settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
 
@@ -48,18 +49,10 @@ export function coverageAtFloor(
     .filter((each) => named.some((wider) => isWithin(each, wider)));
   if (held.length === 0) return null;
   return {
-    names: widest(held.map(({ pattern }) => pattern)),
+    names: widest(held.map(({ pattern }) => pattern)).toSorted(),
     excludeNames: union([inherited.excluded, inherited.unresolved, widest(lost)]),
     ...settingsByName(inherited.guarded, [...held, ...relaxed]),
   };
-}
-
-function widest(patterns: readonly string[]): readonly string[] {
-  let kept: readonly string[] = [];
-  for (const pattern of patterns)
-    if (!kept.some((wider) => isWithin(pattern, wider)))
-      kept = [...kept.filter((each) => !isWithin(each, pattern)), pattern];
-  return kept.toSorted();
 }
 
 /** LIMIT: each name is compared with up to 512 patterns, which takes a tenth of a second for this many. */

@@ -14,7 +14,7 @@ export interface Overlaps {
   readonly leftOut: readonly string[];
 }
 
-/** LIMIT: about 20 ms. Two usual patterns take 50 steps, but the steps grow exponentially with the number of stars. */
+/** LIMIT: the steps grow exponentially with the number of stars, and a tenant chooses the patterns. */
 const stepsMax = 200_000;
 
 interface Budget {
@@ -46,12 +46,21 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     const found = budget.overlaps < 0 ? [] : [...new Set(intersect(pattern, other, budget))];
     if (budget.steps < 0 || found.length > budget.overlaps) budget.overlaps = -1;
     if (budget.overlaps < 0) return null;
-    const widest = found.filter((each) => !found.some((wider) => wider !== each && isWithin(each, wider)));
-    budget.overlaps -= widest.length;
+    const kept = widest(found);
+    budget.overlaps -= kept.length;
     budget.steps -= found.length ** 2;
-    overlaps.push(...widest);
+    overlaps.push(...kept);
   }
   return overlaps;
+}
+
+/** Drops the patterns that lie within another. */
+export function widest(patterns: readonly string[]): readonly string[] {
+  let kept: readonly string[] = [];
+  for (const pattern of patterns)
+    if (!kept.some((wider) => isWithin(pattern, wider)))
+      kept = [...kept.filter((each) => !isWithin(each, pattern)), pattern];
+  return kept;
 }
 
 function cross(a: string, b: string): boolean {

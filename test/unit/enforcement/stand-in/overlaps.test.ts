@@ -1,4 +1,4 @@
-/** Whatever patterns overlap, the stand-in refuses nothing that the policies allow, and a team cannot take a lock from under a floor. */
+/** Overlapping patterns must not make the stand-in stricter than the policies, or remove it from a lock under a floor. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
