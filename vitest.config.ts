@@ -13,7 +13,10 @@ const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
 // In `npm test`, most unit tests form a fourth project that imports the source once for each core, and not once for each file.
 const shared = isQuick ? unitTests().filter(mayShareProcess) : [];
 
+const setupFiles = ['test/support/setup.ts'];
+
 const unit = {
+  setupFiles,
   // LIMIT: only a test that hangs should reach this, also on a busy machine and beside ESLint.
   testTimeout: 60_000,
   // By default vitest leaves one core idle, which is half of a small machine.
@@ -39,6 +42,7 @@ export default defineConfig({
           name: 'integration',
           include: ['test/integration/**/*.test.ts', 'test/packed/**/*.test.ts'],
           exclude: alone,
+          setupFiles,
           globalSetup: ['test/support/integration-setup.ts'],
           // LIMIT: the demonstration takes 40 s, and up to 100 s on a machine that is busy ten times over.
           testTimeout: 180_000,
@@ -52,6 +56,7 @@ export default defineConfig({
         test: {
           name: 'alone',
           include: alone,
+          setupFiles,
           globalSetup: ['test/support/integration-setup.ts'],
           testTimeout: 60_000,
           hookTimeout: 120_000,

@@ -6,6 +6,7 @@ export default defineConfig({
   test: {
     include: ['test/unit/core/{,semantics/,thefts/}*.test.ts'],
     exclude: ['test/unit/core/*properties.test.ts'],
+    setupFiles: ['test/support/setup.ts'],
     // The core has no state, and starting a worker for each file takes longer than the tests.
     isolate: false,
   },
