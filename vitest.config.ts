@@ -17,7 +17,7 @@ const setupFiles = ['test/support/setup.ts'];
 
 const unit = {
   setupFiles,
-  // LIMIT: only a test that hangs should reach this, also on a busy machine and beside ESLint.
+  // LIMIT: only a test that hangs should reach this, also on a busy machine and beside the linter.
   testTimeout: 60_000,
   // By default vitest leaves one core idle, which is half of a small machine.
   maxWorkers: '100%',

@@ -8,7 +8,7 @@ export interface Term {
    */
   readonly signal: AbortSignal;
   /** The token of an `ElectedTerm`. A term that a test builds may leave it out. */
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- no other type lets released programs both omit it and read it as a string
+  // oxlint-disable-next-line typescript/no-explicit-any -- no other type lets released programs both omit it and read it as a string
   readonly token?: any;
   /** `leaseTransitions` of the Lease as stored for this term. It starts at 0 again when the Lease is deleted, so prefer `token`. */
   readonly fence: number;

@@ -1,4 +1,3 @@
-/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects: it serializes by attribute, never by instance */
 /** How lockwarden handles faults in its environment: outages, bad configuration, missing permissions and wrong clocks. */
 import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';

@@ -1,4 +1,3 @@
-/* eslint-disable @typescript-eslint/no-unsafe-class-instance-assignment -- client-node declares its models as classes and takes plain objects */
 /**
  * A refused takeover by client-go appears as the same record in every output. Ten thousand refusals fill neither the log nor the
  * memory, and do not disturb elections.

@@ -106,6 +106,13 @@ describe('the source', () => {
     }
   });
 
+  it('keeps the time and the place of the program out of the core', () => {
+    const impure = files('src/core/**/*.ts').filter((path) =>
+      /new Date\b(?!\([^)])|import\.meta/.test(read(path)),
+    );
+    expect(impure).toEqual([]);
+  });
+
   it('has no barrels and no places for leftovers', () => {
     const leftovers = sources.filter((path) =>
       /(^|\/)(index|utils?|helpers?|common|misc|manager)\.ts$/.test(path),
