@@ -1,5 +1,4 @@
 import { defineConfig } from 'vitest/config';
-import { isQuick } from './test/support/quick.ts';
 import { mayShareProcess, unitTests } from './tools/test/selection.ts';
 
 // Three projects: `unit` needs nothing but Node (the simulation is part of it); `integration` runs against a real kube-apiserver
@@ -10,8 +9,8 @@ const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
   (name) => `test/integration/${name}.test.ts`,
 );
 
-// In `npm test`, most unit tests form a fourth project that imports the source once for each core, and not once for each file.
-const shared = isQuick ? unitTests().filter(mayShareProcess) : [];
+// Most unit tests form a fourth project that imports the source once for each core, and not once for each file.
+const shared = unitTests().filter(mayShareProcess);
 
 const setupFiles = ['test/support/setup.ts'];
 

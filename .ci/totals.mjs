@@ -1,4 +1,5 @@
-// Prints the failed tests and `N passed, N failed, N skipped` from vitest's JSON reports. Exits with 1 if a run failed or no test passed.
+// Prints the time of each phase, the slowest files, the failed tests and `N passed, N failed, N skipped` from vitest's JSON reports.
+// Exits with 1 if a run failed or no test passed.
 // Arguments: `NAME=EXIT_CODE` for each run, whose report is reports/NAME.json.
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -19,6 +20,28 @@ function printFailures(files) {
   }
 }
 
+function printTimes(title, rows) {
+  console.log(title);
+  for (const [name, seconds] of rows) console.log(`${String(Math.round(seconds)).padStart(6)} s  ${name}`);
+}
+
+function printPhases() {
+  const lines = readFileSync('reports/phases.tsv', 'utf8').trim().split('\n');
+  const phases = lines.map((line) => line.split('\t'));
+  const total = phases.reduce((sum, [, seconds]) => sum + Number(seconds), 0);
+  printTimes('phases:', [...phases, ['in all', total]]);
+}
+
+function printSlowest(names) {
+  const files = names
+    .flatMap((name) => readReport(name)?.testResults ?? [])
+    .map(({ name, startTime, endTime }) => [relative('.', name), (endTime - startTime) / 1000]);
+  printTimes(
+    'the 20 slowest files, from their first test to their last:',
+    files.sort((a, b) => b[1] - a[1]).slice(0, 20),
+  );
+}
+
 function totalsOf(name, code) {
   const report = readReport(name);
   if (report === null) {
@@ -34,7 +57,10 @@ function totalsOf(name, code) {
   };
 }
 
-const totals = process.argv.slice(2).map((argument) => totalsOf(...argument.split('=')));
+const runs = process.argv.slice(2).map((argument) => argument.split('='));
+printPhases();
+printSlowest(runs.map(([name]) => name));
+const totals = runs.map(([name, code]) => totalsOf(name, code));
 const sum = (what) => totals.reduce((total, each) => total + each[what], 0);
 console.log(`${sum('passed')} passed, ${sum('failed')} failed, ${sum('skipped')} skipped`);
 process.exitCode = sum('failed') > 0 || sum('passed') === 0 ? 1 : 0;

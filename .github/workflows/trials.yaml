@@ -10,20 +10,16 @@ permissions:
   contents: read
 
 jobs:
-  kind:
+  trials:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        trial: [outage, upgrade]
-    env:
-      LOCKWARDEN_OUTAGE: '1'
-      LOCKWARDEN_UPGRADE: '1'
+        part: [local, kind]
     steps:
       # The upgrade builds the last release from the history.
       - uses: actions/checkout@v7
         with: { fetch-depth: 0, persist-credentials: false }
       - uses: ./.github/actions/setup
-      - run: npm run kind:up
-      - run: npm run test:kind -- test/kind/${{ matrix.trial }}.test.ts
+      - run: npm run trials -- ${{ matrix.part }}

@@ -19,12 +19,13 @@ import { ClusterAuthority, configurationPath } from './support/authority.ts';
 import { installCrds } from './support/crds.ts';
 import { Load } from './support/load.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
+import { isTrial } from '../support/effort.ts';
 
 const namespace = 'closed';
 const failing = 'fail.leases.lockwarden.dev';
-const callsMin = 10_000;
-const leafRenewals = 20;
-const authorityRotations = 5;
+const callsMin = isTrial ? 10_000 : 1_000;
+const leafRenewals = isTrial ? 20 : 2;
+const authorityRotations = isTrial ? 5 : 1;
 /** Messages of the lines that the leader writes after each step of a rotation, in their order. */
 const steps = [
   ['authority step', 'prepare'],
@@ -136,7 +137,8 @@ describe('under failurePolicy Fail', () => {
     },
   );
 
-  test(
+  // Each step takes half a minute. test/unit/certificates/simulation.test.ts kills leaders too.
+  test.runIf(isTrial)(
     'a leader that is killed at any step of a rotation fails no call, and the next one finishes it',
     { timeout: 400_000 },
     async () => {
@@ -163,7 +165,8 @@ describe('under failurePolicy Fail', () => {
     },
   );
 
-  test('a rolling restart fails no call', { timeout: 500_000 }, async () => {
+  // Each replica waits for idle connections. upgrade.test.ts replaces replicas under load too.
+  test.runIf(isTrial)('a rolling restart fails no call', { timeout: 500_000 }, async () => {
     for (const { name } of replicas.replicas) {
       await replicas.start(1);
       await replicas.untilReady();
@@ -200,6 +203,7 @@ describe('under failurePolicy Fail', () => {
     const told = replicas.history
       .flatMap(({ process }) => process.lines)
       .filter(({ msg }) => msg === 'authority step');
+    // The first certificate is a step too.
     expect(told.length).toBeGreaterThan(leafRenewals + 4 * authorityRotations);
     for (const line of told) expect(line['reason']).toMatch(/./);
   });

@@ -21,10 +21,11 @@ import { ElectorGroup } from './support/pod-elector.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { clientFor } from './support/requests.ts';
 import { untilInCharge } from './support/serve-process.ts';
+import { isTrial } from '../support/effort.ts';
 
 /** LIMIT: what takes seconds on an idle machine takes minutes on one that runs other tests too. */
 const timeout = 400_000;
-const attempts = 200;
+const attempts = isTrial ? 200 : 30;
 
 /** A pod that writes one lock. No lease runs out during the tests. */
 class Writer {

@@ -25,6 +25,7 @@ import { Applier, kubeconfigOfServiceAccount } from './support/manifests.ts';
 import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { createPolicy } from './support/requests.ts';
 import { ownProgram, sumOf, untilCalled } from './support/serve-process.ts';
+import { isTrial } from '../support/effort.ts';
 
 const failing = 'fail.leases.lockwarden.dev';
 const replicaCount = 2;
@@ -40,7 +41,7 @@ const patience = { timeout: 60_000, interval: 100 };
 const timeout = 400_000;
 
 /** LIMIT: an update takes a minute or more. For the releases in between, test/compatibility reads what they have stored. */
-const tried = [...releases.slice(0, 1), lastRelease];
+const tried = isTrial ? [...releases.slice(0, 1), lastRelease] : [lastRelease];
 const [absent, available] = [false, true].map((is) => tried.filter((each) => isInHistory(each) === is));
 
 test.skip.each(absent ?? [])(

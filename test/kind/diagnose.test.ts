@@ -12,6 +12,7 @@ import { resultOf } from '../unit/commands/cli/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
+import { isTrial } from '../support/effort.ts';
 
 const namespace = 'diagnose';
 const polling = { timeout: 180_000, interval: 3_000 };
@@ -117,7 +118,8 @@ test('names what happened to the container or the pod of each leader', async () 
   await vi.waitFor(async () => expect(await causesOf(Object.keys(faults))).toEqual(expected), polling);
 });
 
-test('names a node that has stopped', async () => {
+// Kubernetes takes a minute to notice it, and the cluster another one to recover.
+test.runIf(isTrial)('names a node that has stopped', async () => {
   const { node } = await leaderOf('stranded');
   await docker('pause', node);
   try {

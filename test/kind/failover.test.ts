@@ -13,8 +13,9 @@ import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates } from './support/electors.ts';
+import { isTrial } from '../support/effort.ts';
 
-const trials = Number(process.env['LOCKWARDEN_TRIALS'] ?? 15);
+const trials = Number(process.env['LOCKWARDEN_TRIALS'] ?? (isTrial ? 15 : 6));
 const namespace = 'failover';
 /** Concurrent elections. No policy covers `slow-a`, so it shows the failover time without lockwarden. */
 const elections = ['fast-a', 'fast-b', 'fast-c', 'fast-d', 'fast-e', 'slow-a'];
@@ -210,5 +211,5 @@ test(
     if (process.env['LOCKWARDEN_TRIALS'] !== undefined) await writeResult('failover-kind', figures);
   },
   // LIMIT: a trial takes up to 45 s, and five run at a time.
-  trials * 15_000,
+  180_000 + trials * 15_000,
 );

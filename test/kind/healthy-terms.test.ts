@@ -13,8 +13,9 @@ import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
+import { isTrial } from '../support/effort.ts';
 
-const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? 6);
+const terms = Number(process.env['LOCKWARDEN_TERMS'] ?? (isTrial ? 6 : 1));
 const namespace = 'healthy-terms';
 const locks = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, Math.ceil(terms / 3)).map((each) => `steady-${each}`);
 /** LIMIT: the rhythm is known after six seconds, so half of a term is spent before that and half after it. */

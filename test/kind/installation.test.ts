@@ -18,6 +18,7 @@ import { KeptThefts } from './support/kept-thefts.ts';
 import { exerciseRelease, uninstall } from './support/lifecycle.ts';
 import { candidates, holderOf, impatient, rogue } from './support/electors.ts';
 import { underLoad } from './support/under-load.ts';
+import { isTrial } from '../support/effort.ts';
 
 /** LIMIT: a cluster on two cores is about ten times slower than an idle machine. */
 const polling = { timeout: 120_000, interval: 500 };
@@ -247,7 +248,8 @@ describe('under load', () => {
 
   let kept: KeptThefts;
 
-  test('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
+  // In a rollout or a drain, each replica waits up to 90 s for idle connections.
+  test.runIf(isTrial)('an upgrade and its roll-back fail no write', { timeout: 1_200_000 }, async () => {
     kept = new KeptThefts(cluster, elections);
     await kept.attempt(5);
     await underLoad(cluster, 500, async () => {
@@ -259,7 +261,7 @@ describe('under load', () => {
     });
   });
 
-  test.for(['worker', 'worker2'])(
+  test.runIf(isTrial).for(['worker', 'worker2'])(
     'draining the node %s fails no write',
     { timeout: 1_200_000 },
     async (worker) => {
@@ -285,8 +287,10 @@ describe('under load', () => {
     },
   );
 
-  test('the refusals from before the upgrade and the drains are still counted, each once', () =>
-    vi.waitFor(() => kept.expectCounted(), polling));
+  test.runIf(isTrial)(
+    'the refusals from before the upgrade and the drains are still counted, each once',
+    () => vi.waitFor(() => kept.expectCounted(), polling),
+  );
 
   test('rotating certificates fails no write', async () => {
     const authority = new ClusterAuthority(cluster.client);
@@ -400,8 +404,10 @@ describe('with other workloads', () => {
     expect(await holderOf(cluster, elections, lock)).toBe(holder);
   });
 
-  test('Helm installs, upgrades, rolls back and removes it in another namespace', () =>
-    exerciseRelease(cluster));
+  // test/integration/helm.test.ts does this on an API server.
+  test.runIf(isTrial)('Helm installs, upgrades, rolls back and removes it in another namespace', () =>
+    exerciseRelease(cluster),
+  );
 
   test('installed into a cluster in use, it protects the leaders that were there first', async ({
     onTestFinished,

@@ -10,6 +10,7 @@ import { resultOf } from '../unit/commands/cli/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
 import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
+import { isTrial } from '../support/effort.ts';
 
 const [namespace, lock] = ['outage', 'orders'];
 const outageMs = 60_000;
@@ -18,9 +19,6 @@ const flags = ['lease-duration=15s', 'renew-deadline=10s', 'retry-period=2s'].ma
   (each) => `--leader-elect-${each}`,
 );
 const polling = { timeout: 180_000, interval: 1_000 };
-
-/** It takes five minutes and restarts the control plane's leaders, so it is a trial that CI leaves out. */
-const isAsked = process.env['LOCKWARDEN_OUTAGE'] === '1';
 
 let cluster: KindCluster;
 
@@ -106,7 +104,8 @@ afterAll(async () => {
   cluster.close();
 });
 
-test.runIf(isAsked)(
+// It takes five minutes, and restarts the control plane's leaders.
+test.runIf(isTrial)(
   'after the remedy, a leader outlasts an outage of a minute, and a dead one is replaced within seconds',
   async () => {
     const first = await untilRenewed();

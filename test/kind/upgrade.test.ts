@@ -17,9 +17,8 @@ import { KindCluster, ownNamespace } from './support/cluster.ts';
 import { candidates, holderOf } from './support/electors.ts';
 import { uninstall } from './support/lifecycle.ts';
 import { underLoad } from './support/under-load.ts';
+import { isTrial } from '../support/effort.ts';
 
-/** It takes ten minutes, so it is a trial that CI leaves out. test/integration/upgrade.test.ts covers the replicas. */
-const isAsked = process.env['LOCKWARDEN_UPGRADE'] === '1';
 const timeout = 1_200_000;
 const [namespace, lock] = ['upgrade', 'orders'];
 const [repository = '', presentTag = ''] = images.lockwarden.split(':');
@@ -107,7 +106,8 @@ async function leaderAndAuthority(): Promise<object> {
   return { holderIdentity, acquireTime, authority };
 }
 
-describe.runIf(isAsked)(`an upgrade from ${lastRelease.name} and its rollback`, () => {
+// It takes ten minutes. test/integration/upgrade.test.ts covers the replicas.
+describe.runIf(isTrial)(`an upgrade from ${lastRelease.name} and its rollback`, () => {
   beforeAll(async () => {
     cluster = await KindCluster.open();
     await loadLastRelease();

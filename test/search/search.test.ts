@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isQuick } from '../support/quick.ts';
+import { isQuick } from '../support/effort.ts';
 import { depthOf, fixedSearches, usual } from './fixed.ts';
 import { search } from './search.ts';
 

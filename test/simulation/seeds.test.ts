@@ -1,6 +1,6 @@
 /** A fixed set of seeds. `npm run simulate` tries more. */
 import { expect, test } from 'vitest';
-import { isQuick } from '../support/quick.ts';
+import { isQuick } from '../support/effort.ts';
 import { describeCases, overruns, readBudget, shortfalls, type Counts } from './budget.ts';
 import { floors } from './invariants.ts';
 import { describeFailure, fixedSeeds, randomFaults, simulate } from './run.ts';

@@ -7,7 +7,8 @@ import {
 } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
-import { showProgress } from '../../src/text/print/progress.ts';
+import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
+import { isQuick } from './effort.ts';
 
 /** Shared by all integration tests: a control plane, the binaries to start another, and client-go's elector. */
 export interface IntegrationEnvironment {
@@ -26,15 +27,19 @@ export async function startIntegration(): Promise<IntegrationEnvironment> {
   try {
     const binaries = await ensureControlPlane(options);
     progress(`the tests use kube-apiserver ${binaries.version}`);
-    const program = { name: 'elector', moduleDir: clientGo, packagePath: './elector' };
-    const elector = await ensureGoProgram(program, options).catch((error: unknown) => {
-      // Most tests do not need it, and `npm test` skips the others.
-      if (!(error instanceof LockwardenError) || error.code !== 'ToolMissing') throw error;
-      progress(`tests with client-go's elector cannot run: ${error.message}`);
-      return 'client-go-elector-needs-go';
-    });
+    const elector = isQuick ? 'client-go-elector-is-not-built' : await buildElector(options);
     return { controlPlane: await startControlPlane({ binaries, audit: true }), binaries, elector };
   } finally {
     done();
   }
+}
+
+function buildElector(options: ProgressOptions): Promise<string> {
+  const program = { name: 'elector', moduleDir: clientGo, packagePath: './elector' };
+  return ensureGoProgram(program, options).catch((error: unknown) => {
+    // Most tests do not need it, and `npm run test:all` skips the others.
+    if (!(error instanceof LockwardenError) || error.code !== 'ToolMissing') throw error;
+    options.progress?.(`tests with client-go's elector cannot run: ${error.message}`);
+    return 'client-go-elector-needs-go';
+  });
 }

@@ -80,9 +80,10 @@ async function install({ env }: Engine): Promise<void> {
   );
   const kubectl = (...args: readonly string[]): Promise<string> =>
     run('kubectl', [`--kubeconfig=${kubeconfig}`, ...args], env);
-  await kubectl('apply', '-k', overlay);
-  // The image name never changes, so the pods would keep the old image without a restart.
-  await kubectl('-n', 'lockwarden-system', 'rollout', 'restart', 'deployment/lockwarden');
+  const applied = await kubectl('apply', '-k', overlay);
+  // The image name never changes, so existing pods would keep the old image without a restart.
+  if (!applied.includes('deployment.apps/lockwarden created'))
+    await kubectl('-n', 'lockwarden-system', 'rollout', 'restart', 'deployment/lockwarden');
   await kubectl('-n', 'lockwarden-system', 'rollout', 'status', 'deployment/lockwarden', '--timeout=5m');
 }
 

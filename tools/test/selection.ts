@@ -1,14 +1,13 @@
-/** Chooses the test files of `npm test` and `npm run test:all`. */
+/** Chooses the test files of `npm test`, `npm run test:all` and `npm run trials`. */
 import { files, imports, read } from '../../test/project/style/tree.ts';
 
 /**
  * The tests on a real API server that `npm test` runs: good clients pass and thieves are refused, whether lockwarden runs or not,
  * and the simulation's model of the API server agrees with a real one.
- * LIMIT: together they take about three minutes. They build nothing but client-go's elector, and none of them counts late answers.
+ * LIMIT: together they take about a minute and a half. They build nothing, and none of them counts late answers.
  */
 export const mainJob = [
   'api-server-model',
-  'electors',
   'start',
   'cases/allowed-leases',
   'cases/denied-leases',
@@ -20,6 +19,11 @@ export const mainJob = [
 /** All test files but those that need kind. */
 export function allTests(): string[] {
   return files('test/**/*.test.ts').filter((path) => !path.startsWith('test/kind/'));
+}
+
+/** The files that do more in `npm run trials`, but for those that need kind. */
+export function trialTests(): string[] {
+  return allTests().filter((path) => /^import .*\bisTrial\b/m.test(read(path)));
 }
 
 /** The tests that need only Node. */
@@ -53,7 +57,7 @@ export function needsGo(test: string): boolean {
 }
 
 /** Whether it may build kustomize, Helm or promtool. */
-export function buildsTools(test: string): boolean {
+function buildsTools(test: string): boolean {
   return test.startsWith('test/integration/') && uses(test, /\b(?:ensureGoProgram|installedProgram)\(/);
 }
 

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import {
   allTests,
-  buildsTools,
   mainJob,
   mayShareProcess,
   needsGo,
   quickTests,
+  trialTests,
 } from '../../../tools/test/selection.ts';
 
 describe('npm test', () => {
@@ -19,15 +19,20 @@ describe('npm test', () => {
     expect(quick.filter((path) => /^test\/(?:kind|packed|integration\/rotation)/.test(path))).toEqual([]);
   });
 
-  it("builds nothing but client-go's elector, and skips only its tests without Go", () => {
-    expect(mainJob.filter(buildsTools)).toEqual([]);
-    expect(quickTests().filter(needsGo)).toEqual(['test/integration/electors.test.ts']);
-  });
+  it('builds nothing, and needs no Go', () => expect(quickTests().filter(needsGo)).toEqual([]));
 });
 
-it.each(['chart', 'alerts', 'manifests', 'election'])('the test `%s` is known to need Go', (name) => {
-  expect(needsGo(`test/integration/${name}.test.ts`)).toBe(true);
+it('the trials have the files with repetitions, and no others', () => {
+  expect(trialTests()).toContain('test/integration/rotation.test.ts');
+  expect(trialTests()).not.toContain('test/unit/core/decide.test.ts');
 });
+
+it.each(['chart', 'alerts', 'manifests', 'election', 'electors'])(
+  'the test `%s` is known to need Go',
+  (name) => {
+    expect(needsGo(`test/integration/${name}.test.ts`)).toBe(true);
+  },
+);
 
 it.each([
   ['test/unit/core/decide.test.ts', true],
