@@ -46,6 +46,23 @@ export interface LockRecord {
 }
 
 /**
+ * Whether a record has all five fields of an election. Several pods may renew one heartbeat on purpose, but heartbeats count no transitions.
+ * The official Python client counts none either, so its elections cannot be told from heartbeats.
+ * SOURCE: https://github.com/kubernetes/component-helpers/blob/master/apimachinery/lease/controller.go (newLease)
+ */
+export function isElectionRecord(record: LockRecord | null): boolean {
+  if (record === null) return false;
+  const { holder, leaseDurationMs, renewTime, acquireTime, transitions } = record;
+  return (
+    holder !== null &&
+    leaseDurationMs !== null &&
+    renewTime !== null &&
+    acquireTime !== null &&
+    transitions !== null
+  );
+}
+
+/**
  * Whether a later write keeps an acquire time, given as text. client-go's dual locks take the Lease with microseconds, and renew it with the
  * time that they read from the older lock, which has whole seconds.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
