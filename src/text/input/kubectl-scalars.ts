@@ -19,6 +19,8 @@ export function kubectlScalar(text: string): string | boolean | number | null {
   const word = words.get(text);
   if (word !== undefined) return word;
   if (!/^[-+.\d]/.test(text)) return text;
+  // After a leading dot, kubectl takes an underscore only between two digits.
+  if (text.startsWith('.') && /(?<!\d)_|_(?!\d)/.test(text)) return text;
   const [, sign, digits = ''] = /^([-+]?)(.*)$/s.exec(text.replaceAll('_', '')) ?? [];
   if (!/^(?:0x[\da-f]+|0o[0-7]+|0b[01]+|(?:\.\d+|\d+(?:\.\d*)?)(?:e[-+]?\d+)?)$/i.test(digits)) return text;
   const value = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits);

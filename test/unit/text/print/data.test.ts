@@ -16,7 +16,7 @@ const text = fc.oneof(
   fc.string({ unit: fc.constantFrom(...parts, 'a long run of words '), maxLength: 40, size: 'max' }),
   fc.string({ unit: 'binary' }),
 );
-const samples = fc.sample(fc.tuple(text, text), { seed: 36, numRuns: 3_000 });
+const samples = fc.sample(fc.tuple(text, text), { numRuns: 3_000 });
 const object = {
   apiVersion: 'example.com/v1',
   kind: 'Sample',
@@ -71,7 +71,8 @@ it.skipIf(!hasKubectl)('scalars without quotes and merged maps are read as kubec
   const plain = [
     ...words,
     ...others.filter((each) => each !== '+.inf'),
-    ...fc.sample(numeric, { seed: 36, numRuns: 1_000 }),
+    ...['.8_0', '.8__0', '._0', '.801_', '.1_e1', '.1e_1', '.1e1_0', '-._1', '+.1_'],
+    ...fc.sample(numeric, { numRuns: 1_000 }),
   ];
   const source = `apiVersion: example.com/v1
 kind: Sample
