@@ -78,7 +78,6 @@ const severityOf = ({ violations: [first] }: Decision) =>
   first === undefined ? -1 : severity[first.enforcement];
 
 describe('for generated policies', () => {
-  const seed = 1;
   const floors = generated(clusterLockPolicy.spec.shape.floor.unwrap());
   const worlds = (without: readonly string[], floor = floors) =>
     fc.record({
@@ -132,7 +131,7 @@ describe('for generated policies', () => {
         }
       },
     );
-    fc.assert(property, { seed, numRuns: 600 });
+    fc.assert(property, { numRuns: 600 });
     expect(refusedFor.size).toBeGreaterThanOrEqual(14);
   });
 
@@ -162,7 +161,7 @@ describe('for generated policies', () => {
         expect([null, inherited.deadHolder.container]).toContain(deadHolder.container);
       }
     });
-    fc.assert(property, { seed, numRuns: 300 });
+    fc.assert(property, { numRuns: 300 });
   });
 
   it('a floor of Deny keeps the stand-in, which still allows what the floor allows', () => {
@@ -187,7 +186,7 @@ describe('for generated policies', () => {
           );
       }
     });
-    fc.assert(property, { seed, numRuns: 300 });
+    fc.assert(property, { numRuns: 300 });
   });
 });
 

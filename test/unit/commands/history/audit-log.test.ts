@@ -98,7 +98,7 @@ describe('the short way', () => {
         expect(await read(log.join(end), filter)).toEqual(await readTolerantly(log.join(end), filter));
       },
     );
-    await fc.assert(property, { seed: 1, numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
   it('parses a write to a Lease once, and no line that is of no interest', async () => {

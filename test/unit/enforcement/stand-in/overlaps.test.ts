@@ -118,6 +118,6 @@ it('holds for generated policies', () => {
     expect(names.filter(isWrong)).toEqual([]);
   });
   const numRuns = 400;
-  fc.assert(property, { seed: 1, numRuns });
+  fc.assert(property, { numRuns });
   expect(covered).toBeGreaterThan((numRuns * names.length) / 2);
 });

@@ -19,7 +19,7 @@ describe('sortLines', () => {
     const property = fc.asyncProperty(lines, fc.integer({ min: 1, max: 4_000 }), async (batches, length) => {
       expect(await Readable.from(sort(batches, length)).toArray()).toEqual(batches.flat().sort());
     });
-    await fc.assert(property, { seed: 1, numRuns: 50 });
+    await fc.assert(property, { numRuns: 50 });
   });
 
   it('leaves no file behind, even while it runs', async () => {

@@ -45,6 +45,7 @@ export interface FakeCluster {
 export async function startFakeCluster(nowMs: () => number): Promise<FakeCluster> {
   const server = await startFakeApiServer();
   const key = await signingKey('key-1');
+  let minted = 0;
   const cluster: FakeCluster = {
     client: server.client,
     asked: [],
@@ -65,7 +66,7 @@ export async function startFakeCluster(nowMs: () => number): Promise<FakeCluster
         nbf: seconds,
         exp: seconds + 3_600,
         // Two tokens of one second would be one and the same.
-        jti: String(Math.random()),
+        jti: String((minted += 1)),
         ...claims,
       })
         .setProtectedHeader({ alg: 'ES256', kid: signer.kid, ...header })
