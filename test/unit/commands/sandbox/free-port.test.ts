@@ -4,7 +4,8 @@ import { expect, test } from 'vitest';
 import { freePorts, loopback } from '../../../../src/commands/sandbox/free-port.ts';
 
 // Linux chooses among some 7,000 ports, so about eleven of these would come twice if they were not held back.
-test.runIf(process.platform === 'linux')('a port that is not in use yet is not given out again', async () => {
+test('a port that is not in use yet is not given out again', async ({ skip }) => {
+  skip(process.platform !== 'linux', 'it relies on how Linux chooses ports');
   const ports: number[] = [];
   while (ports.length < 400) ports.push(...(await freePorts(4)));
   expect(new Set(ports).size).toBe(400);

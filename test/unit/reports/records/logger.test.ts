@@ -138,9 +138,10 @@ describe('the log', () => {
 });
 
 describe('a log that cannot be written', () => {
-  it.each(['is full', 'is closed'])('counts the dropped lines if the file %s', async (state) => {
+  it.for(['is full', 'is closed'])('counts the dropped lines if the file %s', async (state, { skip }) => {
+    skip(state === 'is full' && process.platform !== 'linux', 'only Linux has /dev/full');
     // Each write to /dev/full fails with ENOSPC.
-    const fd = openSync('/dev/full', 'w');
+    const fd = openSync(state === 'is full' ? '/dev/full' : join(folder, 'log'), 'w');
     const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });
     if (state === 'is closed') closeSync(fd);
     for (let n = 0; n < 2_000; n++) logging.log.info('x'.repeat(1024));
