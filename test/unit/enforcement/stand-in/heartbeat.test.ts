@@ -1,20 +1,23 @@
+import { setImmediate as settle } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import { Heartbeat } from '../../../../src/enforcement/stand-in/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { failure, type Asked, type FakeApiServer } from '../../api-server/support/fake-api-server.ts';
-import { configure, context, logger, metric, nowMs, server, time } from '../../replica/serve/fixture.ts';
+import { failure } from '../../api-server/support/fake-api-server.ts';
+import { memoryClient, type MemoryRequest } from '../../api-server/support/memory-client.ts';
+import { configure, context, logger, metric, nowMs, time } from '../../replica/serve/fixture.ts';
 import {
   clockSkewKey,
   reportIn,
   type ServerReport,
 } from '../../../../src/enforcement/stand-in/server-report.ts';
 import { microTime } from '../../../../src/core/locks/recorded-time.ts';
+import { patience } from '../../../support/patience.ts';
 
 const bootMs = Date.parse('2026-03-01T12:00:00Z');
 const collection = '/apis/coordination.k8s.io/v1/namespaces/own/leases';
 const path = `${collection}/lockwarden-guard`;
-const polling = { timeout: 5_000, interval: 5 };
+const polling = { ...patience, interval: 5 };
 
 /** An API server with one Lease. */
 class LeaseStore {
@@ -23,13 +26,11 @@ class LeaseStore {
   readonly written: JsonObject[] = [];
   reads = 0;
   /** Returns true if it has handled the request. */
-  intercept: (asked: Asked) => boolean = () => false;
+  intercept: (asked: MemoryRequest) => boolean = () => false;
   #version = 10;
-  readonly #streams: ReturnType<Asked['stream']>[] = [];
+  readonly #streams: ReturnType<MemoryRequest['stream']>[] = [];
 
-  async serve(server: FakeApiServer): Promise<void> {
-    for (;;) this.#answer(await server.next());
-  }
+  readonly client = memoryClient((asked) => this.#answer(asked));
 
   put(spec: JsonObject | null, annotations: JsonObject = {}): void {
     this.#version += 1;
@@ -49,7 +50,7 @@ class LeaseStore {
     return { name: 'lockwarden-guard', namespace: 'own', uid: 'u', resourceVersion };
   }
 
-  #answer(asked: Asked): void {
+  #answer(asked: MemoryRequest): void {
     if (this.intercept(asked)) return;
     const { method, url, body } = asked;
     if (url.searchParams.has('watch')) this.#streams.push(asked.stream());
@@ -63,7 +64,7 @@ class LeaseStore {
     } else this.#write(asked, objectAt(body, 'spec'));
   }
 
-  #write(asked: Asked, spec: JsonObject): void {
+  #write(asked: MemoryRequest, spec: JsonObject): void {
     const { method, body } = asked;
     const version = textAt(objectAt(body, 'metadata'), 'resourceVersion');
     const stored = textAt(objectAt(this.lease, 'metadata'), 'resourceVersion');
@@ -82,11 +83,10 @@ let store: LeaseStore;
 
 beforeEach(() => {
   store = new LeaseStore();
-  void store.serve(server);
 });
 
 function start(replicaName: string): Heartbeat {
-  const heartbeat = new Heartbeat(configure({ replicaName }));
+  const heartbeat = new Heartbeat({ ...configure({ replicaName }), client: store.client });
   started.push(heartbeat);
   heartbeat.start();
   return heartbeat;
@@ -112,10 +112,8 @@ const heldBy = (holderIdentity: string, renewedMs = nowMs()): JsonObject => ({
 const until = (holds: () => void): Promise<void> => vi.waitFor(holds, polling);
 const untilHeldBy = (holder: string): Promise<void> =>
   until(() => expect(store.spec).toMatchObject({ holderIdentity: holder, renewTime: microTime(nowMs()) }));
-/** Long enough for a request that is wrongly made to arrive. */
-const aMoment = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 60));
 
-const soon = (): AbortSignal => AbortSignal.timeout(300);
+const unhurried = new AbortController().signal;
 
 describe('the guard Lease', () => {
   test('is created without a holder, and renewed only by a proof', async () => {
@@ -125,7 +123,7 @@ describe('the guard Lease', () => {
     );
     for (let seconds = 0; seconds < 20; seconds += 1) {
       time.advance(1_000);
-      await aMoment();
+      await settle();
     }
     expect(store.written).toHaveLength(1);
     time.advance(420);
@@ -155,7 +153,7 @@ describe('the guard Lease', () => {
     for (let round = 0; round < 10; round += 1) {
       for (const replica of replicas) {
         prove(replica);
-        await aMoment();
+        await settle();
         time.advance(1_000);
       }
     }
@@ -175,7 +173,7 @@ describe('the guard Lease', () => {
     for (const afterMs of [1_000, 3_000]) {
       time.advance(afterMs);
       prove(b);
-      await aMoment();
+      await settle();
     }
     expect(store.spec).toMatchObject({ holderIdentity: 'b', renewTime: microTime(bootMs + 4_000) });
     expect(logger.lines).not.toContain('warn switch stood watch');
@@ -194,7 +192,7 @@ describe('the guard Lease', () => {
     };
     prove(heartbeat);
     await until(() => expect(raced).toBe(true));
-    await aMoment();
+    await settle();
     expect(store.spec).toEqual(heldBy('b'));
     expect([await failures(), logger.lines.filter((line) => line.startsWith('warn'))]).toEqual([0, []]);
   });
@@ -205,7 +203,7 @@ describe('the guard Lease', () => {
     await untilHeldBy('a');
     const { spec } = store;
     // Waits for the watch event.
-    await aMoment();
+    await settle();
     store.put(null);
     await until(() => expect(store.spec).toEqual(spec));
     expect(await renewals()).toBe(1);
@@ -232,7 +230,7 @@ describe('if the API server', () => {
     expect(logger.lines.filter((line) => line.startsWith('warn'))).toEqual(['warn guard lease not kept']);
   });
 
-  test('hangs, only the latest proof is kept', { timeout: 10_000 }, async () => {
+  test('hangs, only the latest proof is kept', async () => {
     const heartbeat = start('a');
     await until(() => expect(store.lease).not.toBeNull());
     let hung = 0;
@@ -242,12 +240,13 @@ describe('if the API server', () => {
     };
     for (let proofs = 0; proofs < 5; proofs += 1) {
       prove(heartbeat);
-      await aMoment();
+      await settle();
       time.advance(3_000);
     }
     expect(hung).toBe(1);
     store.intercept = () => false;
     prove(heartbeat);
+    store.client.timeOut();
     await untilHeldBy('a');
     await expect.poll(renewals, polling).toBe(1);
     expect(await failures()).toBe(1);
@@ -259,9 +258,11 @@ describe('if the API server', () => {
     await expect.poll(renewals, polling).toBe(1);
     store.intercept = () => true;
     await heartbeat.stop();
-    const startedAt = performance.now();
-    await heartbeat.release(soon());
-    expect(performance.now() - startedAt).toBeLessThan(1_000);
+    const hurry = new AbortController();
+    const releasing = heartbeat.release(hurry.signal).then(() => 'ended');
+    await settle();
+    hurry.abort();
+    expect(await Promise.race([releasing, settle('waiting')])).toBe('ended');
     expect(logger.lines.at(-1)).toBe('warn guard lease not emptied');
   });
 });
@@ -270,10 +271,10 @@ describe('at shutdown', () => {
   test('the last replica releases the Lease, whoever holds it', async () => {
     const heartbeat = start('a');
     store.put(heldBy('b'));
-    await aMoment();
+    await settle();
     time.advance(1_500);
     await heartbeat.stop();
-    await heartbeat.release(soon());
+    await heartbeat.release(unhurried);
     expect(store.spec).toEqual({
       ...heldBy('b', bootMs),
       holderIdentity: '',
@@ -292,7 +293,7 @@ describe('at shutdown', () => {
     await expect.poll(failures, polling).toBe(1);
     await heartbeat.stop();
     store.intercept = () => false;
-    await heartbeat.release(soon());
+    await heartbeat.release(unhurried);
     expect(store.lease).toBeNull();
     expect(logger.lines).toEqual(['warn guard lease not kept']);
   });
@@ -306,7 +307,7 @@ describe('at shutdown', () => {
     time.advance(3_000);
     prove(heartbeat);
     store.put(null);
-    await aMoment();
+    await settle();
     expect(store.written).toHaveLength(writes);
   });
 });
@@ -319,11 +320,11 @@ describe('the first renewal after', () => {
     prove(a);
     prove(b);
     await until(() => expect(logger.lines).toEqual(['warn switch stood watch']));
-    await aMoment();
+    await settle();
     time.advance(3_000);
     prove(a);
     prove(b);
-    await aMoment();
+    await settle();
     expect(logger.fields).toEqual([{ since: new Date(bootMs + 10_000).toISOString(), seconds: 30 }]);
   });
 
@@ -344,7 +345,7 @@ describe('findings about API servers', () => {
     time.advance(afterMs);
     heartbeat.surveyed(report);
     prove(heartbeat);
-    await aMoment();
+    await settle();
   }
   const untilReleased = (): Promise<void> => until(() => expect(store.spec['holderIdentity']).toBe(''));
 
