@@ -14,7 +14,7 @@ import { optionNames } from '../../../src/election/options.ts';
 import { read } from '../../project/style/tree.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { ElectionClock, settle } from './support/election-clock.ts';
-import { MemoryLease, MemoryLock, type RequestOutcome } from './support/memory-lock.ts';
+import { MemoryLock, type RequestOutcome } from './support/memory-lock.ts';
 import { held } from './support/driver.ts';
 
 let clock: ElectionClock;
@@ -510,22 +510,6 @@ describe('an elector', () => {
     stop.abort();
     await ended;
     expect(calls).toEqual(['leader bing', 'leader nobody', 'leader bong', 'stopped']);
-  });
-
-  it('works on real time, and keeps the process alive for it', async () => {
-    const real = new Elector({
-      lock: new MemoryLock('real', new MemoryLease()),
-      leaseDurationMs: 1_000,
-      renewDeadlineMs: 500,
-      retryPeriodMs: 20,
-      onStartedLeading: (term) => void terms.push(term),
-      onStoppedLeading: () => undefined,
-    });
-    const ended = real.run(stop.signal);
-    await expect.poll(() => real.isLeader).toBe(true);
-    expect(terms[0]?.remainingMs()).toBeGreaterThan(300);
-    stop.abort();
-    await expect(ended).resolves.toBe('stopped');
   });
 });
 

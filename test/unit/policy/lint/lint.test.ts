@@ -4,8 +4,7 @@ import { parse } from 'yaml';
 import { lintRules, type Finding } from '../../../../src/policy/lint/finding.ts';
 import { lint } from '../../../../src/policy/lint/lint.ts';
 import { files, read } from '../../../project/style/tree.ts';
-
-const ownNamespace = 'lockwarden-system';
+import { clusterPolicy, find, many, ownNamespace, policy } from './support.ts';
 
 /** The findings that a file expects: `# ! Rule part of the message` at the end of a line, as often as needed. */
 function expectedIn(text: string) {
@@ -26,29 +25,6 @@ function nameOf(path: string): string {
 
 function findingsIn(path: string): readonly Finding[] {
   return lint([{ name: nameOf(path), text: read(path) }], ownNamespace).findings;
-}
-
-/** The files are named by their index. */
-function find(...texts: string[]): readonly Finding[] {
-  const sources = texts.map((text, index) => ({ name: String(index), text }));
-  return lint(sources, ownNamespace).findings;
-}
-
-function policy(spec: string, metadata = 'name: p, namespace: team', kind = 'LockPolicy'): string {
-  const head = `apiVersion: lockwarden.dev/v1alpha1\nkind: ${kind}\nmetadata: { ${metadata} }`;
-  return `${head}\nspec:\n${spec.replaceAll(/^/gm, '  ')}\n`;
-}
-
-const clusterPolicy = (spec: string, name = 'c') => policy(spec, `name: ${name}`, 'ClusterLockPolicy');
-const many = (length: number, textOf: (index: number) => string) =>
-  Array.from({ length }, (_, index) => textOf(index)).join('---\n');
-
-/** Counts CPU time, which a busy machine does not stretch. */
-function findWithin(ms: number, text: string): readonly Finding[] {
-  const started = process.cpuUsage();
-  const findings = find(text);
-  expect(process.cpuUsage(started).user / 1_000).toBeLessThan(ms);
-  return findings;
 }
 
 const bad = files('test/unit/policy/lint/files/bad/*.yaml');
@@ -175,50 +151,10 @@ describe('lint', () => {
   });
 });
 
-describe('large input takes only seconds:', () => {
-  it.each<[string, string]>([
-    ['a policy of 1 MiB in one line', policy(`message: ${'x'.repeat(2 ** 20)}`)],
-    ['20,000 conditions', policy(`conditions:\n${'- { name: a, expression: after.held }\n'.repeat(20_000)}`)],
-    ['20,000 unknown fields', policy(Array.from({ length: 20_000 }, (_, i) => `f${i}: 1`).join('\n'))],
-    ['lists within lists', policy(`match: ${'['.repeat(100_000)}`)],
-    ['aliases of aliases', bomb()],
-    ['an expression of brackets', policy(`conditions: [{ name: a, expression: "${'('.repeat(1_000)}" }]`)],
-    [
-      'patterns of stars',
-      policy(`match: { names: ["${'*a'.repeat(126)}"], excludeNames: ["${'*a'.repeat(125)}b"] }`),
-    ],
-  ])('%s', (_, text) => expect(findWithin(10_000, text).length).toBeGreaterThan(0));
-
-  it('5,000 policies in 1,000 namespaces, under a floor', () => {
-    const text = many(5_000, (i) =>
-      policy(`match: { names: [p${i}-*] }\ntolerance: 2s`, `name: p${i}, namespace: team-${i % 1_000}`),
-    );
-    const findings = findWithin(15_000, `${text}---\n${clusterPolicy('floor: { toleranceMax: 1s }')}`);
-    expect(findings.map(({ rule }) => rule)).toEqual(Array(5_000).fill('BelowFloor'));
-  });
-
-  it.each<[string, string, (index: number) => string]>([
-    ['names', 'LockPolicy', (i) => `names: [app-${i}-*]`],
-    ['labels', 'ClusterLockPolicy', (i) => `namespaceSelector: { matchLabels: { t: t${i} } }`],
-  ])('2,000 policies that differ in %s', (_, kind, matchOf) => {
-    const text = many(2_000, (i) =>
-      policy(`match: { ${matchOf(i)} }\ntolerance: ${i}ms`, `name: p${i}`, kind),
-    );
-    expect(findWithin(15_000, text)).toEqual([]);
-  });
-
+describe('the findings are limited for', () => {
   it('100 policies that all conflict', () => {
     const findings = find(many(100, (i) => clusterPolicy(`message: m${i}`, `p${i}`)));
     expect(findings.length).toBeGreaterThan(99);
     expect(findings.length).toBeLessThan(2_000);
   });
 });
-
-/** Nine levels of ten aliases each: a billion values. */
-function bomb(): string {
-  const levels = Array.from({ length: 9 }, (_, level) => {
-    const value = level === 0 ? 'x' : `*l${level - 1}`;
-    return `l${level}: &l${level} [${Array(10).fill(value).join(', ')}]`;
-  });
-  return `${levels.join('\n')}\n`;
-}

@@ -55,9 +55,9 @@ describe('a record', () => {
     expect(found).toMatchObject([{ writtenAt: '2026-03-01T00:00:01.5Z' }]);
   });
 
-  it('is searched for quickly in any line', () => {
+  it('is searched for in any line of a megabyte', () => {
     const size = 2 ** 20;
     for (const part of ['{"', '{\\"', '{""', '{"a":', '[', '"\\', '\\'])
       expect(['torn', 'none']).toContain(find(part.repeat(size / part.length)));
-  }, 10_000);
+  });
 });
