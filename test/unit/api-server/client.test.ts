@@ -118,6 +118,7 @@ describe('a request', () => {
   });
 
   test('fails with the Status and Retry-After of the response if it cannot wait that long', async () => {
+    holdDeadlines();
     const failing = failureOf(server.client.request({ ...get, timeoutMs: 2_000 }));
     (await server.next()).reply(429, failure(429, 'TooManyRequests', 'slow down'), { 'retry-after': '2' });
     expect(await failing).toMatchObject({ kind: 'throttled', status: 429, retryAfterMs: 2000 });

@@ -6,6 +6,7 @@ import { textAt } from '../../../src/core/locks/json.ts';
 import { failure, startFakeApiServer, type Asked, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { RecordingLogger } from './support/recorder.ts';
+import { patience } from '../../support/patience.ts';
 
 const events = '/apis/events.k8s.io/v1/namespaces/team/events';
 
@@ -139,7 +140,7 @@ describe('a write', () => {
     for (const note of ['one', 'two']) {
       recorder.record(event(note));
       (await expectNext('POST', events, { note })).reply(403, failure(403, 'Forbidden', 'no'));
-      await vi.waitFor(() => expect(dropped).toHaveLength(note === 'one' ? 1 : 2));
+      await vi.waitFor(() => expect(dropped).toHaveLength(note === 'one' ? 1 : 2), patience);
     }
     expect(dropped).toEqual(['notWritten', 'notWritten']);
     expect(logger.lines).toEqual(['warn events not written']);

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
 import { kubeconfigText, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
+import { patience } from '../../support/patience.ts';
 
 let folder: string;
 let server: FakeApiServer;
@@ -48,7 +49,7 @@ async function expectAnswered(answer: Promise<unknown>): Promise<void> {
 test('a command waits ten minutes for a login without a terminal, and shows its prompt', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   const answer = request(`echo 'enter the code 4711' >&2; ${untilLoggedIn}; ${token}`);
-  await vi.waitFor(() => expect(shown).toBe('enter the code 4711\n'), { timeout: 30_000 });
+  await vi.waitFor(() => expect(shown).toBe('enter the code 4711\n'), patience);
   vi.advanceTimersByTime(600_000);
   writeFileSync(join(folder, 'logged-in'), '');
   await expectAnswered(answer);

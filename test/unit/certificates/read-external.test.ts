@@ -15,6 +15,7 @@ import { startFakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { bundle, day, factsOf, stable, t0 } from './support/rotation.ts';
+import { patience } from '../../support/patience.ts';
 
 const run = promisify(execFile);
 const hosts = ['lockwarden.lockwarden-system.svc'];
@@ -101,7 +102,7 @@ describe('an external certificate', () => {
     source.start();
     const metadata = { name: 'tls', resourceVersion: '1' };
     (await server.next()).reply(200, { metadata, items: secrets.map((data) => ({ metadata, data })) });
-    await vi.waitUntil(() => source.read(factsOf(own, t0)));
+    await vi.waitUntil(() => source.read(factsOf(own, t0)), patience);
     expect(source.read(factsOf(own, t0))).toEqual(reason ? noOffer(reason) : { leaf: own.leaf, caPem });
     expect(logger.fields).toEqual(reason ? [{ reason }] : []);
   });

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.ts';
 
 /** A machine whose clocks are set by hand. */
@@ -63,7 +63,11 @@ describe('the monotonic clock', () => {
   });
 
   it('is near the raw clocks on this machine', () => {
+    // Real clocks would move on between two readings.
+    vi.useFakeTimers({ toFake: ['performance', 'Date'] });
+    onTestFinished(() => void vi.useRealTimers());
     const clock = systemClock();
+    vi.advanceTimersByTime(1_234);
     expect(Math.abs(clock.monotonicMs() - performance.now())).toBeLessThan(50);
     expect(Math.abs(clock.wallMs() - Date.now())).toBeLessThan(50);
   });

@@ -9,6 +9,7 @@ import { LiveRunner } from '../../../../src/commands/policy-tests/live/run.ts';
 import { configFor } from '../../api-server/support/fake-api-server.ts';
 import { read, root } from '../../../project/style/tree.ts';
 import { clock, folder, header, policy, put, timeline } from './suites.ts';
+import { patience } from '../../../support/patience.ts';
 
 const good = `apiVersion: lockwarden.dev/v1alpha1
 kind: LockTest
@@ -77,7 +78,7 @@ describe('lockwarden test', () => {
   it('passes the suites of the shipped policies', async () => {
     const { code, stdout } = await run({ paths: [join(root, 'policies')] });
     expect(code, stdout).toBe(0);
-  }, 30_000);
+  });
 
   it('fails if a test fails', async () => {
     const file = put('orders.locktest.yaml', failing);
@@ -229,7 +230,6 @@ it.each([
 });
 
 describe('lockwarden test --watch', () => {
-  const patience = { timeout: 10_000, interval: 20 };
   const summaries = (): readonly string[] => output.stdout.match(/^.*(passed|failed) in .*$/gm) ?? [];
   const untilRuns = (count: number): Promise<void> =>
     vi.waitFor(() => expect(summaries()).toHaveLength(count), patience);

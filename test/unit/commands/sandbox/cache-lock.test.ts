@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { withCacheLock } from '../../../../src/commands/sandbox/cache-lock.ts';
 import { Machine } from './machine.ts';
+import { patience } from '../../../support/patience.ts';
 
 // Waiters poll 100 times as fast, so a lock is stale after 0.6 s.
 vi.mock(import('node:timers/promises'), async (original) => {
@@ -28,7 +29,7 @@ describe('a cache lock', () => {
     const { second } = await withCacheLock(path, {}, async () => {
       const work = vi.fn(() => Promise.resolve('done'));
       const waiting = withCacheLock(path, machine, work);
-      await vi.waitUntil(() => machine.lines.length > 0);
+      await vi.waitUntil(() => machine.lines.length > 0, patience);
       expect(work).not.toHaveBeenCalled();
       return { second: waiting };
     });

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { createComponent, type Component } from '../../../../src/commands/sandbox/component.ts';
 import { Machine } from './machine.ts';
+import { patience } from '../../../support/patience.ts';
 
 let machine: Machine;
 /** A script that writes its process ID to the file `pid`, and keeps running. */
@@ -50,7 +51,7 @@ describe('a component', () => {
     const deadline = new AbortController();
     vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(deadline.signal);
     const starting = componentOf(server, () => Promise.resolve(false)).start();
-    await vi.waitUntil(pid, 10_000);
+    await vi.waitUntil(pid, patience);
     deadline.abort();
     await expect(starting).rejects.toThrow('server was not ready within 90 s; its last lines:');
     expectEnded();
@@ -65,7 +66,7 @@ it('a subprocess does not outlive a parent that was killed', async () => {
   const parent = spawn(process.execPath, ['--input-type=module', '--eval', program], { cwd: machine.home });
   // The server may write its process ID before the shell that will kill it has started.
   await once(parent.stdout, 'data');
-  await vi.waitUntil(pid, 10_000);
+  await vi.waitUntil(pid, patience);
   parent.kill('SIGKILL');
-  await vi.waitFor(expectEnded, 10_000);
+  await vi.waitFor(expectEnded, patience);
 });

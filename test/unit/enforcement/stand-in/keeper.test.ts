@@ -8,6 +8,7 @@ import { PolicyStore } from '../../../../src/policy/store.ts';
 import { StandInKeeper } from '../../../../src/enforcement/stand-in/keeper.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { configure, logger, server, standalone, termOf, time } from '../../replica/serve/fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 test.each([
   [404, 'warn switch not available', '404 page not found'],
@@ -77,7 +78,7 @@ test('a change that comes while the keeper rests is written after the rest', asy
   const term = new AbortController();
   const running = keeper.run(termOf(term));
   keeper.enable();
-  await expect.poll(() => keeper.activeScope).not.toBeNull();
+  await expect.poll(() => keeper.activeScope, patience).not.toBeNull();
 
   const ref = { kind: 'LockPolicy', namespace: 'latecomer', name: 'mild' } as const;
   store.put({ ref, generation: 1, spec: { enforcement: 'Audit' } });
@@ -85,7 +86,7 @@ test('a change that comes while the keeper rests is written after the rest', asy
   await time.asleep(10_000, 10_000);
   expect(written.join()).not.toContain('latecomer');
   time.advance(10_000);
-  await expect.poll(() => written.join()).toContain('latecomer');
+  await expect.poll(() => written.join(), patience).toContain('latecomer');
   term.abort();
   await running;
 });

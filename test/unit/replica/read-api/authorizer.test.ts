@@ -6,6 +6,7 @@ import { unauthorized, type Refusal } from '../../../../src/replica/read-api/ref
 import { countsOf } from '../webhook/support.ts';
 import { audience, issuer, signingKey, type FakeCluster } from './support/fake-cluster.ts';
 import { createContext, t0, type TestContext } from './support/serving.ts';
+import { patience } from '../../../support/patience.ts';
 
 let context: TestContext;
 let cluster: FakeCluster;
@@ -266,7 +267,7 @@ describe('if the API server fails', () => {
     cluster.holding = held.promise;
     const tokens = await Promise.all(Array.from({ length: 20 }, () => cluster.mint('team:reader')));
     const pending = tokens.map((token) => login(token));
-    await expect.poll(() => cluster.asked.length).toBe(readLimits.reviewsInFlightMax);
+    await expect.poll(() => cluster.asked.length, patience).toBe(readLimits.reviewsInFlightMax);
     held.resolve(undefined);
     expect((await Promise.all(pending)).filter((code) => code !== 200)).toEqual([503, 503, 503, 503]);
     expect(await outcomes()).toEqual({ accepted: 16, overload: 4 });

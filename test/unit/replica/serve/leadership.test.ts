@@ -2,6 +2,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Elector, type ElectionEnd } from '../../../../src/election/elector.ts';
 import { Leadership } from '../../../../src/replica/serve/leadership.ts';
 import { configure, server } from './fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 it('waits longer after each failed term, and rejoins quickly after a lost Lease', async () => {
   const ends: (ElectionEnd | Error)[] = ['failed', new Error('defect'), 'failed', 'lost', 'lost'];
@@ -25,5 +26,5 @@ it('waits longer after each failed term, and rejoins quickly after a lost Lease'
 
   leadership.start([]);
 
-  await expect.poll(() => delays).toEqual([1_000, 2_000, 4_000, 1_000, 1_000]);
+  await expect.poll(() => delays, patience).toEqual([1_000, 2_000, 4_000, 1_000, 1_000]);
 });

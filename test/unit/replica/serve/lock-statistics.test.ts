@@ -52,7 +52,7 @@ test('flapping is tracked for 10,000 locks and ten minutes', async () => {
   expect(await gauges()).toEqual([5, 1, 10_000]);
   time.advance(600_000);
   expect(await gauges()).toEqual([5, 1, 0]);
-}, 20_000);
+});
 
 test('the lag is measured for watch events only, and only if the server time is known', async () => {
   const late = stored(record({ holder: 'a' }), nowMs() - 10_000, 'a');

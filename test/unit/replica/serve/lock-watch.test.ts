@@ -7,6 +7,7 @@ import { heartbeatLeaseName } from '../../../../src/enforcement/stand-in/policie
 import { LockWatches } from '../../../../src/replica/serve/lock-watch.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from './fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 const node = {
   metadata: { namespace: 'kube-node-lease', name: 'node-1', uid: 'n', resourceVersion: '7' },
@@ -96,7 +97,7 @@ describe('the watches on locks', () => {
     expect([watches.tracked('Lease'), watches.tracked('ConfigMap')]).toEqual([1, 0]);
     expect(context.memories.isGone(gone)).toBe(true);
     for (const kind of ['Lease', 'NodeLease'])
-      await expect.poll(() => metric(`watch_connected{kind="${kind}"}`)).toBe(1);
+      await expect.poll(() => metric(`watch_connected{kind="${kind}"}`), patience).toBe(1);
     expect(server.waiting).toBe(0);
   });
 
@@ -114,17 +115,19 @@ describe('the watches on locks', () => {
     const age = 'watch_last_event_age_seconds{kind="NodeLease"}';
     expect(await metric(age)).toBeUndefined();
     asked.stream().event('ERROR', failure(500, 'InternalError', 'no etcd'));
-    await vi.waitFor(() =>
-      expect(context.readiness.details()).toMatchObject([
-        { fine: false, why: 'NodeLease not connected: the API server failed: no etcd' },
-      ]),
+    await vi.waitFor(
+      () =>
+        expect(context.readiness.details()).toMatchObject([
+          { fine: false, why: 'NodeLease not connected: the API server failed: no etcd' },
+        ]),
+      patience,
     );
     // An error is not an event.
     expect(await metric(age)).toBeUndefined();
     time.advance(await time.asleep(250, 500));
     (await server.next()).reply(200, { metadata: { resourceVersion: '7' }, items: [] });
     (await server.next()).stream().event('ADDED', node);
-    await vi.waitFor(async () => expect(await metric(age)).toBe(0));
+    await vi.waitFor(async () => expect(await metric(age)).toBe(0), patience);
     expect(context.readiness.details()).toMatchObject([{ fine: true, why: 'ok' }]);
     time.advance(2_500);
     expect(await metric(age)).toBe(2.5);

@@ -4,6 +4,7 @@ import { LockWatches } from '../../../../src/replica/serve/lock-watch.ts';
 import { Policies } from '../../../../src/replica/serve/policies/policies.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { context, logger, server, time } from './fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 /** Lets debounces and back-offs end until the test is over. */
 function letTimePass(): void {
@@ -40,7 +41,7 @@ test('only a new generation changes the store, and unwritten refusals last as lo
   }
 });
 
-test('policies return after the API server has answered 404 for a while', { timeout: 20_000 }, async () => {
+test('policies return after the API server has answered 404 for a while', async () => {
   letTimePass();
   const policies = new Policies(context, new LockWatches(context));
   policies.start();
@@ -105,9 +106,9 @@ test('a replica that starts after an invalid edit takes the last valid version f
   expect(takeover()).toBe('Audit');
   // Another replica has seen generation 2.
   watch.event('MODIFIED', { metadata: metadataOf('p', 3), spec: broken, status: saved(2, 'Warn') });
-  await vi.waitFor(() => expect(takeover()).toBe('Warn'));
+  await vi.waitFor(() => expect(takeover()).toBe('Warn'), patience);
   watch.event('MODIFIED', { metadata: metadataOf('p', 1, 'another'), spec: broken });
-  await vi.waitFor(() => expect(takeover()).toBe('Deny'));
+  await vi.waitFor(() => expect(takeover()).toBe('Deny'), patience);
 });
 
 test('a policy beyond the limits is not kept, and is read again once it fits', async () => {
@@ -129,5 +130,5 @@ test('a policy beyond the limits is not kept, and is read again once it fits', a
   const request = await server.next();
   expect(request.url.searchParams.get('fieldSelector')).toBe('metadata.name=z');
   request.reply(200, { metadata: { resourceVersion: '3' }, items: [last] });
-  await vi.waitFor(() => expect(takeover()).toBe('Audit'));
+  await vi.waitFor(() => expect(takeover()).toBe('Audit'), patience);
 });

@@ -16,6 +16,7 @@ import { failure } from '../../api-server/support/fake-api-server.ts';
 import { cluster, lock, team } from '../../policy/policies.ts';
 import { untilListed } from './context.ts';
 import { context, server, time } from './fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 const pod = 'orders-7d4b9c8f6d-x2x4z';
 const record = { ...emptyRecord, holder: `${pod}_1`, leaseDurationMs: 15_000 };
@@ -146,7 +147,7 @@ describe('with a holder that the replica has not judged', () => {
         asked.reply(200, { metadata: { uid: 'p' }, spec: { serviceAccountName: 'orders' } });
       else asked.reply(200, { metadata, items: [{ metadata }] });
     }
-    await vi.waitFor(() => expect(apply(typo)).toContain('CandidateNotAllowed'));
+    await vi.waitFor(() => expect(apply(typo)).toContain('CandidateNotAllowed'), patience);
     const oneOfTwo = { candidates: { serviceAccounts: ['orders', 'odrers'] } };
     const missing = 'the ServiceAccount `team/odrers` of spec.candidates.serviceAccounts does not exist';
     expect(apply(oneOfTwo)).toBe(missing);

@@ -4,6 +4,7 @@ import { presenceName, type ReplicaState } from '../../../../src/stored/presence
 import { Roster } from '../../../../src/replica/serve/certificates/roster.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { configure, context, logger, server, standalone, time } from './fixture.ts';
+import { patience } from '../../../support/patience.ts';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');
 const heartbeatMs = 5_000;
@@ -42,7 +43,10 @@ describe('the roster', () => {
     expect(roster.living().map(({ name }) => name)).toEqual(['two']);
     wakeTasks.mockClear();
     watch.event('MODIFIED', listOf({ two: line(nowMs), three: line(nowMs) }, '2'));
-    await vi.waitFor(() => expect(roster.living().map(({ name }) => name)).toEqual(['two', 'three']));
+    await vi.waitFor(
+      () => expect(roster.living().map(({ name }) => name)).toEqual(['two', 'three']),
+      patience,
+    );
     expect(wakeTasks).toHaveBeenCalledOnce();
   });
 
@@ -63,7 +67,7 @@ describe('the roster', () => {
 
   it('uses the last known list if it cannot announce the shutdown', async () => {
     await start({ two: line(nowMs) });
-    await vi.waitFor(() => expect(roster.living()).toHaveLength(1));
+    await vi.waitFor(() => expect(roster.living()).toHaveLength(1), patience);
     const left = roster.leave(AbortSignal.timeout(5_000));
     (await write()).reply(403, failure(403, 'Forbidden'));
     expect(await left).toBe(false);

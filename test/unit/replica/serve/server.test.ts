@@ -10,6 +10,7 @@ import { Server } from '../../../../src/replica/serve/server.ts';
 import { failure, kubeconfigText, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { context, logger, server, standalone } from './fixture.ts';
 import { testConfig } from './context.ts';
+import { patience } from '../../../support/patience.ts';
 
 async function createReplica(ports = {}): Promise<Server> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-test-'));
@@ -104,11 +105,15 @@ test('the initial sync includes the Leases of nodes if a policy names them', asy
     return asked.method !== 'POST' || !pathname.endsWith('/validatingwebhookconfigurations');
   });
   const asked = await ofNodes.promise;
-  await vi.waitFor(() =>
-    expect(caches(replica)).toEqual({ name: 'caches', ready: false, why: 'waiting for NodeLease' }),
+  await vi.waitFor(
+    () => expect(caches(replica)).toEqual({ name: 'caches', ready: false, why: 'waiting for NodeLease' }),
+    patience,
   );
   asked.reply(200, { metadata: { resourceVersion: '1' }, items: [] });
-  await vi.waitFor(() => expect(caches(replica)).toEqual({ name: 'caches', ready: true, why: 'ok' }));
+  await vi.waitFor(
+    () => expect(caches(replica)).toEqual({ name: 'caches', ready: true, why: 'ok' }),
+    patience,
+  );
   await answered;
   const stopping = replica.stop();
   void replica.stop();

@@ -9,6 +9,7 @@ import { failure, type Asked } from '../../api-server/support/fake-api-server.ts
 import { context, logger, metric, server, time } from './fixture.ts';
 import { Recorded } from '../../api-server/support/recorder.ts';
 import { untilListed } from './context.ts';
+import { patience } from '../../../support/patience.ts';
 
 const path = '/api/v1/namespaces/own/configmaps';
 const named = (name: string): LockRef => ({ kind: 'Lease', namespace: 'team', name });
@@ -118,7 +119,7 @@ describe('published facts', () => {
     expect([write.method, write.url.pathname]).toEqual(['POST', path]);
     expect(textOf(write)).toBe(`${lineOf(lock, facts(5))!}\n`);
     write.reply(201, configMap(101, [lineOf(lock, facts(5))]));
-    await expect.poll(() => metric('shared_facts_writes_total')).toBe(1);
+    await expect.poll(() => metric('shared_facts_writes_total'), patience).toBe(1);
     time.advance(7);
     stream.event('ADDED', configMap(101, [lineOf(lock, facts(5))]));
     stream.event('ADDED', configMap(102, [], 'lockwarden-facts-26'));
@@ -308,7 +309,7 @@ describe('published facts', () => {
       time.advance(await time.asleep(1, 1_000));
     }
     stream.event('ADDED', configMap(102, []));
-    await expect.poll(() => metric('shared_facts_window_seconds_count')).toBe(512);
+    await expect.poll(() => metric('shared_facts_window_seconds_count'), patience).toBe(512);
   });
 
   it('are dropped and counted beyond the limits', async () => {

@@ -9,6 +9,7 @@ import { tempFile } from '../../commands/cli/review/support/commands.ts';
 import { record } from '../../reports/records/support/records.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
 import { testContext } from './context.ts';
+import { patience } from '../../../support/patience.ts';
 
 const { path } = summaryPlace('own');
 
@@ -49,7 +50,7 @@ test('replicas that stop at the same moment keep each other’s counts, but no d
 test('a write that was stored, but not answered, does not count twice', async () => {
   const { model, start, summary, total } = await setUp();
   const writer = start('a');
-  await expect.poll(summary, { timeout: 15_000 }).not.toBeNull();
+  await expect.poll(summary, patience).not.toBeNull();
   model.intercept = (asked) => {
     if (asked.method !== 'PUT') return false;
     model.intercept = () => false;
@@ -57,7 +58,7 @@ test('a write that was stored, but not answered, does not count twice', async ()
     return true;
   };
   writer.violated(theft());
-  await expect.poll(total, { timeout: 15_000 }).toBe(1);
+  await expect.poll(total, patience).toBe(1);
   writer.violated(theft());
   await writer.stop();
   expect(total()).toBe(2);

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Counter, Registry } from 'prom-client';
 import { createHealthServer, type HealthServer } from '../../../../src/replica/webhook/health.ts';
 import { Readiness } from '../../../../src/replica/webhook/readiness.ts';
+import { patience } from '../../../support/patience.ts';
 
 let health: HealthServer;
 let readiness: Readiness;
@@ -123,7 +124,7 @@ describe('the health port', () => {
     expect(await get('/livez')).toEqual([200, 'ok\n']);
     expect((await get('/metrics'))[0]).toBe(503);
     collected.resolve(undefined);
-    await expect.poll(async () => (await get('/metrics'))[0]).toBe(200);
+    await expect.poll(async () => (await get('/metrics'))[0], patience).toBe(200);
     for (const socket of held) socket.destroy();
   });
 

@@ -4,7 +4,7 @@ import { Agent, createServer as createServerTls, request as httpsRequest } from 
 import { connect as connectPlain, type AddressInfo } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { text } from 'node:stream/consumers';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { ReviewHandler } from '../../../../src/enforcement/judge/handler.ts';
 import type { HttpsListener } from '../../../../src/replica/webhook/https.ts';
 import { connectionLimits } from '../../../../src/replica/webhook/limits.ts';
@@ -270,9 +270,14 @@ describe('draining', () => {
 
   it('accepts for the settling time even when nobody is connected', async () => {
     const { port, listener } = await startWebhook();
+    // A real settling time could end before the connection is accepted.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
     const drained = listener.drain({ settleMs: 40, graceMs: 10_000 });
+    vi.advanceTimersByTime(39);
     const answers = parseAnswers(await converse(await open(port), review).ended);
     expect(answers).toHaveLength(1);
+    vi.advanceTimersByTime(1);
     await drained;
     await expect(open(port)).rejects.toThrow(/ECONNREFUSED/);
   });

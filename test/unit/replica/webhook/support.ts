@@ -18,6 +18,7 @@ import { Readiness } from '../../../../src/replica/webhook/readiness.ts';
 import { allowed, type AdmissionReviewResponse } from '../../../../src/enforcement/judge/response.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
 import { issueServingCertificate, type ServingCertificate } from '../../../support/serving-certificate.ts';
+import { patience } from '../../../support/patience.ts';
 
 export type Limits = Partial<RequestLimits & ConnectionLimits>;
 
@@ -36,8 +37,10 @@ export interface Conversation {
   readonly until: (isEnough: (received: string) => boolean) => Promise<string>;
 }
 
-/** LIMIT: two busy cores have been seen to take a second for what takes milliseconds. */
-export const soon = { timeout: 15_000, interval: 1 };
+export const soon = { ...patience, interval: 1 };
+
+/** The real limits of a second or five would end a review that a test holds back. A test of a limit sets its own. */
+const unhurried = { judgeTimeoutMs: patience.timeout, bodyTimeoutMs: patience.timeout };
 
 export function issueCertificate(): Promise<ServingCertificate> {
   const validity = { nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
@@ -53,7 +56,7 @@ export function createWebhook(
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
   const metrics = createMetrics(clock, { processMetrics: false }).webhook;
-  const limits = { ...requestLimits, ...connectionLimits, lingerMs: 20, ...overrides };
+  const limits = { ...requestLimits, ...connectionLimits, ...unhurried, lingerMs: 20, ...overrides };
   const handler = createApp({
     judge,
     settingsFor: () => null,

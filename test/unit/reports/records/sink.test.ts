@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { LineSink } from '../../../../src/reports/records/sink.ts';
+import { patience } from '../../../support/patience.ts';
 
 /** A descriptor that does with each write what `script` says next: takes so many bytes, or fails with a code. */
 class Descriptor {
@@ -41,7 +42,7 @@ describe('LineSink', () => {
     descriptor.sink.write('one\n');
     await nextTurn();
     descriptor.sink.write('two\n');
-    await expect.poll(() => descriptor.written, { timeout: 15_000 }).toBe('one\ntwo\n');
+    await expect.poll(() => descriptor.written, patience).toBe('one\ntwo\n');
     expect(descriptor.dropped).toBe(0);
   });
 

@@ -11,6 +11,7 @@ import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const deployed = 'web-7d4b9c6f5d-x2b4k';
 const ownNamespace = 'lockwarden-system';
@@ -281,14 +282,14 @@ describe('lockwarden locks --watch', () => {
     const sleep = () => new Promise((resolve) => (wake = resolve));
     const io = testIo({ clock, sleep, interrupted: () => interrupt.promise });
     const done = locks(withDefaults({ ...options, watch: true }), io);
-    await expect.poll(() => cluster.watches.size, { timeout: 20_000 }).toBe(watchCount);
+    await expect.poll(() => cluster.watches.size, patience).toBe(watchCount);
     const first = io.text;
     io.text = '';
     const until = (condition: () => boolean) =>
       vi.waitUntil(() => {
         wake?.(undefined);
         return condition();
-      }, 5_000);
+      }, patience);
     const end = async () => {
       interrupt.resolve(undefined);
       expect(await done).toBe(0);
@@ -337,7 +338,7 @@ describe('lockwarden locks --watch', () => {
     cluster.forbidden.add('/api/v1/namespaces');
     cluster.unwatchable.add('/api/v1/namespaces/team/endpoints');
     const { io, end } = await watch({ output: 'json' }, 3);
-    await expect.poll(() => io.errors).toContain('may not watch endpoints in the namespace `team`');
+    await expect.poll(() => io.errors, patience).toContain('may not watch endpoints in the namespace `team`');
     expect(io.errors).toContain('may not list namespaces');
     await end();
   });

@@ -11,6 +11,7 @@ import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
 import { leaseless, objectIn, pod } from '../../../../support/leaseless.ts';
 import { resultOf, testIo } from '../support/io.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const team = '/api/v1/namespaces/team';
 const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';
@@ -108,8 +109,9 @@ describe('locks without lease semantics', () => {
     const sleep = () => new Promise<void>((resolve) => setImmediate(resolve));
     const io = testIo({ clock });
     const done = locks({ ...listing, watch: true }, { ...io, sleep, interrupted: () => stop.promise });
-    const until = (pattern: RegExp) => vi.waitUntil(() => ((nowMs += 10_000), pattern.test(io.text)), 20_000);
-    await vi.waitUntil(() => cluster.watches.has(`${team}/configmaps`), 20_000);
+    const until = (pattern: RegExp) =>
+      vi.waitUntil(() => ((nowMs += 10_000), pattern.test(io.text)), patience);
+    await vi.waitUntil(() => cluster.watches.has(`${team}/configmaps`), patience);
     const metadata = { ...objectAt(leaseless.spring, 'metadata'), resourceVersion: '2' };
     cluster.lists.set(`${team}/configmaps`, [{ metadata, data: { 'leader.id.orders': 'a-0' } }]);
     cluster.watches.get(`${team}/configmaps`)!.event('MODIFIED', { metadata });

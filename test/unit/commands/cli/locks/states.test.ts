@@ -27,6 +27,7 @@ import {
   standIn,
 } from '../../inspect/support/installed.ts';
 import { testIo } from '../support/io.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const leader = 'orders-controller-manager-7d4b9c6f5d-x2b4k';
 const holder = `${leader}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
@@ -93,7 +94,7 @@ const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
   'locks -A': (io) =>
     locks({ ...common, allNamespaces: true, watch: false, output: 'table', sortBy: 'name' }, io),
   preflight: (io) => {
-    const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, 20_000);
+    const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, patience);
     return preflight({ ...common, for: '1m', output: 'table' }, { ...io, interrupted });
   },
   'release lease/orders': (io) => release({ ...releasing, force: false, dryRun: false }, io),

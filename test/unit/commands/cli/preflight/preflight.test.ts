@@ -10,6 +10,7 @@ import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/aud
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf, type Result, type Surroundings } from '../support/io.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const { folder, fileOf } = temporaryFiles();
 
@@ -138,7 +139,7 @@ describe('lockwarden preflight on a cluster', () => {
   const { kubeconfig } = clusterPerTest((started) => (cluster = started));
 
   it('says if there are no locks', async () => {
-    const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, 5_000);
+    const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, patience);
     const { exitCode, text } = await run({ kubeconfig }, { interrupted });
     expect(exitCode).toBe(0);
     expect(text).toMatch(/^Nothing was seen: there are no locks in the cluster/);

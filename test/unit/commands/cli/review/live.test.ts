@@ -19,6 +19,7 @@ import { startFakeCluster, type FakeCluster } from '../../../replica/read-api/su
 import { recordOf, report } from '../../../replica/read-api/support/records.ts';
 import { issueServingCertificate } from '../../../../support/serving-certificate.ts';
 import { fakeIo, follow, list, run, sources, tempFile } from './support/commands.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const serverName = 'lockwarden.lockwarden-system.svc';
 const request = { hosts: [serverName], nowMs: Date.now(), validityMs: 3_600_000, backdateMs: 60_000 };
@@ -224,7 +225,7 @@ describe('lockwarden review --live', () => {
     const warnings: string[] = [];
     const printed = follow(options, { stderr: { write: (text) => warnings.push(text) } });
     await printed('from-a x1');
-    await expect.poll(() => warnings, { timeout: 15_000 }).not.toEqual([]);
+    await expect.poll(() => warnings, patience).not.toEqual([]);
     report(replica.recent, 'team', 'later');
     await printed('from-a x1', 'later x1');
     other.api.reload(certificate);

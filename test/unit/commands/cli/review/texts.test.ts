@@ -15,6 +15,7 @@ import {
   week,
   type Installation,
 } from './support/installation.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const longNames = { name: 'orders-controller-leader', pod: 'orders-controller-7d4b9c6f5-x2k8q' };
 const refusal = { ...longNames, wouldBeHolder: `${longNames.pod}_5c1e`, enforcement: 'Deny' } as const;
@@ -71,7 +72,7 @@ test.for(['not-installed', 'enforcing', 'older-release', 'without-rights'])('ui:
   try {
     // The logs are read in the background. The page's clock runs on, so its times are left out.
     const settled = state in { enforcing: 1, 'older-release': 1 } ? /Seen: \d/ : /refusals are not known/;
-    await expect.poll(lines, { timeout: 30_000 }).toMatch(settled);
+    await expect.poll(lines, patience).toMatch(settled);
     const text = (await lines())
       .replaceAll(/\d{4}-[-\dT:]{14}Z/g, 'TIME')
       .replaceAll(/(?<=\d[hm]) \d{1,2}[ms]/g, '');

@@ -17,6 +17,7 @@ import { fakeIo } from '../review/support/commands.ts';
 import { changeLine, refusalLine } from '../../inspect/support/log-lines.ts';
 import { Cluster } from '../../inspect/support/cluster.ts';
 import { recordMessages } from '../../../../../src/reports/records/record.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';
 const minutesAgo = (minutes: number): string => new Date(t0 - minutes * 60_000).toISOString();
@@ -200,7 +201,7 @@ describe('lockwarden ui', () => {
     const [stdin, sleep] = [vi.fn(io.stdin), vi.fn(io.sleep)];
     const other = await serve(['-', join(folder, 'none')], { ...io, stdin, sleep });
     onTestFinished(() => other.stop());
-    await expect.poll(() => sleep.mock.calls.length, { timeout: 15_000 }).toBeGreaterThan(1);
+    await expect.poll(() => sleep.mock.calls.length, patience).toBeGreaterThan(1);
     expect(stdin).toHaveBeenCalledOnce();
   });
 
@@ -208,9 +209,7 @@ describe('lockwarden ui', () => {
     const before = served;
     served = await serve([join(folder, 'none')]);
     try {
-      await expect
-        .poll(async () => (await get('/')).body, { timeout: 15_000 })
-        .toContain('refusals are not known');
+      await expect.poll(async () => (await get('/')).body, patience).toContain('refusals are not known');
       expect((await get('/?holder=c-0')).body).toContain('/lease/team/orders');
     } finally {
       await served.stop();

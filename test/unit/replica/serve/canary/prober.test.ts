@@ -11,6 +11,7 @@ import { Prober } from '../../../../../src/replica/serve/canary/prober.ts';
 import { tickMs } from '../../../../../src/replica/serve/canary/view.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time } from '../fixture.ts';
+import { patience } from '../../../../support/patience.ts';
 
 const serverMs = Date.parse('2026-03-01T12:00:00Z');
 const path = '/apis/coordination.k8s.io/v1/namespaces/own/leases/lockwarden-canary';
@@ -45,7 +46,7 @@ beforeEach(() => {
 
 const untilCounted = (outcome: string, count = 1) =>
   expect
-    .poll(() => metric(`canary_attempts_total{outcome="${outcome}"}`), { interval: 5, timeout: 10_000 })
+    .poll(() => metric(`canary_attempts_total{outcome="${outcome}"}`), { ...patience, interval: 5 })
     .toBe(count);
 
 async function ticksToNextRequest(): Promise<number> {

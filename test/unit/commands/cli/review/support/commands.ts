@@ -7,6 +7,7 @@ import { expect, onTestFinished } from 'vitest';
 import { processReviewIo, type ReviewIo } from '../../../../../../src/commands/cli/shared/review-io.ts';
 import { review, type ReviewOptions } from '../../../../../../src/commands/cli/review/review.ts';
 import type { RejectionRecord } from '../../../../../../src/reports/records/record-schema.ts';
+import { patience } from '../../../../../support/patience.ts';
 
 type Output = Record<'out' | 'err', string>;
 
@@ -90,6 +91,6 @@ export function follow(
     expect([await done, written.out]).toEqual([0, before]);
   });
   return async (...expected) => {
-    await expect.poll(printed, { timeout: 15_000 }).toEqual(expected);
+    await expect.poll(printed, patience).toEqual(expected);
   };
 }
