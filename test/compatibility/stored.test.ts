@@ -188,4 +188,15 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     expect(recentBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
     expect(parseBypass(JSON.parse(annotation))).toMatchObject(theft);
   });
+
+  if (format < 6) return;
+
+  it('a failing task, in the list of replicas', () => {
+    const replicas = readReplicas(object('ConfigMap-lockwarden-replicas-failing'));
+    const failure = replicas
+      .flatMap(({ failures = [] }) => failures)
+      .find(({ task }) => task === 'Heartbeat');
+    expect(failure?.replica).toMatch(/^replica-[12]$/);
+    expect(failure?.reason).toContain('changes are frozen');
+  });
 });
