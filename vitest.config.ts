@@ -3,9 +3,9 @@ import { mayShareProcess, unitTests } from './tools/test/selection.ts';
 
 // Three projects: `unit` needs nothing but Node (the simulation is part of it); `integration` runs against a real kube-apiserver
 // and etcd, which its global set-up provides (test/support/integration-setup.ts); `alone` does too, one file at a time and
-// nothing beside it, because it counts calls that must be answered within two seconds while several replicas run.
+// nothing beside it, because its tests have limits on real time, or load every core.
 // tools/test/selection.ts says which files `npm test` runs.
-const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas'].map(
+const alone = ['rotation', 'recovery', 'upgrade', 'two-replicas', 'busy', 'speed'].map(
   (name) => `test/integration/${name}.test.ts`,
 );
 
