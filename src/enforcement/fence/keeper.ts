@@ -56,7 +56,7 @@ const tickMs = 10_000;
 /** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
 const keptBy = 'lockwarden.dev/kept-by';
 const kinds = ['ValidatingAdmissionPolicyBinding', 'ValidatingAdmissionPolicy'];
-/** LIMIT: a tenant can make the list of fences slow. The leader spends at most a fifth of its time on it. */
+/** LIMIT: a tenant can make the list of fences slow. While it stays slow, the leader spends a fifth of its time on it. */
 const restFactor = 4;
 
 /** The state of one pass over all fences. */
@@ -72,6 +72,8 @@ export class FenceKeeper implements LeaderTask {
   #loop: Loop | null = null;
   /** The stop that the last pass has acted on. */
   #stop: FenceStop | null = null;
+  /** How long the last list of fences took. */
+  #lastListMs = 0;
 
   constructor(options: FenceKeeperOptions) {
     this.#options = options;
@@ -102,6 +104,9 @@ export class FenceKeeper implements LeaderTask {
     const startedAt = clock.monotonicMs();
     const byNamespace = await listFences(client, isUnlimited, term.signal);
     const listMs = clock.monotonicMs() - startedAt;
+    // A tenant's fences make every list slow. One slow list has waited for an outage, and new fences must not wait four times as long.
+    const usualListMs = Math.min(listMs, this.#lastListMs);
+    this.#lastListMs = listMs;
     const unclaimed = await this.#managedObjects(term.signal);
     const all = [...byNamespace.values()].flat();
     const versions = all.flatMap((listed) =>
@@ -114,7 +119,7 @@ export class FenceKeeper implements LeaderTask {
         await this.#writeStatus(listed, await this.#keep(listed, allowance, pass), term);
     }
     for (const object of [...unclaimed.values()].flat()) await this.#remove(object, term);
-    return Math.max(tickMs, restFactor * listMs);
+    return Math.max(tickMs, restFactor * usualListMs);
   }
 
   async #managedObjects(signal: AbortSignal): Promise<Pass['unclaimed']> {
