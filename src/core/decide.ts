@@ -28,6 +28,7 @@ import { areReplicas, hasPodName } from './pod-names.ts';
 import { tenancyOf } from './process.ts';
 import { milder, severity } from './reasons.ts';
 import { findings } from './rules.ts';
+import { firstPodOf, isOfOneTerm, isSecondPod } from './second-pod.ts';
 import { policyFor, type FloorCheck, type Settings } from './settings.ts';
 import { endsWithRenewal, isSetBack, recordOf } from './stamps.ts';
 import { mayHaveSucceededKeeper, passesOnceEnded } from './succession.ts';
@@ -145,6 +146,7 @@ function effectOf(context: Context): Effect | null {
     ...asserted,
     pod: pod !== null && carriesOn(after.holder, pod, context) ? pod : null,
     renews: true,
+    ...(isOfOneTerm(context) && { refreshes: true }),
   };
 }
 
@@ -166,13 +168,19 @@ function endingOf(context: Context): Effect | null {
 }
 
 /** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
-function carriesOn(holder: string, pod: PodRef, { facts: { bindings }, expiry }: Context): boolean {
+function carriesOn(holder: string, pod: PodRef, context: Context): boolean {
+  // A second pod that passes in doubt must not displace the first.
+  if (isSecondPod(context)) return false;
+  const { facts, expiry } = context;
+  const { bindings } = facts;
   const { holderPod, holderProcess } = bindings;
   if (holderPod === null)
     return hasPodName(holder, pod.name) || (!isOfOnePod(holder, pod) && !namesAnotherReplica(holder, pod));
   if (holderPod.uid === pod.uid) return true;
   if (isNamedBy(holder, pod, holderPod) || isShared(holder, bindings)) return true;
-  return mayNameResource(holder, holderPod) && (holderProcess === 'ended' || !mayBeLive(expiry));
+  // P5 lets the next pod in when the lease is in doubt, so it must protect that pod from then on.
+  const isOver = isOfOneTerm(context) ? expiry.verdict !== 'live' : !mayBeLive(expiry);
+  return mayNameResource(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
 
 /** Whether an allowed write ends the lease of somebody else, whose process may still run. */
@@ -240,6 +248,9 @@ function isSuspected(context: Context): boolean {
 function questionOf(context: Context): ProcessQuestion | null {
   const { facts, write, transition, expiry, relation } = context;
   if (isExempt(write.requester, context.settings.exempt)) return null;
+  const first = questionAbout(firstPodOf(context), write.before);
+  if (first !== null)
+    return { ...first, tenancy: { ...first.tenancy, isExclusive: true }, needsConfirmation: true };
   const isAsked = expiry.verdict === 'live' && relation === 'ask';
   const aboutHolder = (): ProcessQuestion | null => questionAbout(facts.bindings.holderPod, write.before);
   switch (transition) {

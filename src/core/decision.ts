@@ -11,7 +11,7 @@ import type { Transition } from './transition.ts';
 /** Clauses of docs/semantics.md, one or more to a rule. */
 export type Clause =
   | 'C3' | 'C4' | 'U3' | 'U6' | 'U7' | 'U8' | 'U11' | 'U12' | 'U13' | 'U14' | 'U15' | 'U16' | 'U17' | 'U18' | 'U19'
-  | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4'; // prettier-ignore
+  | 'U20' | 'U21' | 'D4' | 'S1' | 'S2' | 'W1' | 'W2' | 'W3' | 'W4' | 'P1' | 'P2' | 'P3' | 'P4' | 'P5'; // prettier-ignore
 
 /** A rule's finding, with its enforcement under the effective settings. `message` is one human-readable sentence. */
 export interface Violation {
@@ -50,6 +50,8 @@ export type Effect =
       readonly pod: PodRef | null;
       /** The holder was stored before. */
       readonly renews?: true;
+      /** P5 applies, and needs a fact from the present term. So an outdated one is replaced, even if it names the same pod. */
+      readonly refreshes?: true;
     })
   /** The lock is left without a holder, while an earlier promise guards its name. `traces`: see `tracesOf`. */
   | (Basis & { readonly kind: 'vacant'; readonly traces: string })

@@ -52,6 +52,8 @@ export interface ProcessQuestion {
   readonly mayBeCarriedOn?: true;
   /** Only a death counts as an end, not the completion of a pod that has left the lock held on purpose. */
   readonly asksForDeath?: true;
+  /** The answer may refuse a second pod (P5), so the caller must also confirm `pod` by the published facts. */
+  readonly needsConfirmation?: true;
 }
 
 /** Which pods have asserted which identities on this lock. */
@@ -66,6 +68,10 @@ export interface Bindings {
   readonly requesterAsserted: string | null;
   /** The requester's pod once asserted the present holder, and another pod has asserted it since. */
   readonly requesterSuperseded: boolean;
+  /** Since `holderPod` asserted the holder, the lease has run out or somebody has taken a turn. Another pod may lead by now. */
+  readonly isHolderPodOutdated?: true;
+  /** The published facts could not be read, or they name another pod than `holderPod`. */
+  readonly isUnconfirmed?: true;
 }
 
 /** A lock of another kind, with the namespace and the name of the one that is written. */

@@ -14,7 +14,15 @@ import { versionPlus, type ResourceVersion } from './resource-version.ts';
 import * as facts from './shared-facts.ts';
 import type { Assertion, LockFacts } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
-import { holderPodOf, samePair, seenPod, storedAs, type Source, type Stored } from './stored.ts';
+import {
+  holderPodOf,
+  isAuthorOutdated,
+  samePair,
+  seenPod,
+  storedAs,
+  type Source,
+  type Stored,
+} from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
 export interface LockMemory {
@@ -209,7 +217,10 @@ function withAuthors(memory: LockMemory, previous: Stored | null, source: Source
   const claims = writes.claimsFor(admitted, previous, stored.state);
   const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
   const exact = claims.filter((write) => samePair(write, stored));
-  const authors = exact.filter((write) => isTaking(write) || (write.pod && write.pod.uid !== knownPod?.uid));
+  const isNews = ({ pod, refreshes }: writes.AdmittedClaim): boolean =>
+    pod !== null &&
+    (pod.uid !== knownPod?.uid || (refreshes === true && isAuthorOutdated(stored, known.asserted)));
+  const authors = exact.filter((write) => isTaking(write) || isNews(write));
   const renewed = authors.reduce((each, { pod }) => withAuthor(each, stored, pod), memory);
   if (!isNewHolder || exact.some(isTaking)) return renewed;
   // The holder has renewed since it took the lock. Only a request, whose state is not kept, may guess which write that was.

@@ -55,6 +55,8 @@ export interface Tenancy {
   readonly isAppointed?: boolean;
   /** The container that runs the elector. Null if it could be any of them. */
   readonly container?: string | null;
+  /** Other pods are refused under this identity (P5), so the end of the holder's pod is the end of the holder. */
+  readonly isExclusive?: true;
 }
 
 /**
@@ -121,7 +123,8 @@ export function outlastsPod(holder: string, podName: string): boolean {
 
 /** Whether the process of `pod` that holds the lock is proven to have ended. */
 export function processEnd(pod: PodReport, tenancy: Tenancy): ProcessEnd {
-  return mayBeShared(pod, tenancy) ? unproven(sharedName) : endInPod(pod, tenancy);
+  const isShared = tenancy.isExclusive !== true && mayBeShared(pod, tenancy);
+  return isShared ? unproven(sharedName) : endInPod(pod, tenancy);
 }
 
 /**

@@ -10,7 +10,16 @@ import { next, type LockMemory } from './lock-memory.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { lastAsserted } from './shared-facts.ts';
 import { recordOf } from './stamps.ts';
-import { authorsOf, holderPodOf, lastPod, observationOf, pairOf, samePair, takerOf } from './stored.ts';
+import {
+  authorsOf,
+  holderPodOf,
+  isAuthorOutdated,
+  lastPod,
+  observationOf,
+  pairOf,
+  samePair,
+  takerOf,
+} from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
 /** LIMIT: the creation time is up to a second early, and a watch that works shows an object within milliseconds. */
@@ -126,6 +135,7 @@ function bindingsFor({ stored, known }: LockMemory, write: LockWrite, ending: Kn
     holderProcess: 'unasked',
     requesterAsserted: isAuthorKnown ? lastAsserted(asserted, uid) : null,
     requesterSuperseded: uid !== null && uid !== holderPod?.uid && authors.some((each) => each?.uid === uid),
+    ...(held && holderPod && isAuthorOutdated(held, asserted) && { isHolderPodOutdated: true }),
   };
 }
 

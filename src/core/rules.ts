@@ -13,6 +13,7 @@ import { quote, seconds } from './message.ts';
 import { hasPodName } from './pod-names.ts';
 import { conditionsNotMet, forbiddenCandidate, holderMismatch, outOfBounds } from './policy-rules.ts';
 import { reasons } from './reasons.ts';
+import { secondPod } from './second-pod.ts';
 import { handsOn, isKeptForNode, passesOnceEnded } from './succession.ts';
 import { findFalsifiedStamps, findPlantedEntries, restoresEntries } from './tampering.ts';
 import type { Transition } from './transition.ts';
@@ -206,6 +207,12 @@ const foreignRenewal: Rule = (context) => {
     : null;
 };
 
+/** Both rules may find a duplicate identity. One finding is enough, and a refusal goes before a warning. */
+const wrongRenewer: Rule = (context) => {
+  const foreign = foreignRenewal(context);
+  return foreign !== null && foreign.atMost === undefined ? foreign : (secondPod(context) ?? foreign);
+};
+
 const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
   if (expiry.verdict !== 'live' || relation === 'own') return null;
   if (write.before?.terminating === true) return null;
@@ -279,17 +286,17 @@ const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
   ],
   renew: [
     ...anyUpdate,
-    foreignRenewal,
+    wrongRenewer,
     skewed,
     backward,
     oddTransitions,
     acquireTimeChanged,
     newDurationOutOfBounds,
   ],
-  shorten: [...anyUpdate, foreignRelease, conditionsNotMet],
+  shorten: [...anyUpdate, foreignRelease, secondPod, conditionsNotMet],
   'strip-timing': [...anyUpdate, strippedTiming, conditionsNotMet],
   'strip-record': [...anyUpdate, strippedRecord, unreadableRecreation, unreadableRecord, conditionsNotMet],
-  release: [...anyUpdate, foreignRelease, conditionsNotMet],
+  release: [...anyUpdate, foreignRelease, secondPod, conditionsNotMet],
   takeover: [
     ...anyUpdate,
     prematureTakeover,

@@ -50,6 +50,8 @@ export interface Settings {
   readonly tightened?: readonly Tightened[];
   /** The rules that at most warn of the holder's own renewals. */
   readonly sparesHolder?: readonly Reason[];
+  /** Renewals are inspected, and a policy itself sets `DuplicateIdentity` to `Deny` (P5). */
+  readonly onePodPerIdentity?: true;
   /** How much before its end a lease may be taken without being refused, in milliseconds, at least 0. */
   readonly toleranceMs: number;
   readonly enforcement: Readonly<Record<Reason, Enforcement>>;

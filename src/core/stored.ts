@@ -6,7 +6,7 @@ import { keepsAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
 import { marksOf, tenureOf, type Assertion, type TenureMarks } from './shared-facts.ts';
 import { isSetBack, promisedAt, recordOf, writtenEntry } from './stamps.ts';
-import type { Interval, MonotonicMs, ServerMs } from './time.ts';
+import { stampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
 
 /** Identifies one promise. A renewal changes the pair, and ages are measured from when the pair was stored. */
 export interface Pair {
@@ -34,6 +34,8 @@ export interface Stored extends Pair {
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
   readonly tenure: Tenure;
+  /** The version of the last write that followed a lease which had run out; 0: the watch has shown none. */
+  readonly resumedAt: ResourceVersion;
 }
 
 /** A watch shows every change. A list, and the old object of a request, may leave some out. */
@@ -54,7 +56,15 @@ export function storedAs(before: Stored | null, state: LockState, source: Source
   }
   const stampedAt = source === 'watch' ? (writtenEntry(previous?.state ?? null, state)?.at ?? null) : null;
   const tenure = tenureFrom(previous, state, version, source, since.max);
-  return { state, holder, renewTime, version, since, stampedAt, tenure };
+  const resumedAt = hasRunOut(previous, stampedAt) ? version : (previous?.resumedAt ?? 0);
+  return { state, holder, renewTime, version, since, stampedAt, tenure, resumedAt };
+}
+
+/** Only stamps count, so that all replicas come to the same result. They have whole seconds, and a gap that is one short counts too. */
+function hasRunOut(previous: Stored | null, at: ServerMs | null): boolean {
+  if (previous === null || at === null) return false;
+  const silentMs = at - (promisedAt(previous.state) ?? Infinity);
+  return silentMs + stampResolutionMs >= (recordOf(previous.state)?.leaseDurationMs ?? Infinity);
 }
 
 function tenureFrom(
@@ -101,6 +111,18 @@ export function holderPodOf(
   upTo = stored.version,
 ): PodRef | null {
   return lastPod(authorsOf(stored, asserted, upTo));
+}
+
+/** Whether the lease has run out since the holder was last asserted, or a writer has marked a new turn under the same identity. */
+export function isAuthorOutdated(
+  { state, version, resumedAt }: Stored,
+  asserted: readonly Assertion[],
+): boolean {
+  const last = asserted.findLast((each) => each.version <= version && seenPod(each.pod) !== null);
+  if (last === undefined) return false;
+  const { acquireTime, transitions } = marksOf(recordOf(state));
+  const isSameTurn = last.transitions === transitions && keepsAcquireTime(last.acquireTime, acquireTime);
+  return last.version < resumedAt || !isSameTurn;
 }
 
 /** The pod that took the lock for its holder. An assertion is only a renewal if the holder was seen stored before it. */

@@ -15,6 +15,7 @@ import { enforcementLabel } from './built-in.ts';
 import {
   floorCheckOf,
   keptEnforcement,
+  levelOf,
   limits,
   ownMinimum,
   sparedRules,
@@ -199,6 +200,20 @@ export class SettingsBuilder {
       ...(this.#replaced.length > 0 && { replaced: this.#replaced }),
       ...(this.#overruled.length > 0 && { overruled: this.#overruled }),
     };
+  }
+
+  /**
+   * Whether a policy itself sets `DuplicateIdentity` to `Deny`, or a floor keeps such a rule of the cluster. The built-in value is `Deny`
+   * too, so a floor that only restores that value does not count.
+   */
+  deniesDuplicates(): boolean {
+    const field = 'rules[DuplicateIdentity]';
+    const isKept = this.#policies.some(
+      ({ spec: { floor } }) => floor && levelOf(floor, 'DuplicateIdentity') === 'Deny',
+    );
+    return (
+      this.#setters.get(field)?.layer[field] === 'Deny' || (isKept && this.#ofCluster?.[field] === 'Deny')
+    );
   }
 
   /** The policies that have replaced a longer tolerance, or other exemptions. Values that a floor has restored do not count. */

@@ -23,6 +23,8 @@ export interface ResolveRequest {
   readonly ownNamespace: string;
   /** The strictest enforcement, unless a policy sets another. Default: `Deny`. */
   readonly enforcement?: Enforcement;
+  /** The replicas inspect renewals without a policy. Default: false. */
+  readonly inspectsAll?: boolean;
 }
 
 /**
@@ -69,8 +71,13 @@ export function resolve(request: ResolveRequest, shared?: Map<string, Effective>
   for (const group of Map.groupBy(covering, ({ rank }) => rank).values())
     builder.applyGroup(group.map(({ policy }) => policy));
   const merged = builder.build(isKeptInspected);
+  const isInspected = merged.renewals === 'inspect' || request.inspectsAll === true;
+  const exclusive = isInspected &&
+    builder.deniesDuplicates() && { settings: { ...merged.settings, onePodPerIdentity: true } as const };
   // The control plane's own locks never wait for lockwarden.
-  const effective: Effective = isSystem ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' } : merged;
+  const effective: Effective = isSystem
+    ? { ...merged, renewals: 'skip', failurePolicy: 'Ignore' }
+    : { ...merged, ...exclusive };
   shared?.set(key, effective);
   return effective;
 }

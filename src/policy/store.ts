@@ -35,6 +35,7 @@ interface NamespaceCache {
 export class PolicyStore {
   readonly #ownNamespace: string;
   readonly #unlabelled: Enforcement;
+  readonly #inspectsAll: boolean;
   readonly #namespaces = new Map<string, Labels>();
   /** Cached by namespace, so that a change for one tenant does not invalidate ten thousand others. */
   readonly #caches = new Map<string, NamespaceCache>();
@@ -45,8 +46,12 @@ export class PolicyStore {
   readonly #groups = new Map<string, PolicyGroup>();
   #version = 0;
 
-  /** @param unlabelled the default enforcement while lockwarden's namespace has no label that sets it */
-  constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny') {
+  /**
+   * @param unlabelled the default enforcement while lockwarden's namespace has no label that sets it
+   * @param inspectsAll the value of `--inspect-renewals`
+   */
+  constructor(ownNamespace: string, unlabelled: Enforcement = 'Deny', inspectsAll = false) {
+    this.#inspectsAll = inspectsAll;
     this.#unlabelled = unlabelled;
     this.#ownNamespace = ownNamespace;
   }
@@ -173,10 +178,12 @@ export class PolicyStore {
     shared?: Map<string, Effective>,
   ): Effective | null {
     const namespaceLabels = this.labelsOf(lock.namespace);
-    return resolve(
-      { lock, namespaceLabels, policies, ownNamespace: this.#ownNamespace, enforcement: this.enforcement },
-      shared,
-    );
+    const [ownNamespace, enforcement, inspectsAll] = [
+      this.#ownNamespace,
+      this.enforcement,
+      this.#inspectsAll,
+    ];
+    return resolve({ lock, namespaceLabels, policies, ownNamespace, enforcement, inspectsAll }, shared);
   }
 
   /** The policies that may cover locks of a namespace: the same array until one of them, or the namespace, has changed. */

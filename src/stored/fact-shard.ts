@@ -84,6 +84,17 @@ export function readShard(
   return { lines, changed, broken };
 }
 
+/** The facts about one lock in a ConfigMap. Null if it has no readable line for the lock. */
+export function factsIn(object: unknown, lock: LockRef): LockFacts | null {
+  const key = describeLock(lock);
+  const line = textAt(object, 'data', 'facts')
+    .split('\n')
+    .findLast((each) => keyOf(each) === key);
+  // Without a copy, the facts would keep the whole ConfigMap in memory.
+  const read = readLine(Buffer.from(line ?? '').toString());
+  return typeof read === 'string' ? null : read.facts;
+}
+
 function keyOf(line: string): string {
   return line.slice(0, line.indexOf(' '));
 }

@@ -103,7 +103,10 @@ export const floors = {
 } as const;
 
 export type Invariant =
-  keyof typeof floors | 'no replica meets an unhandled error' | 'the scenario goes as expected';
+  | keyof typeof floors
+  | 'no replica meets an unhandled error'
+  | 'the scenario goes as expected'
+  | 'replicas agree on which pod keeps a shared identity';
 
 /** After a jump, the old clock lives on in a replica's samples and in the stamps. The longest lease of the simulation has a minute. */
 const settlesMs = 90_000;

@@ -16,6 +16,7 @@ export interface Policy {
   readonly deletion?: string;
   readonly candidates?: { readonly serviceAccounts: readonly string[] };
   readonly leaseDuration?: { readonly min: string; readonly max: string };
+  readonly inspectRenewals?: boolean;
   readonly failurePolicy?: string;
   readonly deadHolder?: { readonly action: string; readonly container?: string };
 }

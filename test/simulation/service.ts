@@ -1,6 +1,6 @@
 /** The way from the API servers to the replicas: a Service whose endpoints follow the readiness probes, and the TLS handshake. */
 import { X509Certificate } from 'node:crypto';
-import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { CallResult, Verdict } from './api-server/admission.ts';
 import { pemsIn } from './checks/certificates.ts';
@@ -22,6 +22,8 @@ export class Service {
   readonly sticky = new Set<string>();
   /** The replica that gets all reviews, for scripts that depend on who judges a write. */
   pinned: Replica | null = null;
+  /** By the name of a pod: the replica that gets its reviews. */
+  readonly routes = new Map<string, Replica>();
   /** When a replica last answered a review. */
   answeredAt = -Infinity;
   /** Whether each review was allowed, by its uid. This includes the answers that came too late. */
@@ -45,7 +47,8 @@ export class Service {
     const { scheduler, network } = this.#cluster;
     if (this.#endpoints.size === 0) return Promise.resolve('no endpoints available for service "lockwarden"');
     if (this.losesCall(review)) return Promise.resolve('connection refused');
-    const replica = this.#endpointFor(node, textAt(review, 'namespace'));
+    const [pod] = listAt(review, 'userInfo', 'extra', 'authentication.kubernetes.io/pod-name');
+    const replica = this.routes.get(String(pod)) ?? this.#endpointFor(node, textAt(review, 'namespace'));
     const { process } = replica;
     if (process.state === 'ended' || !replica.isListening) return Promise.resolve('connection refused');
     return new Promise((resolve) => {

@@ -1,6 +1,6 @@
 /**
  * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
- * allowed write. That check and `fact-waits.ts` are the only waits on the admission path.
+ * allowed write. That check, the read that confirms a first pod, and `fact-waits.ts` are the only waits on the admission path.
  */
 import type { ProcessAnswer } from '../../api-server/holder-processes.ts';
 import { canarySettings, isCanaryAttempt } from '../../core/canary.ts';
@@ -10,7 +10,9 @@ import type { Facts, ProcessQuestion } from '../../core/facts.ts';
 import { asReleaser } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { ProcessState } from '../../core/process.ts';
+import { publishedPodOf } from '../../core/second-pod.ts';
 import type { Settings } from '../../core/settings.ts';
+import type { LockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { FactWaits, Review } from './fact-waits.ts';
 import type { LockMemories } from './lock-memories.ts';
@@ -32,6 +34,8 @@ export interface JudgePorts {
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
   readonly processOf: (question: ProcessQuestion, deadlineMs?: number) => ProcessAnswer;
+  /** The facts that are published now; null if they were not read in time. Default: the memory is always up to date. */
+  readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<LockFacts | null>;
   /** Default: no review waits for the watch or for other replicas. */
   readonly waits?: FactWaits;
   readonly metrics?: JudgeMetrics;
@@ -88,14 +92,40 @@ export class Judge {
     if (decision.question === null)
       return this.#forDeadHolder(decision, review, lookUp)?.then(conclude) ?? conclude(decision);
     const { soon, late } = lookUp(decision.question);
-    return soon.then((state) => {
-      // The watch has had the time of the lookup to catch up.
-      const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
-      const final = conclude(decide(write, withProcess({ ...facts, tombstone }, state), settings));
-      if (state === 'unknown' && final.outcome === 'Allow')
+    const informed =
+      decision.question.needsConfirmation === true
+        ? this.#confirmed(review, soon)
+        : soon.then((state) => {
+            // The watch has had the time of the lookup to catch up.
+            const { tombstone } = facts.tombstone?.mayBeOver === true ? memories.factsFor(write, at) : facts;
+            return withProcess({ ...facts, tombstone }, state);
+          });
+    return informed.then((known) => {
+      const final = conclude(decide(write, known, settings));
+      if (known.bindings.holderProcess === 'unknown' && final.outcome === 'Allow')
         void late.then((lateState) => this.#attribute(write, withProcess(facts, lateState), settings));
       return waits?.untilSpread(review, final)?.then(() => final) ?? final;
     });
+  }
+
+  /** The facts for the write of a second pod, after the lookup of the first pod and a read of the published facts. */
+  async #confirmed(review: Review, process: Promise<ProcessState>): Promise<Facts> {
+    const { memories, publishedFacts, waits } = this.#ports;
+    const { write, at } = review;
+    const [state, published] = await Promise.all([
+      process,
+      publishedFacts?.(write.lock, waits?.leftMs(review)),
+    ]);
+    // The read or the watch may have shown meanwhile that the lock has passed to another pod.
+    const facts = memories.factsFor(write, at);
+    const uid = facts.bindings.holderPod?.uid;
+    const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';
+    const isConfirmed =
+      published === undefined || (published !== null && publishedPodOf(published)?.uid === uid);
+    return {
+      ...facts,
+      bindings: { ...facts.bindings, holderProcess, ...(!isConfirmed && { isUnconfirmed: true }) },
+    };
   }
 
   /** Decides again on an early takeover if the pod that stored its holder has ended. Null if there is no lookup. Without a proof the decision stands. */

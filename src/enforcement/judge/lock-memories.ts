@@ -68,6 +68,11 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     this.#onFacts = listener;
   }
 
+  /** Gives that listener everything that is known about a lock, also from other replicas. */
+  publishAgain(lock: LockRef): void {
+    this.#onFacts(lock, this.memoryOf(lock).known);
+  }
+
   /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
   onShown(listener: (lock: LockRef, before: Stored | null, after: Stored | null) => void): void {
     this.#shownListeners.push(listener);

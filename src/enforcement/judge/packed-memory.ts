@@ -15,7 +15,7 @@ import type { ServerMs } from '../../core/time.ts';
 export interface PackedMemory
   extends
     Pick<LockMemory, 'heldAt' | 'unseenUntil' | 'own' | 'known' | 'learntAt'>,
-    Pick<Stored, 'version' | 'stampedAt' | 'tenure'>,
+    Pick<Stored, 'version' | 'stampedAt' | 'tenure' | 'resumedAt'>,
     Pick<LockState, 'uid' | 'createdAt'>,
     Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
     Pick<StampEntry, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
@@ -37,7 +37,7 @@ export interface PackedMemory
 export function packed(memory: LockMemory): PackedMemory | null {
   const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
   if (stored === null || ending !== null || deleter !== null || admitted.length > 0) return null;
-  const { state, version, since, stampedAt, tenure } = stored;
+  const { state, version, since, stampedAt, tenure, resumedAt } = stored;
   const record = recordOf(state);
   const [stamp, latest] = [state.stamps.entries.at(-1), renewTimes.at(-1)];
   if (record?.renewTime == null || stamp === undefined || latest?.holder !== record.holder) return null;
@@ -51,6 +51,7 @@ export function packed(memory: LockMemory): PackedMemory | null {
     acquireTime: record.acquireTime,
     transitions: record.transitions,
     tenure,
+    resumedAt,
     unseenUntil,
     own,
     known,
@@ -78,7 +79,7 @@ export function packed(memory: LockMemory): PackedMemory | null {
 
 export function unpacked(kept: PackedMemory): LockMemory {
   const { uid, createdAt, holder, leaseDurationMs, acquireTime, transitions, tenure, version } = kept;
-  const { heldAt, unseenUntil, own, known, learntAt, renewTime, stampedAt } = kept;
+  const { heldAt, unseenUntil, own, known, learntAt, renewTime, stampedAt, resumedAt } = kept;
   const renewed = { raw: renewTime, at: kept.renewedAt };
   const record = { holder, leaseDurationMs, renewTime: renewed, acquireTime, transitions };
   const stamps = { entries: [...kept.earlierStamps, lastStampOf(kept)], count: kept.stampCount };
@@ -86,7 +87,7 @@ export function unpacked(kept: PackedMemory): LockMemory {
   const state = { uid, version, reading, stamps, createdAt, terminating: false };
   const since = { min: kept.sinceMin, max: kept.sinceMax };
   return {
-    stored: { state, holder, renewTime, version, since, stampedAt, tenure },
+    stored: { state, holder, renewTime, version, since, stampedAt, tenure, resumedAt },
     ending: null,
     deleter: null,
     heldAt,

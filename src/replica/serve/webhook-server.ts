@@ -12,6 +12,7 @@ import type { DecisionReporter } from '../../reports/records/decision-reporter.t
 import type { PolicyStore } from '../../policy/store.ts';
 import { asWarnings } from '../../stored/failures.ts';
 import type { Context } from './context.ts';
+import { PublishedFacts } from './facts/published-facts.ts';
 import type { PolicyChecks } from './policies/policy-checks.ts';
 import { createHttpsListener, type WebhookListener } from './platform.ts';
 
@@ -29,6 +30,7 @@ export function createWebhookServer(
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
   };
   const processes = new HolderProcesses(client, undefined, context.sleep);
+  const published = new PublishedFacts(context);
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
@@ -45,6 +47,7 @@ export function createWebhookServer(
       requester.username === identity.username &&
       store.effectiveFor(lock)?.deadHolder.action.startsWith('Release') === true,
     processOf: (question, deadlineMs) => processes.lookUp(question, deadlineMs),
+    publishedFacts: (lock, deadlineMs) => published.read(lock, deadlineMs),
     metrics,
   });
   const app = {

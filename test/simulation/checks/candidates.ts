@@ -1,6 +1,8 @@
 /** Well-behaved clients are neither refused nor kept waiting, and nobody is refused against the policy. */
+import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
+import type { Ledger } from '../ledger.ts';
 import { refuses, toleranceMsOf } from '../policies.ts';
 import {
   garbageCollector,
@@ -20,6 +22,8 @@ const failedCall = 'failed calling webhook';
 
 export class Candidates implements Check {
   readonly #cluster: Cluster;
+  /** By ledger: the pods that were named as the first one since the lock was last written, without repetitions. */
+  readonly #firstPods = new Map<Ledger, { readonly version: string; readonly named: readonly string[] }>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -41,6 +45,7 @@ export class Candidates implements Check {
     if (actor.role === 'candidate') this.#checkRenewal(write);
     if (actor.identity === garbageCollector)
       trace.check('the garbage collector may delete any lock', verdict.refusal === null, refusalOf(write));
+    else if (isSecondPod(write)) this.#checkAgreement(write);
     else if (actor.role !== 'thief') this.#checkHonest(write);
     if (actor.role === 'thief') this.#checkTolerance(write);
     if (verdict.refusal !== null) this.#checkPolicy(write);
@@ -51,12 +56,28 @@ export class Candidates implements Check {
     const { actor, before, after, verdict } = write;
     // A renew time that goes back, or is a minute ahead, makes a renewal suspect.
     const isOnTime = after.renewedMs > before.renewedMs && after.renewedMs - api.nowMs() < 55_000;
-    if (isRenewal(write) && isOnTime && isStamped(write) && isLease(write) && flags.inspectRenewals !== true)
+    const isInspected = flags.inspectRenewals === true || write.workload.policy.inspectRenewals === true;
+    if (isRenewal(write) && isOnTime && isStamped(write) && isLease(write) && !isInspected)
       trace.check(
         'renewals do not reach lockwarden',
         verdict.calls.length === 0,
         `one of ${actor.identity} did`,
       );
+  }
+
+  /** A fact about the last write may arrive between two refusals. But once a pod has replaced another, that one must not be named again. */
+  #checkAgreement(write: LockWrite): void {
+    const version = textAt(write.attempt.oldObject, 'metadata', 'resourceVersion');
+    const earlier = this.#firstPods.get(write.ledger);
+    const named = earlier?.version === version ? earlier.named : [];
+    const [, first = ''] = /pod `(.+?)` has the lock/.exec(refusalOf(write)) ?? [];
+    const isNew = named.at(-1) !== first;
+    this.#cluster.trace.check(
+      'replicas agree on which pod keeps a shared identity',
+      !isNew || !named.includes(first),
+      `refusals have named ${[...named, first].join(', then ')}`,
+    );
+    if (isNew) this.#firstPods.set(write.ledger, { version, named: [...named, first] });
   }
 
   #checkHonest(write: LockWrite): void {
@@ -171,6 +192,13 @@ export class Candidates implements Check {
       excuseAmong({ 'a change is recent': !protection.knowsPolicyOf(workload) }),
     );
   }
+}
+
+/** Whether a pod is refused because it shares its identity, under a policy that asks for that. */
+function isSecondPod(write: LockWrite): boolean {
+  const { policy, spec } = write.workload;
+  const isAskedFor = policy.rules?.some(({ reason }) => reason === 'DuplicateIdentity') === true;
+  return isAskedFor && spec.identity === 'shared name' && reasonOf(write) === 'DuplicateIdentity';
 }
 
 function isRenewal({ before, after }: LockWrite): boolean {

@@ -72,7 +72,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
     super();
     const { config, client, clock, logger, metrics, sleep } = context;
     const options = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
-    this.store = new PolicyStore(config.namespace, config.enforcement);
+    this.store = new PolicyStore(config.namespace, config.enforcement, config.inspectRenewals);
     this.#context = context;
     this.#locks = locks;
     this.#watches = [lockPolicy, clusterLockPolicy].map(({ kind, plural }) => {

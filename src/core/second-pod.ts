@@ -1,0 +1,67 @@
+/**
+ * P5: of the pods that go by one identity, the first keeps the lock. A client takes its own identity in the lock as proof that it leads, so
+ * the second pod never takes the lock over. It just renews it, and it stays a standby for as long as those renewals are refused.
+ *
+ * INVARIANT: replicas never refuse both pods. Their memories may disagree, because facts come late or never. So a replica refuses only after
+ * it has read the published facts during the review, and only in favour of the one pod that they name (`publishedPodOf`).
+ */
+import { isPermitted, type Context } from './context.ts';
+import type { Expiry } from './expiry.ts';
+import type { PodRef } from './facts.ts';
+import type { Rule } from './finding.ts';
+import { podOf } from './identity.ts';
+import { keepsAcquireTime } from './lock.ts';
+import { quote } from './message.ts';
+import type { LockFacts } from './shared-facts.ts';
+
+/** Whether the settings ask for P5, and the write renews or releases an election's lock as a client does that believes it is the holder. */
+export function isOfOneTerm({ settings, transition, before, after }: Context): boolean {
+  if (settings.onePodPerIdentity !== true || settings.enforcement.DuplicateIdentity !== 'Deny') return false;
+  // Heartbeats that pods share on purpose lack these fields, and writers that take turns change them.
+  if (before?.acquireTime == null || before.transitions === null || before.transitions !== after?.transitions)
+    return false;
+  if (transition === 'renew') return keepsAcquireTime(before.acquireTime.raw, after.acquireTime?.raw ?? null);
+  // A client-go leader whose renewals are refused releases the lock when it gives up, with a duration of one second.
+  return (transition === 'release' || transition === 'shorten') && after.leaseDurationMs === 1_000;
+}
+
+/** The pod that has the live lock, if P5 applies to the write and the requester is another pod. */
+export function firstPodOf(context: Context): PodRef | null {
+  const { write, expiry, relation, facts } = context;
+  const { holderPod, isHolderPodOutdated = false } = facts.bindings;
+  if (!isOfOneTerm(context) || !seemsLive(expiry) || isHolderPodOutdated) return null;
+  const isOtherPod = relation !== 'own' && podOf(write.requester) !== null && !isPermitted(context);
+  return isOtherPod && holderPod?.isFound !== true ? holderPod : null;
+}
+
+/** Doubt at the end of a lease lets the next pod take the lock. Doubt for lack of evidence says nothing against the first pod. */
+function seemsLive(expiry: Expiry): boolean {
+  return expiry.verdict === 'live' || (expiry.verdict === 'doubt' && expiry.ageMs.max === Infinity);
+}
+
+/** Whether the requester is a second pod, and nothing proves that the first one has ended. */
+export function isSecondPod(context: Context): boolean {
+  const { holderProcess } = context.facts.bindings;
+  return firstPodOf(context) !== null && holderProcess !== 'ended' && holderProcess !== 'outlived';
+}
+
+/** The pod that the published facts of a lock name last. It does not depend on anything else that a replica knows. */
+export function publishedPodOf({ asserted }: LockFacts): PodRef | null {
+  return asserted.findLast(({ pod }) => pod !== null && pod.isFound !== true)?.pod ?? null;
+}
+
+export const secondPod: Rule = (context) => {
+  const { holderPod, holderProcess, isUnconfirmed = false } = context.facts.bindings;
+  if (holderPod === null || holderProcess === 'unasked' || !isSecondPod(context)) return null;
+  const pod = `pod ${quote(`${holderPod.namespace}/${holderPod.name}`)}`;
+  if (holderProcess === 'unknown' || isUnconfirmed || context.expiry.verdict !== 'live') {
+    const detail = `it could not confirm that ${pod} still has the lock under the same identity`;
+    return { clause: 'P5', reason: 'CouldNotJudge', detail, atMost: 'Warn' };
+  }
+  return {
+    clause: 'P5',
+    reason: 'DuplicateIdentity',
+    summary: `two pods go by one identity, and ${pod} has the lock`,
+    detail: "give each pod an identity of its own, such as the pod's name",
+  };
+};

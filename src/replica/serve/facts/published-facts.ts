@@ -1,0 +1,48 @@
+/** Reads the facts about one lock from their ConfigMap, for a review that must not rely on the watch (`core/second-pod.ts`). */
+import { nullIf } from '../../../api-server/errors.ts';
+import { lookupDeadlineMs } from '../../../api-server/holder-processes.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { publishedPodOf } from '../../../core/second-pod.ts';
+import { noFacts, type LockFacts } from '../../../core/shared-facts.ts';
+import { factsIn, shardOf } from '../../../stored/fact-shard.ts';
+import type { Context } from '../context.ts';
+
+export class PublishedFacts {
+  readonly #context: Context;
+  /** By the name of the ConfigMap. Reviews share a request, so a flood of them causes at most one for each ConfigMap at a time. */
+  readonly #inFlight = new Map<string, Promise<unknown>>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** Null if there is no answer in time. Never rejects. */
+  read(lock: LockRef, deadlineMs = lookupDeadlineMs): Promise<LockFacts | null> {
+    const answered = new AbortController();
+    const overdue = this.#context.sleep(deadlineMs, answered.signal).then(() => null);
+    return Promise.race([this.#read(lock).catch(() => null), overdue]).finally(() => answered.abort());
+  }
+
+  async #read(lock: LockRef): Promise<LockFacts> {
+    const { memories, clock } = this.#context;
+    const facts = factsIn(await this.#shard(shardOf(lock)), lock) ?? noFacts;
+    memories.addSharedFacts(lock, facts, clock.monotonicMs());
+    // The fact was lost, as when somebody deletes the ConfigMap. Until it is back, no replica refuses the second pod.
+    if (publishedPodOf(memories.memoryOf(lock).known)?.uid !== publishedPodOf(facts)?.uid)
+      memories.publishAgain(lock);
+    return facts;
+  }
+
+  #shard(name: string): Promise<unknown> {
+    const { client, config } = this.#context;
+    const path = `/api/v1/namespaces/${config.namespace}/configmaps/${name}`;
+    const request =
+      this.#inFlight.get(name) ??
+      client
+        .request({ method: 'GET', path, timeoutMs: lookupDeadlineMs, isRepeated: false })
+        .then(({ body }) => body, nullIf('not-found'))
+        .finally(() => this.#inFlight.delete(name));
+    this.#inFlight.set(name, request);
+    return request;
+  }
+}
