@@ -66,7 +66,11 @@ export class Reports implements Check {
   }
 
   logged({ name }: Replica, { level, message, fields, at }: LogLine): void {
-    const { trace, protection } = this.#cluster;
+    const { trace, protection, workloads } = this.#cluster;
+    // This warning is true for pods that share a name, and a false alarm for all others.
+    const sharing = workloads.filter(({ spec }) => spec.identity === 'shared name');
+    const isAboutSharing = sharing.some(({ lock }) => textAt(fields, 'lock').includes(`/${lock.namespace}/`));
+    if (message === 'shared identity' && isAboutSharing) return;
     // A watch that has connected again may learn only later that its history is gone.
     const isExpired = textAt(fields, 'reason').includes('too old resource version');
     if (level !== 'info' && !ofUsers.includes(message) && !isExpired && protection.hasRecoveredBefore(at))
