@@ -187,6 +187,17 @@ groups:
             Look for `lock write rejected` in the logs: who, which lock, why. If the writes are legitimate, let the lock warn
             only (`enforcement: Warn` in its policy) and look at it in the morning.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
+      - alert: LockwardenSharedIdentity
+        # No `for`: a replica has seen the pattern in 16 renewals already, and counts a lock for a minute after the last one.
+        expr: max by (cluster) (lockwarden_shared_identity_locks) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Several processes seem to lead under one identity.
+          description: >-
+            {{ $value }} locks seem to be renewed by several processes that use the same identity, so all of them work as leaders.
+            `lockwarden locks -A` names the locks, and prints a policy that leaves one leader. The cure is a unique identity for each process.
+          runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
       - alert: LockwardenLockFlapping
         expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
         for: 5m

@@ -219,9 +219,12 @@ test('`locks` and `preflight` find each risk, and none in the healthy cases', as
       .sort(),
   ).toEqual(['paused-0', 'twins-0', 'twins-0']);
 
-  // Without a watch, the near miss comes from the replica's Event. Only renewals show a shared identity.
+  // Without a watch, the near miss and the shared identity come from the replica's Events.
   const listed = async () => codesIn(rowsIn((await resultOf((io) => locks(options, io))).text));
-  await expect.poll(listed, polling).toEqual({ ...expected, twins: undefined });
+  await expect.poll(listed, polling).toEqual(expected);
+  expect(server.lines().filter(({ msg }) => msg === 'shared identity')).toMatchObject([
+    { lock: `lease/${namespace.name}/twins`, isProven: false },
+  ]);
   expect(server.lines().filter(({ msg }) => msg === 'lock nearly lost')).toMatchObject([
     { lock: `lease/${namespace.name}/paused`, leaseMs: 20_000 },
   ]);

@@ -223,13 +223,14 @@ const rows: readonly Row[] = [
       ),
       graph(
         'Lost leaders',
-        'Incidents by cause, and locks that have no leader now. `lockwarden diagnose -A` has the details.',
+        'Incidents by cause, and locks that have no leader now, or seem to have several. `lockwarden diagnose -A` has the details.',
         'short',
         query(
           `max by (cause) (increase(lockwarden_incidents_total{${selector}}[$__rate_interval])) > 0`,
           '{{cause}}',
         ),
         query(`max(lockwarden_leaderless_locks{${selector}})`, 'locks without a leader'),
+        query(`max(lockwarden_shared_identity_locks{${selector}})`, 'locks with several leaders'),
       ),
       graph(
         'Shared facts',

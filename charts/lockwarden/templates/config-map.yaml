@@ -627,7 +627,7 @@ data:
           "id": 25,
           "type": "timeseries",
           "title": "Lost leaders",
-          "description": "Incidents by cause, and locks that have no leader now. `lockwarden diagnose -A` has the details.",
+          "description": "Incidents by cause, and locks that have no leader now, or seem to have several. `lockwarden diagnose -A` has the details.",
           "gridPos": { "x": 16, "y": 40, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
@@ -650,6 +650,12 @@ data:
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
               "expr": "max(lockwarden_leaderless_locks{job=~\"$job\", instance=~\"$instance\"})",
               "legendFormat": "locks without a leader"
+            },
+            {
+              "refId": "C",
+              "datasource": { "type": "prometheus", "uid": "${datasource}" },
+              "expr": "max(lockwarden_shared_identity_locks{job=~\"$job\", instance=~\"$instance\"})",
+              "legendFormat": "locks with several leaders"
             }
           ]
         },

@@ -156,6 +156,14 @@ spec:
             ) > 20
           labels:
             severity: warning
+        - alert: LockwardenSharedIdentity
+          annotations:
+            description: "{{ "{{" }} $value }} locks seem to be renewed by several processes that use the same identity, so all of them work as leaders. `lockwarden locks -A` names the locks, and prints a policy that leaves one leader. The cure is a unique identity for each process."
+            runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
+            summary: Several processes seem to lead under one identity.
+          expr: max by (cluster) (lockwarden_shared_identity_locks) > 0
+          labels:
+            severity: warning
         - alert: LockwardenLockFlapping
           annotations:
             description: "{{ "{{" }} $value }} locks of kind {{ "{{" }} $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short."

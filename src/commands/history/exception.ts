@@ -87,10 +87,10 @@ export function describeException({ exempt, rules = [] }: ExceptionSettings): re
 const nameMax = 243;
 
 /** A lock has one exception of each kind, so that applying a later one replaces it. Two would conflict. */
-export function exceptionRef(kind: PolicyRef['kind'], lock: LockRef): PolicyRef {
+export function exceptionRef(kind: PolicyRef['kind'], lock: LockRef, purpose = 'allow'): PolicyRef {
   const isLocal = kind === 'LockPolicy';
   // Namespaces have no dots, so no two locks share a name.
-  const name = `allow-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
+  const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 9);
   return {
     kind,

@@ -12,6 +12,7 @@ import { abandonmentsOf, type LeaselessLock } from '../../core/locks/leaseless-h
 import { instant } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
 import { nearMissRemedy } from '../../reports/records/near-miss.ts';
+import { sharedIdentityRemedy, sharedShownMs } from '../../reports/records/shared-identity.ts';
 import { camelHabit } from './exception.ts';
 import { findingCodes, type FindingCode } from './finding-codes.ts';
 import type { HolderPod } from './pods.ts';
@@ -32,14 +33,15 @@ export interface LockFinding {
 
 /** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
 export type Hazards = Readonly<
-  Partial<Record<'no-candidate' | 'stuck-rollout' | 'near-miss' | 'webhook', string | undefined>>
+  Partial<
+    Record<'no-candidate' | 'stuck-rollout' | 'near-miss' | 'webhook' | 'shared-identity', string | undefined>
+  >
 >;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'no-candidate':
     'Restart the pods. Then make the program exit, or stand again, when it stops leading. For a lock that is used as a mutex, this is normal.',
-  'shared-identity':
-    'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.',
+  'shared-identity': sharedIdentityRemedy,
   'needs-policy': 'Give this policy to `kubectl apply -f -`.',
   'stuck-rollout':
     'If the readiness probe waits for leadership, make it pass without, or use the strategy Recreate. Deleting the leader’s pod lets a new pod take over.',
@@ -62,6 +64,8 @@ interface FindingInputs {
   readonly leaseless: LeaselessLock | null;
   /** The policy without which its program is refused. */
   readonly policy: string | null;
+  /** Makes the policy that would leave one leader, if its identity is shared. */
+  readonly onePodPolicy?: () => string | null;
   readonly diagnosed?: Diagnosed | undefined;
   readonly hazards?: Hazards | undefined;
 }
@@ -81,8 +85,6 @@ const changeEveryMs = 600_000;
 const countedChangesMin = 10;
 /** LIMIT: as long as the Event of a near miss is kept. */
 const nearMissShownMs = 3_600_000;
-/** LIMIT: processes that share an identity show it anew within a minute, even after a hiccup. */
-const sharedShownMs = 60_000;
 /** LIMIT: the longest Kubernetes name. */
 const nameMax = 253;
 
@@ -106,9 +108,13 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
     'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
     unguarded: unguardedWhy && `it is not judged: ${unguardedWhy}`,
   });
-  return findings.map((each) =>
-    each.code === 'needs-policy' && policy !== null ? { ...each, policy } : each,
-  );
+  return findings.map((each) => withPolicy(each, inputs));
+}
+
+function withPolicy(finding: LockFinding, { policy, onePodPolicy }: FindingInputs): LockFinding {
+  const { code } = finding;
+  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy?.() : null;
+  return cure == null ? finding : { ...finding, policy: cure };
 }
 
 /** The findings of a ConfigMap that has no election record. */
@@ -151,7 +157,8 @@ function foreseenMessages(
     // The lock may have been taken since the pods were read.
     'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
     'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
-    'shared-identity': ifRecent(renewals.sharedIdentity, sharedShownMs),
+    // A replica may have seen the tokens of the pods.
+    'shared-identity': hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedShownMs),
   };
 }
 

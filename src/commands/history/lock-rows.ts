@@ -21,6 +21,7 @@ import {
 import type { LockHistory } from './lock-history.ts';
 import type { LockStore } from './lock-store.ts';
 import { lockViewOf, printableName, type LockView } from '../../enforcement/judge/lock-view.ts';
+import { onePodPolicy } from './one-pod-policy.ts';
 import type { HolderPod, PodIndex } from './pods.ts';
 
 /** A lock of one of the kinds that have no lease semantics. It is printable. */
@@ -56,6 +57,8 @@ export interface RowSources {
   readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
   /** By lock; absent unless they were looked for. */
   readonly hazards?: ReadonlyMap<string, Hazards>;
+  /** The evidence that replicas have reported, by lock; absent unless it was read. */
+  readonly sharedIdentities?: ReadonlyMap<string, string>;
   /** By lock; absent unless they were looked for. */
   readonly leaseless?: ReadonlyMap<string, LeaselessLock>;
   /** The users that the holders of Camel's locks write as, by lock. */
@@ -148,7 +151,8 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
       unguardedWhy,
       ownNamespace,
       diagnosed,
-      hazards: sources.hazards?.get(key),
+      hazards: { ...sources.hazards?.get(key), 'shared-identity': sources.sharedIdentities?.get(key) },
+      onePodPolicy: () => onePodPolicy(lock, store),
       leaseless,
       policy: neededPolicy(lock, last.object, effective, sources.accounts?.get(key) ?? null),
     }),

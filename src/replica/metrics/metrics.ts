@@ -122,6 +122,10 @@ export class Metrics {
       'Locks whose holder changed four times or more in the last ten minutes.',
       'kind',
     ),
+    sharedIdentities: this.registry.computed(
+      'lockwarden_shared_identity_locks',
+      'Locks that several processes seemed to renew under one identity in the last minute.',
+    ),
     nearMisses: this.registry.counter(
       'lockwarden_near_misses_total',
       'Times that a leader kept its lock after a gap of more than half its lease.',

@@ -34,6 +34,7 @@ export class RenewalTracker implements CoveredLocks {
   lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
   readonly #listeners: ((change: LockChange) => void)[] = [];
+  #onWrite: (tracked: TrackedLock, before: Stored, after: Stored) => void = () => undefined;
   /** The result of the last scan. No other lock can fall silent before `#scanAtMs`. */
   #silent: TrackedLock[] = [];
   #scanAtMs = Infinity;
@@ -44,6 +45,11 @@ export class RenewalTracker implements CoveredLocks {
 
   onChange(listener: (change: LockChange) => void): void {
     this.#listeners.push(listener);
+  }
+
+  /** `listener` gets every update of a lock, also a plain renewal that is on time. So it must be fast. */
+  onWrite(listener: (tracked: TrackedLock, before: Stored, after: Stored) => void): void {
+    this.#onWrite = listener;
   }
 
   get(lock: LockRef): TrackedLock | undefined {
@@ -89,6 +95,7 @@ export class RenewalTracker implements CoveredLocks {
     const leads =
       after === null ? this.#deleted(tracked, before) : this.#followTenure(tracked, before, after);
     this.#scanAtMs = Math.min(this.#scanAtMs, silentAtMs(tracked.tenure));
+    if (before !== null && after !== null) this.#onWrite(tracked, before, after);
     const isNews = leads?.loss != null || wasCovered !== (tracked.pace !== null) || hasNotes(tracked);
     if (!isNews && before !== null && after !== null && isOnTime(before, after)) return;
     for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });

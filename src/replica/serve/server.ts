@@ -39,6 +39,7 @@ import { Policies } from './policies/policies.ts';
 import { PolicyChecks } from './policies/policy-checks.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
 import { ServiceAccounts } from './policies/service-accounts.ts';
+import { SharedIdentities } from './shared-identities.ts';
 import { shutdownDeadline, withdraw } from './shutdown.ts';
 import { SummaryWriter } from './summary/writer.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
@@ -163,6 +164,10 @@ function addReports(context: Context, { add }: Components, above: WithTasks): vo
   renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
   const nearMisses = new NearMisses(context, events);
   renewals.onChange((change) => nearMisses.changed(change));
+  // The commands rely on these Events, so a flood of refusals must not displace them.
+  const sharing = new SharedIdentities(context, add('background', adapters.createEventRecorder(context)));
+  renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
+  onDecision.push((write, decision) => sharing.decided(write, decision));
   const lockouts = add('background', new Lockouts(context));
   onDecision.push((write, decision) => lockouts.decided(write, decision));
 

@@ -11,6 +11,7 @@ import type { CoveredLock, Holding, Pace } from '../../enforcement/failover/hold
 import type { DeathDeclaration } from '../../enforcement/failover/self-check.ts';
 import type { LockEntry } from '../../enforcement/judge/lock-table.ts';
 import type { RenewalGap } from '../../reports/records/near-miss.ts';
+import type { SharedIdentityDetector } from '../../reports/records/shared-identity.ts';
 
 export class TrackedLock implements CoveredLock {
   /** Null if the lock elects nobody, or nobody was seen to hold it. */
@@ -22,6 +23,8 @@ export class TrackedLock implements CoveredLock {
   declaration: DeathDeclaration | null = null;
   trouble: Trouble | null = null;
   suspect: LongGap | null = null;
+  /** Null until an election is seen to be written. */
+  sharing: SharedIdentityDetector | null = null;
   /** Whether a free Lease belongs to a program that writes no lease duration. */
   isLeaseless = false;
   readonly #entry: LockEntry;

@@ -65,6 +65,7 @@ export const healthy: Samples = {
   'lockwarden_flapping_locks{kind="Lease", instance="a"}': steady(0),
   'lockwarden_near_misses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_leaderless_locks{instance="a"}': steady(0),
+  'lockwarden_shared_identity_locks{instance="a"}': steady(0),
   'lockwarden_locked_out_locks{instance="a"}': steady(0),
   'lockwarden_bypasses_total{kind="Lease", instance="a"}': steady(0),
   'lockwarden_watch_connected{kind="Lease", instance="a"}': steady(1),
@@ -111,6 +112,15 @@ export const cases: readonly Case[] = [
     moments: [
       { at: 31, fires: [] },
       { at: 33, fires: ['LockwardenLockedOut'] },
+    ],
+  },
+  {
+    title: 'two pods share an identity for five minutes',
+    changed: { 'lockwarden_shared_identity_locks{instance="b"}': '0x59 1x10 0x200' },
+    moments: [
+      { at: 29, fires: [] },
+      { at: 31, fires: ['LockwardenSharedIdentity'] },
+      { at: 37, fires: [] },
     ],
   },
   {

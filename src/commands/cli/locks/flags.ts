@@ -14,7 +14,7 @@ Examples:
 Findings:
   expired          its lease has expired, and nobody has taken it
   no-candidate     nobody tries to take it, although its last holder’s pod runs
-  shared-identity  several processes renew it under one identity (only with -w)
+  shared-identity  several processes renew it under one identity, so all of them lead
   pod-gone         its holder’s pod does not run any more
   needs-policy     lockwarden will refuse its program, unless you apply the policy that is shown
   stuck-rollout    a new pod does not become ready, and only the leader is ready

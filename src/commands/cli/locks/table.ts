@@ -11,7 +11,14 @@ import { Table } from '../../../text/print/table.ts';
 import { painter, takesColour, widthOf, type Paint } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { Io } from '../io.ts';
-import { findingLines, policyLines, remedyLines, styleOf, unguardedLine } from '../shared/finding-text.ts';
+import {
+  findingLines,
+  policyLines,
+  protectionScope,
+  remedyLines,
+  styleOf,
+  unguardedLine,
+} from '../shared/finding-text.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { columnsOf, shortName, type RowChange } from './columns.ts';
 import { addOnLines, gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
@@ -149,7 +156,8 @@ export class LocksPrinter {
     const notes = [
       leaselessLine(rows),
       isFolded ? unguardedLine(rows.filter(isQuiet)) : '',
-      watch ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
+      installation === 'Running' ? protectionScope : '',
+      watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
       ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
     return paragraphs([

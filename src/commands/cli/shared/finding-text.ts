@@ -7,6 +7,10 @@ import { counted } from '../../../text/print/words.ts';
 /** LIMIT: three names of 60 characters fit on a screen; the table has the others. */
 const namedMax = 3;
 
+/** `status` and `locks` say this, because theft is not the usual cause of a second leader. */
+export const protectionScope =
+  '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/fences.md).';
+
 export interface NamedFindings {
   readonly name: string;
   readonly findings: readonly LockFinding[];

@@ -22,10 +22,24 @@ export function statusVerdict(status: ClusterStatus): StatusVerdict {
       ? (withServerGap(status) ?? withFailure(status) ?? withoutHeartbeat(status, whileRunning(status)))
       : (whileBlocked(status) ?? whileNotRunning(status));
   const [first] = status.lockedOut;
-  if (first === undefined) return withTermination(status, withTwoInstallations(status, verdict));
+  if (first === undefined)
+    return withTermination(status, withTwoInstallations(status, withSharedIdentity(status, verdict)));
   const locks = status.lockedOut.length === 1 ? `${first.lock} has` : `${status.lockedOut.length} locks have`;
   const next = `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: ${suspendCommand}`;
   return { headline: `No leader: ${locks} none because of lockwarden.`, style: 'red', next };
+}
+
+/** Protection against theft does not prevent this, so the first line must not look as if all were well. */
+function withSharedIdentity({ state, locks }: ClusterStatus, verdict: StatusVerdict): StatusVerdict {
+  const [first, ...others] = locks.problems.filter(({ code }) => code === 'shared-identity');
+  if (first === undefined || state !== 'Running') return verdict;
+  const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+  const command = `lockwarden locks ${others.length === 0 ? `-n ${describedLock(first.lock).namespace}` : '-A'}`;
+  return {
+    headline: `${verdict.headline} Several processes seem to lead ${first.lock}${more}.`,
+    style: 'red',
+    next: verdict.style === 'red' ? verdict.next : `To see how to leave one leader: ${command}`,
+  };
 }
 
 /**

@@ -9,6 +9,7 @@ import { addOnCommand } from '../../../policy/add-ons.ts';
 import { painter, type Style } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { counted } from '../../../text/print/words.ts';
+import { protectionScope } from '../shared/finding-text.ts';
 import { problemsOf, statusVerdict } from '../shared/status-verdict.ts';
 import { wrapped } from '../shared/wrap.ts';
 
@@ -85,6 +86,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
       !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
       certificates.ok ? undefined : 'yellow',
     ],
+    ['Scope', state === 'Running' ? [protectionScope] : []],
     unread,
   ];
 }

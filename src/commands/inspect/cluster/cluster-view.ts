@@ -1,5 +1,5 @@
 /** The locks of a cluster with their policies and pods, for `locks`, `status` and `ui`. Denied reads become caveats, and the rest is shown. */
-import { nullIf } from '../../../api-server/errors.ts';
+import { KubeError, nullIf } from '../../../api-server/errors.ts';
 import { requesterOf } from '../../../api-server/holder-requester.ts';
 import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
 import { resolvePod } from '../../../core/holder-pod.ts';
@@ -17,6 +17,7 @@ import type { LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { readFences, readObject } from './installation.ts';
 import { LeaselessLocks } from './leaseless-locks.ts';
+import { readSharedIdentities } from './lock-events.ts';
 import { listLocks, readFacts } from './locks.ts';
 import { readPolicies, type RiskyPolicy } from './policies.ts';
 import { caveatIfDenied, type ClusterScope } from './read.ts';
@@ -43,9 +44,11 @@ export class ClusterView implements RowSources {
   fences: RowSources['fences'] = null;
   diagnosed = new Map<string, Diagnosed>();
   hazards: ReadonlyMap<string, Hazards> = new Map();
+  sharedIdentities: ReadonlyMap<string, string> = new Map();
   /** Sentences about what no request can show. */
   blindSpots: readonly string[] = [];
   #hazardCaveats: readonly string[] = [];
+  #sharingCaveats: readonly string[] = [];
   /** When the locks were listed; null once a watch keeps them up to date. A listed lock must not age during later reads. */
   listedAt: MonotonicMs | null = null;
   #diagnosedAt = -Infinity;
@@ -69,7 +72,7 @@ export class ClusterView implements RowSources {
   }
 
   get caveats(): readonly string[] {
-    return [...this.#caveats, ...this.#lastingCaveats, ...this.#hazardCaveats];
+    return [...this.#caveats, ...this.#lastingCaveats, ...this.#hazardCaveats, ...this.#sharingCaveats];
   }
 
   get leaseless(): ReadonlyMap<string, LeaselessLock> {
@@ -135,13 +138,30 @@ export class ClusterView implements RowSources {
       caveats: this.#hazardCaveats,
       blindSpots: this.blindSpots,
     } = await readHazards(this));
+    await this.reloadSharedIdentities();
+  }
+
+  /** Reads which identities the replicas report as shared. A read that fails becomes a caveat. */
+  async reloadSharedIdentities(): Promise<void> {
+    const mayHaveAny = this.registered !== false && this.locks.size > 0;
+    try {
+      this.sharedIdentities = mayHaveAny ? await readSharedIdentities(this.scope, this.#nowMs()) : new Map();
+      this.#sharingCaveats = [];
+    } catch (error) {
+      if (!(error instanceof KubeError)) throw error;
+      this.sharedIdentities = new Map();
+      this.#sharingCaveats = [`shared identities were not checked: ${error.message}`];
+    }
+  }
+
+  #nowMs(): number {
+    const { clock } = this.scope;
+    return this.locks.serverTimeAt(clock.monotonicMs())?.min ?? clock.wallMs();
   }
 
   #readLeaseless(): Promise<readonly string[]> {
-    const { clock } = this.scope;
-    const nowMs = this.locks.serverTimeAt(clock.monotonicMs())?.min ?? clock.wallMs();
     const holderPodOf = (lock: LockRef) => this.locks.get(lock)?.holderPod() ?? null;
-    return this.leaselessLocks.read(this.scope, { nowMs, holderPodOf });
+    return this.leaselessLocks.read(this.scope, { nowMs: this.#nowMs(), holderPodOf });
   }
 
   async #readAccounts(): Promise<ReadonlyMap<string, Requester>> {

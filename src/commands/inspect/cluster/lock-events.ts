@@ -1,11 +1,16 @@
-/** Reads what Events remember of the last hour of locks: their near misses, and their last leaders. */
-import { scopedToNamespace } from '../../../api-server/resource.ts';
+/** Reads what Events remember of the last hour of locks: their near misses, shared identities and last leaders. */
+import { scopedToNamespace, type WatchedResource } from '../../../api-server/resource.ts';
 import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
 import { noEvidence } from '../../../reports/diagnosis/evidence.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { instant } from '../../../text/print/words.ts';
 import { nearMissReason } from '../../../reports/records/near-miss.ts';
+import {
+  evidenceAnnotation,
+  sharedIdentityReason,
+  sharedShownMs,
+} from '../../../reports/records/shared-identity.ts';
 import { listEach, type ClusterScope } from './read.ts';
 
 /** By lock. */
@@ -16,31 +21,71 @@ export interface LockEvents {
   readonly lastLeaders: ReadonlyMap<string, string | null>;
 }
 
-/** LIMIT: lockwarden's note is shorter, but anybody in a namespace can write an Event. */
+/** LIMIT: lockwarden's notes are shorter, but anybody in a namespace can write an Event. */
 const noteMax = 200;
+const evidenceMax = 900;
 
 /** @throws KubeError */
-export async function readLockEvents({ client, namespace }: ClusterScope): Promise<LockEvents> {
-  const eventsWith = (reason: string) =>
-    scopedToNamespace({ path: '/api/v1/events', fieldSelector: `reason=${reason}` }, namespace);
-  const nearMisses: { lock: string; atMs: number; note: string }[] = [];
-  await listEach(client, eventsWith(nearMissReason), ({ namespace: place, object }) => {
-    const about = (key: string): string => textAt(object, 'involvedObject', key);
-    const atMs = Date.parse(textAt(object, 'eventTime'));
-    // A user who may write Events in one namespace must not be able to make up findings in another.
-    if (textAt(object, 'reason') !== nearMissReason || about('namespace') !== place || Number.isNaN(atMs))
-      return;
-    const lock = `${about('kind').toLowerCase()}/${place}/${about('name')}`;
-    nearMisses.push({ lock, atMs, note: printable(textAt(object, 'message'), noteMax) });
-  });
+export async function readLockEvents(scope: ClusterScope): Promise<LockEvents> {
+  const nearMisses = await readNotes(scope, nearMissReason, (event) =>
+    printable(textAt(event, 'message'), noteMax),
+  );
   const evidence = noEvidence();
-  await listEach(client, eventsWith('LeaderElection'), ({ object }) => addEvent(evidence, object));
+  await listEach(scope.client, eventsWith('LeaderElection', scope), ({ object }) =>
+    addEvent(evidence, object),
+  );
   return {
     nearMisses: new Map(
-      oldestFirst(nearMisses).map(({ lock, atMs, note }) => [lock, `${note} (seen at ${instant(atMs)})`]),
+      nearMisses.map(({ lock, atMs, note }) => [lock, `${note} (seen at ${instant(atMs)})`]),
     ),
     lastLeaders: new Map(oldestFirst(evidence.acquisitions).map(({ lock, holder }) => [lock, holder])),
   };
+}
+
+/** The evidence of the shared identities that replicas still see at `nowMs`, by lock. @throws KubeError */
+export async function readSharedIdentities(
+  scope: ClusterScope,
+  nowMs: number,
+): Promise<ReadonlyMap<string, string>> {
+  const notes = await readNotes(scope, sharedIdentityReason, (event) =>
+    printable(textAt(event, 'metadata', 'annotations', evidenceAnnotation), evidenceMax),
+  );
+  const current = notes.filter(({ atMs, note }) => note !== '' && nowMs - atMs < sharedShownMs);
+  // A proof comes after the suspicion, and one replica may go on updating each.
+  const sorted = current.toSorted((a, b) => a.firstMs - b.firstMs);
+  return new Map(sorted.map(({ lock, note }) => [lock, note]));
+}
+
+interface Note {
+  readonly lock: string;
+  /** When the Event occurred first, and last. */
+  readonly firstMs: number;
+  readonly atMs: number;
+  readonly note: string;
+}
+
+/** lockwarden's Events with one reason, oldest first. */
+async function readNotes(
+  scope: ClusterScope,
+  reason: string,
+  noteOf: (event: unknown) => string,
+): Promise<readonly Note[]> {
+  const notes: Note[] = [];
+  await listEach(scope.client, eventsWith(reason, scope), ({ namespace, object }) => {
+    const about = (key: string): string => textAt(object, 'involvedObject', key);
+    const firstMs = Date.parse(textAt(object, 'eventTime'));
+    const atMs = Date.parse(textAt(object, 'series', 'lastObservedTime')) || firstMs;
+    // A user who may write Events in one namespace must not be able to make up findings in another.
+    if (textAt(object, 'reason') !== reason || about('namespace') !== namespace || Number.isNaN(firstMs))
+      return;
+    const lock = `${about('kind').toLowerCase()}/${namespace}/${about('name')}`;
+    notes.push({ lock, firstMs, atMs, note: noteOf(object) });
+  });
+  return oldestFirst(notes);
+}
+
+function eventsWith(reason: string, { namespace }: ClusterScope): WatchedResource {
+  return scopedToNamespace({ path: '/api/v1/events', fieldSelector: `reason=${reason}` }, namespace);
 }
 
 function oldestFirst<T extends { readonly atMs: number }>(items: readonly T[]): readonly T[] {

@@ -74,11 +74,9 @@ export class LockListing {
     return caveat == null ? [] : [caveat + hint];
   }
 
-  /** The findings that only a watch can make. Replicas report the near misses that they see. */
+  /** The findings that only a watch can make. Replicas watch too, and report what they see. */
   get needWatch(): readonly FindingCode[] {
-    return ['Running', 'Suspended'].includes(this.installation)
-      ? ['shared-identity']
-      : ['shared-identity', 'near-miss'];
+    return ['Running', 'Suspended'].includes(this.installation) ? [] : ['shared-identity', 'near-miss'];
   }
 
   /** The policy for the uncovered add-ons among `rows`. Null if there are none, or if the policies that exist are not known. */

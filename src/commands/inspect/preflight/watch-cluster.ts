@@ -6,7 +6,7 @@ import { mayElect } from '../../../reports/diagnosis/elections.ts';
 import { caveatsOf } from '../../history/caveats.ts';
 import { History } from '../../history/history.ts';
 import { foreseenFindings } from '../../history/lock-findings.ts';
-import { windowSize } from '../../history/lock-renewals.ts';
+import { windowSize } from '../../../reports/records/renewal-series.ts';
 import { holdersIn } from '../../history/holder.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { counted } from '../../../text/print/words.ts';

@@ -33,6 +33,7 @@ function findingsAfter(renewals: readonly (number | Renewal)[], lock = orders): 
     const object = lease(lock, {
       renewedAgoMs: -atMs - skewMs,
       stampedAgoMs: -atMs,
+      acquiredAgoMs: 0,
       version: index + 1,
       ...rest,
     });
@@ -99,6 +100,7 @@ describe('a shared identity', () => {
     ['a faster successor', [...steady, ...times(20, { gapMs: 1_001, holder: 'b' })]],
     ['an API server that becomes a little faster', [...times(8, 2_601), ...times(20, 2_001)]],
     ['times in whole seconds', [863, ...times(10, 1_000, 2_000)]],
+    ['pods that share a heartbeat', ['a', 'b', 'a'].map((pod) => ({ ...by(pod), transitions: null }))],
     ['a pod that is replaced under its name', ['a', 'a', 'b', 'b'].map(by)],
   ])('does not show in %s', (_, renewals) => expect(findingsAfter(renewals)).toEqual([]));
 

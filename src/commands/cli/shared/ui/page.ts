@@ -258,9 +258,11 @@ function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: Snapsh
 }
 
 function findings({ row }: ShownLock): string {
-  const items = row?.findings.map(
-    ({ code, message }) => `<li><i class="${code}">${code}</i> ${escape(message)}</li>`,
-  );
+  const items = row?.findings.map(({ code, message, remedy, policy }) => {
+    const advice = remedy === undefined ? '' : `<p>${withCode(remedy)}</p>`;
+    const yaml = policy === undefined ? '' : `<pre>${escape(policy)}</pre>`;
+    return `<li><i class="${code}">${code}</i> ${escape(message)}${advice}${yaml}</li>`;
+  });
   return items === undefined || items.length === 0 ? '' : `<ul class="findings">${items.join('')}</ul>`;
 }
 

@@ -199,6 +199,7 @@ describe('lockwarden locks', () => {
         expect.stringContaining('so stuck rollouts and idle candidates were not checked'),
         expect.stringMatching(/^other webhooks were not checked: `eve` may not list mutating/),
         expect.stringMatching(/^earlier near misses were not checked: `eve` may not list events/),
+        expect.stringMatching(/^shared identities were not checked: `eve` may not list events/),
       ],
       notChecked: ['shared-identity', 'near-miss'],
     });

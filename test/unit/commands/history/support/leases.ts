@@ -17,6 +17,8 @@ export interface Written {
   /** Of the manager's entry; null: there are no stamps. By default when it was renewed. */
   readonly stampedAgoMs?: number | null;
   readonly createdAgoMs?: number;
+  /** By default there is no acquire time. */
+  readonly acquiredAgoMs?: number;
   readonly transitions?: number | null;
   readonly version?: number;
 }
@@ -25,7 +27,7 @@ export const hourMs = 3_600_000;
 
 export function lease(lock: LockRef, written: Written = {}): JsonObject {
   const { holder = 'a', durationS = 15, renewedAgoMs = 3_000, createdAgoMs = hourMs } = written;
-  const { stampedAgoMs = renewedAgoMs, transitions = 0, version = 1 } = written;
+  const { stampedAgoMs = renewedAgoMs, transitions = 0, version = 1, acquiredAgoMs } = written;
   const fieldsV1 = { 'f:spec': { 'f:renewTime': {}, 'f:holderIdentity': {} } };
   const stamp = { manager: 'elector', operation: 'Update', apiVersion: 'v1', fieldsV1 };
   return {
@@ -42,6 +44,7 @@ export function lease(lock: LockRef, written: Written = {}): JsonObject {
       holderIdentity: holder ?? undefined,
       leaseDurationSeconds: durationS ?? undefined,
       renewTime: renewedAgoMs === null ? undefined : microTime(t0 - renewedAgoMs),
+      ...(acquiredAgoMs !== undefined && { acquireTime: microTime(t0 - acquiredAgoMs) }),
       leaseTransitions: transitions ?? undefined,
     },
   };

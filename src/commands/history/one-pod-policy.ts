@@ -1,0 +1,40 @@
+/** The policy that leaves one leader among the pods that share an identity. Pure. */
+import type { LockRef } from '../../core/lock.ts';
+import { addOnNamespace, isControlPlaneLock, providersCaveat } from '../../policy/add-ons.ts';
+import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import type { Effective } from '../../policy/effective.ts';
+import { parsePolicy } from '../../policy/policy.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { exceptionOf, exceptionRef, policyDocument } from './exception.ts';
+
+const settings: ClusterLockPolicySpec = {
+  inspectRenewals: true,
+  rules: [{ reason: 'DuplicateIdentity', enforcement: 'Deny' }],
+};
+
+const comments = [
+  'Until each pod has its own identity, give this policy to `kubectl apply -f -`.',
+  'One pod keeps the lock, and the others are refused. Every renewal of this lock then goes through lockwarden.',
+];
+
+/** YAML for `kubectl apply`. Null if the policy is in force already, or would have no effect. */
+export function onePodPolicy(lock: LockRef, store: PolicyStore): string | null {
+  // The control plane does not write with the tokens of pods.
+  if (isControlPlaneLock(lock) || refusesSecondPod(store.effectiveFor(lock))) return null;
+  for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
+    const ref = exceptionRef(kind, lock, 'one-pod');
+    const spec = { ...exceptionOf(kind, lock, {}).spec, ...settings };
+    const parsed = parsePolicy({ ref, generation: 1, spec });
+    if (parsed.ok && refusesSecondPod(store.resolverWith(parsed.policy)(lock)))
+      return policyDocument({
+        ref,
+        spec,
+        comments: lock.namespace === addOnNamespace ? [...comments, providersCaveat] : comments,
+      });
+  }
+  return null;
+}
+
+function refusesSecondPod(effective: Effective | null): boolean {
+  return effective?.settings.onePodPerIdentity === true;
+}

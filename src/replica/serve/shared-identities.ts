@@ -1,0 +1,101 @@
+/**
+ * Reports the locks that several processes renew under one identity. Each gets a log line, and an Event that is updated for as long as the
+ * signs go on. The commands read that Event, so a user needs no right outside the lock's namespace to see the problem.
+ */
+import { createHash } from 'node:crypto';
+import type { EventContent } from '../../api-server/event.ts';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
+import type { Decision } from '../../core/decision.ts';
+import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
+import { apiVersionOf } from '../../core/locks/lock-object.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import {
+  evidenceAnnotation,
+  SharedIdentityDetector,
+  sharedIdentityReason,
+  sharedIdentityRemedy,
+  sharedShownMs,
+  type SharingSign,
+} from '../../reports/records/shared-identity.ts';
+import type { Context } from './context.ts';
+import type { TrackedLock } from './tracked-lock.ts';
+
+/** LIMIT: each takes two requests a minute. Further locks are reported when these have been corrected. */
+const reportedMax = 100;
+
+interface Report {
+  readonly event: EventContent;
+  readonly isProven: boolean;
+  seenAt: number;
+}
+
+export class SharedIdentities {
+  readonly #context: Context;
+  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #reports = new Map<string, Report>();
+
+  constructor(context: Context, events: Pick<EventRecorder, 'record'>) {
+    this.#context = context;
+    this.#events = events;
+    context.metrics.locks.sharedIdentities.follow(() => this.#current().size);
+  }
+
+  /** Takes each write that the watch shows. */
+  stored(tracked: TrackedLock, before: Stored, after: Stored): void {
+    const at = this.#context.clock.monotonicMs();
+    const sign = detectorOf(tracked)?.stored(before.state, after.state, at);
+    if (sign != null) this.#report(tracked.lock, after.state, sign);
+  }
+
+  /** Takes each judged write. A pod that is refused does not lead, so its renewals are no sign. */
+  decided({ lock, before, after, requester: { pod }, dryRun }: LockWrite, { outcome }: Decision): void {
+    if (outcome === 'Deny' || dryRun || pod === null || before === null || after === null) return;
+    const { memories, clock } = this.#context;
+    const tracked = memories.entryOf(lock)?.notes;
+    const sign = tracked && detectorOf(tracked)?.written(before, after, pod, clock.monotonicMs());
+    if (sign != null) this.#report(lock, after, sign);
+  }
+
+  #current(): ReadonlyMap<string, Report> {
+    const now = this.#context.clock.monotonicMs();
+    for (const [lock, { seenAt }] of this.#reports)
+      if (now - seenAt >= sharedShownMs) this.#reports.delete(lock);
+    return this.#reports;
+  }
+
+  #report(ref: LockRef, state: LockState, sign: SharingSign): void {
+    const { clock, logger } = this.#context;
+    const lock = describeLock(ref);
+    let report = this.#current().get(lock);
+    if (report === undefined && this.#reports.size >= reportedMax) return;
+    if (report === undefined || (sign.isProven && !report.isProven)) {
+      const remedy = `${sharedIdentityRemedy} \`lockwarden locks -n ${ref.namespace}\` prints a policy that leaves one leader, if there is one for this lock.`;
+      report = { event: eventAbout(ref, state, sign, remedy), isProven: sign.isProven, seenAt: 0 };
+      this.#reports.set(lock, report);
+      logger.warn({ lock, reason: sign.message, isProven: sign.isProven, remedy }, 'shared identity');
+    }
+    report.seenAt = clock.monotonicMs();
+    this.#events.record(report.event);
+  }
+}
+
+/** Null for a lock that elects nobody, such as the Lease of a node. */
+function detectorOf(tracked: TrackedLock): SharedIdentityDetector | null {
+  return tracked.tenure === null ? null : (tracked.sharing ??= new SharedIdentityDetector());
+}
+
+/** All replicas give the Event of one tenure the same name, so they update one object. Its text cannot change, so a proof gets a new one. */
+function eventAbout(lock: LockRef, state: LockState, sign: SharingSign, remedy: string): EventContent {
+  const { holder, transitions } = recordOf(state) ?? {};
+  const key = JSON.stringify([sharedIdentityReason, state.uid, holder, transitions, sign.isProven]);
+  return {
+    regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: state.uid },
+    type: 'Warning',
+    reason: sharedIdentityReason,
+    action: 'Renew',
+    note: `${sign.message}. ${remedy}`,
+    annotations: { [evidenceAnnotation]: sign.message },
+    id: createHash('sha256').update(key).digest('hex').slice(0, 16),
+  };
+}

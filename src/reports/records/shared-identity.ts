@@ -1,0 +1,84 @@
+/** A shared identity: several processes renew one election under the same name, so all of them lead. Replicas and commands share this. Pure. */
+import { isElectionRecord, type LockRecord, type LockState, type Requester } from '../../core/lock.ts';
+import { seconds } from '../../core/message.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { printableName } from '../../enforcement/judge/lock-view.ts';
+import { hasFraction } from './near-miss.ts';
+import { RenewalSeries } from './renewal-series.ts';
+
+/** The reason of the Event that replicas keep on the lock, and the annotation that has its evidence without the advice. */
+export const sharedIdentityReason = 'SharedIdentity';
+export const evidenceAnnotation = 'lockwarden.dev/evidence';
+
+/** LIMIT: processes that share an identity show it anew within a minute, even after a hiccup. Their Event is updated every 30 s. */
+export const sharedShownMs = 60_000;
+/** LIMIT: of more pods that take turns, some come back sooner. */
+const podsMax = 8;
+
+export const sharedIdentityRemedy =
+  'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.';
+
+export interface SharingSign {
+  readonly message: string;
+  /** Whether the tokens of pods prove it. A rhythm proves nothing. */
+  readonly isProven: boolean;
+}
+
+type Pod = NonNullable<Requester['pod']>;
+
+/** Follows one lock. Its size does not grow with the number of renewals. */
+export class SharedIdentityDetector {
+  #series: RenewalSeries | null = null;
+  #lastAtMs = 0;
+  /** The pods that renewed last, oldest first. */
+  #turns: readonly (Pod & { readonly atMs: number })[] | null = null;
+
+  /** Takes a stored write, which arrived at `atMs`. */
+  stored(before: LockState, after: LockState, atMs: number): SharingSign | null {
+    const record = renewedRecord(before, after);
+    const [from, to] = [recordOf(before)?.renewTime?.at ?? null, record?.renewTime?.at ?? null];
+    if (record === null || from === null || to === null) {
+      [this.#series, this.#turns] = [null, null];
+      return null;
+    }
+    if (from === to) return null;
+    const series = (this.#series ??= new RenewalSeries()).add(to - from, atMs - this.#lastAtMs);
+    this.#lastAtMs = atMs;
+    // Whole seconds make a steady rhythm look uneven.
+    if (series === null || !hasFraction(to)) return null;
+    // Each leader renews within its lease. A longer period is that of a process that restarts again and again.
+    if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
+    const last = this.#series.gapsMs.slice(-2 * series.count).map(seconds);
+    const evidence = `its renewals form ${series.count} series, each with a period of ${seconds(series.periodMs)} (last gaps: ${last.join(', ')})`;
+    return signOf(record, evidence, false);
+  }
+
+  /** Takes a write whose pod is known. A pod that replaces another is no sign. The return of the first one within its lease is. */
+  written(before: LockState, after: LockState, pod: Pod, atMs: number): SharingSign | null {
+    const record = renewedRecord(before, after);
+    if (record === null || record.renewTime?.raw === recordOf(before)?.renewTime?.raw) return null;
+    const turns = (this.#turns ?? []).filter((each) => atMs - each.atMs < (record.leaseDurationMs ?? 0));
+    const others = turns.filter(({ uid }) => uid !== pod.uid);
+    this.#turns = [...others, { ...pod, atMs }].slice(-podsMax);
+    const previous = turns.at(-1);
+    if (previous === undefined || previous.uid === pod.uid || others.length === turns.length) return null;
+    const names = [pod, previous].map(({ name }) => printableName(name)).sort();
+    return signOf(record, `the pods ${names.join(' and ')} take turns`, true);
+  }
+}
+
+/**
+ * The new record, if the write continues the tenure of an election. Pods that hold a lock one after another under the same name, as those of
+ * Longhorn do, count a transition each time.
+ */
+function renewedRecord(before: LockState, after: LockState): LockRecord | null {
+  const [then, now] = [recordOf(before), recordOf(after)];
+  const goesOn =
+    before.uid === after.uid && then?.holder === now?.holder && then?.transitions === now?.transitions;
+  return goesOn && isElectionRecord(now) ? now : null;
+}
+
+function signOf({ holder }: LockRecord, evidence: string, isProven: boolean): SharingSign {
+  const claim = `several processes renew it as \`${printableName(holder ?? '')}\`${isProven ? '' : ', it seems'}`;
+  return { message: `${claim}, so all of them lead: ${evidence}`, isProven };
+}

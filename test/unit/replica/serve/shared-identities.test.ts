@@ -1,0 +1,105 @@
+import { expect, test } from 'vitest';
+import type { EventContent } from '../../../../src/api-server/event.ts';
+import type { Decision } from '../../../../src/core/decision.ts';
+import type { LockRef } from '../../../../src/core/lock.ts';
+import { readLock } from '../../../../src/core/locks/registry.ts';
+import type { Context } from '../../../../src/replica/serve/context.ts';
+import { SharedIdentities } from '../../../../src/replica/serve/shared-identities.ts';
+import { trackerOf } from '../../../support/renewals.ts';
+import { lease, orders } from '../../commands/history/support/leases.ts';
+import { configure, logger, metric, time } from './fixture.ts';
+
+class Replica {
+  readonly events: EventContent[] = [];
+  readonly #context: Context = configure({});
+  readonly #sharing = new SharedIdentities(this.#context, { record: (event) => this.events.push(event) });
+  readonly #locks: readonly LockRef[];
+  #atMs = 137;
+
+  constructor(locks = [orders]) {
+    this.#locks = locks;
+    trackerOf(this.#context.memories, {}).onWrite((...write) => this.#sharing.stored(...write));
+    this.renew(0);
+  }
+
+  /** Stores a renewal of each lock. With `pod`, this replica judges it first, and stores it unless it is refused. */
+  renew(gapMs: number, pod?: string, outcome: Decision['outcome'] = 'Allow', dryRun = false): void {
+    const { memories } = this.#context;
+    time.advance(gapMs);
+    this.#atMs += gapMs;
+    for (const lock of this.#locks) {
+      const written = { renewedAgoMs: -this.#atMs, acquiredAgoMs: 0, version: this.#atMs };
+      const after = readLock('Lease', lease(lock, written));
+      if (pod !== undefined) {
+        const before = memories.memoryOf(lock).stored?.state ?? null;
+        const requester = { username: 'app', groups: [], pod: { name: pod, uid: pod } };
+        const write = { operation: 'UPDATE', lock, before, after, requester, dryRun } as const;
+        this.#sharing.decided(write, { outcome } as Decision);
+      }
+      if (outcome !== 'Deny' && !dryRun) memories.stored(lock, after, time.monotonicMs(), true);
+    }
+  }
+
+  twins(periods: number): this {
+    for (let period = 0; period < periods; period += 1) for (const gapMs of [601, 1_402]) this.renew(gapMs);
+    return this;
+  }
+}
+
+const count = () => metric('shared_identity_locks');
+const logged = () => logger.fields.filter((_, index) => logger.lines[index] === 'warn shared identity');
+
+test('a shared identity gets one log line and one Event, which is repeated while it lasts', async () => {
+  const { events } = new Replica().twins(20);
+  expect(await count()).toBe(1);
+  expect(logged()).toMatchObject([{ lock: 'lease/team/orders', isProven: false }]);
+  expect(events.length).toBeGreaterThan(20);
+  expect([...new Set(events)]).toMatchObject([
+    { reason: 'SharedIdentity', type: 'Warning', regarding: { name: 'orders', uid: 'uid-orders' } },
+  ]);
+  expect(events[0]?.note).toMatch(/it seems.*its own identity.*`lockwarden locks -n team`/);
+});
+
+test('replicas that have seen different renewals name the same Event', () => {
+  const [first, second] = [new Replica(), new Replica()];
+  second.renew(777);
+  expect(first.twins(10).events[0]?.id).toHaveLength(16);
+  expect(second.twins(10).events[0]?.id).toBe(first.events[0]?.id);
+});
+
+test('the tokens of pods turn the suspicion into a proof', () => {
+  const replica = new Replica().twins(10);
+  for (const pod of ['a', 'b', 'a']) replica.renew(1_001, pod);
+  expect(logged()).toMatchObject([{ isProven: false }, { isProven: true }]);
+  expect(replica.events.at(-1)?.note).toContain('as `a`, so all of them lead: the pods a and b take turns');
+  expect(replica.events.at(-1)?.id).not.toBe(replica.events[0]?.id);
+});
+
+test.each([
+  ['is refused', 'Deny', false],
+  ['only makes dry runs', 'Allow', true],
+] as const)('the alarm ends while the second pod %s', async (_, outcome, dryRun) => {
+  const replica = new Replica().twins(10);
+  expect(await count()).toBe(1);
+  for (let period = 0; period < 32; period += 1) {
+    replica.renew(601, 'b', outcome, dryRun);
+    replica.renew(1_402, 'a');
+  }
+  expect(await count()).toBe(0);
+  expect(logged()).toHaveLength(1);
+});
+
+test('the alarm ends if nobody renews any more', async () => {
+  new Replica().twins(10);
+  time.advance(60_000);
+  expect(await count()).toBe(0);
+});
+
+test('the Lease of a node is no election', () =>
+  expect(new Replica([{ ...orders, namespace: 'kube-node-lease' }]).twins(20).events).toEqual([]));
+
+test('at most 100 locks are reported', async () => {
+  new Replica(Array.from({ length: 120 }, (_, index) => ({ ...orders, name: `lock-${index}` }))).twins(9);
+  expect(await count()).toBe(100);
+  expect(logged()).toHaveLength(100);
+});
