@@ -210,7 +210,7 @@ function isTerminating(object: JsonObject): boolean {
 }
 
 /** A deletion carries `dryRun` in its body (DeleteOptions). */
-function isDryRun(event: JsonObject): boolean {
+export function isDryRun(event: JsonObject): boolean {
   return (
     /[?&]dryRun=All(&|$)/.test(asText(event['requestURI'])) ||
     (asText(event['verb']).startsWith('delete') && listAt(event, 'requestObject', 'dryRun').includes('All'))

@@ -1,5 +1,7 @@
 /** The events of an audit log that each command needs. Most events are of no interest, and are recognised without being parsed. */
 import { asText, fieldsOf, type JsonObject } from '../../core/locks/json.ts';
+import { workloadKindOf } from '../../reports/diagnosis/abandoned.ts';
+import { mayBeWork } from '../../reports/diagnosis/work/overlaps.ts';
 import { isWriteVerb, lockKindIn } from './audit-event.ts';
 import type { Request } from './audit-line.ts';
 
@@ -33,6 +35,22 @@ export const lockAndPodEvents: EventFilter = {
     const { verb, resource, subresource, code } = request;
     if (resource === 'pods') return verb.startsWith('delete') || subresource === 'eviction';
     return lockKindIn(request) !== null && (isWriteVerb(verb) || code >= 400);
+  },
+};
+
+const write = /"(?:create|update|patch|delete)/;
+const serviceAccounts = 'system:serviceaccount:';
+
+/** Also the other writes of ServiceAccounts, and the writes to workloads. Only `diagnose` needs them, and they cost much time. */
+export const lockAndWorkEvents: EventFilter = {
+  mayMatch: (line) =>
+    lockAndPodEvents.mayMatch(line) ||
+    (write.test(line) && (line.includes(serviceAccounts) || line.includes('"apps'))),
+  matches: (request) => {
+    const { verb, username, apiGroup, resource } = request;
+    const isWork = username.startsWith(serviceAccounts) && mayBeWork(request);
+    const isWorkload = apiGroup === 'apps' && workloadKindOf(resource) !== null;
+    return lockAndPodEvents.matches(request) || (isWriteVerb(verb) && (isWork || isWorkload));
   },
 };
 

@@ -54,23 +54,6 @@ export async function readAuditLogs(
   return counts;
 }
 
-/** Yields the matching events in the order of the files, repeated ones too. This needs no temporary file. @throws as `readAuditLogs` does */
-export async function* auditEvents(
-  source: AuditSource,
-  filter: EventFilter,
-  counts: ReadCounts,
-): AsyncGenerator<JsonObject, void, void> {
-  const work = await Work.begin(source);
-  const late = new AuditReader(counts, filter);
-  try {
-    for await (const entries of entriesOf(source, work, counts, filter))
-      for (const entry of entries)
-        yield* entry instanceof UnparsedLine ? late.eventsInLine(entry.text, entry.lineNumber) : [entry];
-  } finally {
-    source.progress?.end();
-  }
-}
-
 export function unusable(files: readonly string[], why: string): LockwardenError {
   const names = files.map((file) => `\`${nameOf(file)}\``).join(', ');
   return new LockwardenError('StorageFailed', `the audit log ${names} cannot be used: ${why}`);

@@ -12,7 +12,7 @@ import {
 } from '../../core/locks/json.ts';
 import { instantOf } from '../../core/locks/recorded-time.ts';
 import { readVersion } from '../../core/locks/version.ts';
-import { isTruncated } from './audit-event.ts';
+import { isTruncated, kindOf } from './audit-event.ts';
 import type { Outline } from './audit-line.ts';
 import { levels } from './audit-repair.ts';
 
@@ -85,7 +85,8 @@ class Copies {
   /** Returns whether the event is new. */
   #add(event: JsonObject): boolean {
     // A client may choose the audit ID, so that alone does not identify a request.
-    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event)]);
+    const [pod] = listAt(event, 'user', 'extra', 'authentication.kubernetes.io/pod-name');
+    const key = JSON.stringify([event['auditID'], event['stage'], event['verb'], objectKeyOf(event), pod]);
     const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
     this.#requests.set(key, first);
     const isNew = first.rank === rankOf(event) && !first.versions.has(versionOf(event));
@@ -119,10 +120,8 @@ async function* linesOf(batches: AsyncIterable<readonly AuditEntry[]>): AsyncGen
       }
       const times = `${textAt(entry, 'stageTimestamp')}${textAt(entry, 'requestReceivedTimestamp')}`;
       const { requestObject, responseObject } = entry;
-      const bodies = {
-        requestObject: withoutData(requestObject),
-        responseObject: withoutData(responseObject),
-      };
+      const reduced = kindOf(entry) === null ? withoutContent : withoutData;
+      const bodies = { requestObject: reduced(requestObject), responseObject: reduced(responseObject) };
       return `${times} ${rankOf(entry)}${place}#${JSON.stringify({ ...entry, ...bodies })}`;
     });
 }
@@ -132,6 +131,13 @@ function withoutData(object: unknown): unknown {
   if (!isObject(object)) return object;
   const items = 'items' in object ? listAt(object, 'items').map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
+}
+
+/** Other kinds than those of locks include Secrets. Only what identifies a write is kept. */
+function withoutContent(object: unknown): unknown {
+  if (!isObject(object)) return undefined;
+  const { name, resourceVersion } = metadataOf(object);
+  return { metadata: { name, resourceVersion }, dryRun: object['dryRun'] };
 }
 
 function objectKeyOf({ objectRef, responseObject }: JsonObject): string {

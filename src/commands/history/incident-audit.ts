@@ -8,6 +8,7 @@ import {
   type AuditedWrite,
   type Client,
 } from '../../reports/diagnosis/audited-locks.ts';
+import { workloadKey, workloadKindOf } from '../../reports/diagnosis/abandoned.ts';
 import type { Evidence } from '../../reports/diagnosis/evidence.ts';
 import { asText, fieldsOf, listAt, metadataOf, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { instantOf } from '../../core/locks/recorded-time.ts';
@@ -37,6 +38,7 @@ export class IncidentAudit {
     this.#lastMs = Math.max(this.#lastMs, doneMs);
     if (status >= 400) this.#failed(event, status, doneMs);
     else if (fieldsOf(objectRef)['resource'] === 'pods') this.#podDeleted(event, doneMs);
+    else if (fieldsOf(objectRef)['apiGroup'] === 'apps') this.#workloadChanged(event, doneMs);
     else {
       const writes = readAuditEvent(event);
       if (typeof writes !== 'string') for (const write of writes) this.#wrote(event, write, doneMs);
@@ -60,7 +62,8 @@ export class IncidentAudit {
       write.shows === 'nothing' ? textAt(event, 'verb') === 'delete' : write.shows === 'deleted';
     const content = write.shows === 'nothing' ? null : contentOf(write, before, after);
     if (content?.isNext === false && this.incomplete.size < locksMax) this.incomplete.add(key);
-    this.locks.wrote(Object.assign(requestOf(event, lock, doneMs), { isDeletion, content }));
+    const isCreation = event['verb'] === 'create';
+    this.locks.wrote(Object.assign(requestOf(event, lock, doneMs), { isDeletion, isCreation, content }));
   }
 
   #failed(event: JsonObject, status: number, doneMs: number): void {
@@ -92,6 +95,15 @@ export class IncidentAudit {
     const isEviction = verb === 'create' && subresource === 'eviction';
     const pod = `${textAt(event, 'objectRef', 'namespace')}/${textAt(event, 'objectRef', 'name')}`;
     if (isEviction || verb === 'delete') this.locks.podDeleted(pod, isEviction ? 'Evicted' : '', atMs);
+  }
+
+  #workloadChanged(event: JsonObject, atMs: number): void {
+    const { resource, namespace, name } = fieldsOf(event['objectRef']);
+    const kind = workloadKindOf(asText(resource));
+    if (kind === null) return;
+    const workload = workloadKey(asText(namespace), { kind, name: asText(name) });
+    const isCreated = event['verb'] === 'create' || fieldsOf(event['responseStatus'])['code'] === 201;
+    if (isCreated || event['verb'] === 'delete') this.locks.workloadChanged(workload, !isCreated, atMs);
   }
 }
 

@@ -75,6 +75,8 @@ export interface Diagnosed {
   /** The incidents after which nobody has led. */
   readonly open: readonly Incident[];
   readonly restarts: string | null;
+  /** Why nobody needs the lock any more. */
+  readonly abandoned?: string;
 }
 
 /** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is not abandoned. */
@@ -174,6 +176,8 @@ function expired({ view, diagnosed }: FindingInputs): string | null {
   if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
   const overMs = renewedAgoMs.min - leaseDurationMs;
   if (overMs < candidateRetryMs) return null;
+  if (diagnosed?.abandoned !== undefined)
+    return `it is abandoned, because ${printable(diagnosed.abandoned)}. This is no outage, and the lock may be deleted`;
   const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
   const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
   return `its lease of ${seconds(leaseDurationMs)} ran out ${span(overMs)} ago, and nobody has taken it${why}`;
@@ -186,8 +190,8 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
 }
 
 /** An identity may name something other than a pod, so a pod guessed from it is reported only if the lease is not live. */
-function podGone({ pod, view: { lease } }: FindingInputs): string | null {
-  if (pod?.state !== 'gone' || lease === 'free') return null;
+function podGone({ pod, view: { lease }, diagnosed }: FindingInputs): string | null {
+  if (pod?.state !== 'gone' || lease === 'free' || diagnosed?.abandoned !== undefined) return null;
   const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
   if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
   if (lease === 'live') return null;

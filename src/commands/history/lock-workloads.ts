@@ -1,5 +1,6 @@
 /** Groups pods by their workloads, and finds out from their states whether a rollout is stuck, or nobody stands for a lock. Pure. */
 import { labelsOf, type WatchedObject } from '../../api-server/resource.ts';
+import { areReplicas } from '../../core/pod-names.ts';
 import { span } from '../../core/span.ts';
 import { at, listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { counted, instant } from '../../text/print/words.ts';
@@ -30,6 +31,12 @@ export class Workloads {
 
   remove({ namespace, name }: Pick<WatchedObject, 'namespace' | 'name'>): void {
     this.#byNamespace.get(namespace)?.delete(name);
+  }
+
+  /** Whether any pod is named like those of this pod's workload, in any revision. */
+  hasReplicaOf(pod: Pick<WatchedObject, 'namespace' | 'name'>): boolean {
+    const names = [...(this.#byNamespace.get(pod.namespace)?.keys() ?? [])];
+    return names.some((name) => areReplicas({ ...pod, name }, pod));
   }
 
   /** The pod, followed by the others of its workload. If it is gone, the pods whose names were generated like its own. */

@@ -17,6 +17,9 @@ function ifCamel({ lock }: Loss): string {
     : '';
 }
 
+export const ownIdentity =
+  'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.';
+
 export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> = {
   Released: () => 'Nothing: this was an orderly handover.',
   PodDeleted: ({ loss }) =>
@@ -69,8 +72,7 @@ export const advice: Readonly<Record<Cause, (around: Circumstances) => string>> 
     'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
   LockDeleted: () =>
     'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` refuses the deletion of a live lock.',
-  SharedIdentity: () =>
-    'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.',
+  SharedIdentity: () => ownIdentity,
   BrokenRecord: ({ loss }) => removeRecord(loss.lock),
   Unknown: missing,
 };

@@ -2,13 +2,14 @@
  * Collects the evidence of lost locks from the requests in an audit log, which must come in time order. Unlike a watch, it shows the
  * requests that failed. Managed clusters log no objects, so that a writer must stand for the holder. Never throws.
  */
-import { describeLock, type LockRecord, type LockRef } from '../../core/lock.ts';
+import { describeLock, isElectionRecord, type LockRecord, type LockRef } from '../../core/lock.ts';
 import { seconds } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
 import { setNewest } from '../records/lru.ts';
+import { holdingOf } from './abandoned.ts';
 import { Contact } from './contact.ts';
 import { mayElect } from './elections.ts';
-import { lossOf, noEvidence, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
+import { lossOf, noEvidence, textMax, type Evidence, type Fact, type FactOf, type Loss } from './evidence.ts';
 import { errorKindOf, isLasting, type ErrorKind } from './failure.ts';
 import { usualGraceMs } from './pod-facts.ts';
 import {
@@ -45,6 +46,7 @@ export interface AuditedRequest {
 
 export interface AuditedWrite extends AuditedRequest {
   readonly isDeletion: boolean;
+  readonly isCreation?: boolean;
   /** Null if the log has no object. `isNext`: no other write lies before it. `isOfPod`: the identity belongs to the client's pod. */
   readonly content: {
     readonly record: LockRecord | null;
@@ -80,8 +82,12 @@ interface Followed {
   blind: WriterPeriod | null;
   /** Such a write of another client. It may be a mere label, so it counts only when that client writes again. */
   pending: AuditedWrite | null;
-  /** How often in a row the renewals have changed between pods, when they last did, and the last renew time. */
-  turns: { count: number; atMs: number; renewedMs: number | null };
+  /** How often in a row the renewals have changed between pods, when they last did, and the last record. */
+  turns: { count: number; atMs: number; record: LockRecord | null };
+  /** When the lock was created; 0 if the log does not show that. */
+  createdMs: number;
+  /** The last pods that have written it as holders. */
+  pods: readonly string[];
   /** The failed requests since the last write. */
   failures: Failure[];
 }
@@ -100,6 +106,8 @@ const slowMs = 3_000;
 const promptMs = 100;
 /** LIMIT: a rollout under one identity changes the pod once, and a stalled request may change it back. */
 const turnsMin = 4;
+/** LIMIT: enough to reach back over a rollout. */
+const podsMax = 8;
 /** LIMIT: usual clients renew three to seven times in a lease. */
 const renewalsPerLease = 5;
 
@@ -109,6 +117,7 @@ export class AuditedLocks {
   readonly #followed = new Map<string, Followed>();
   /** The pods that have written a lock. The deletions of all others are of no interest. */
   readonly #pods = new Map<string, true>();
+  readonly #goneWorkloads = new Map<string, FactOf<'gone'>>();
   readonly #contact = new Contact({ isAudited: true, periodsMax: 100_000 });
   readonly #ownNamespace: string;
   /** When a webhook last refused or failed. It may stop all writes while the API server works. */
@@ -140,6 +149,7 @@ export class AuditedLocks {
     if (client.pod !== null) setNewest(this.#pods, client.pod, true, locksMax);
     const { tenure, writer, pending, isBlind } = followed;
     followed.pending = null;
+    if (write.isCreation === true) followed.createdMs = doneMs;
     if (content === null) this.#noteWriter(key, followed, write);
     if (content === null && !write.isDeletion && tenure?.release === null && !isSameClient(writer, client)) {
       // If the holder's writes have objects, the next one will show whether the term has ended.
@@ -183,6 +193,12 @@ export class AuditedLocks {
       this.#add('facts', { kind: 'deleted', pod, reason, fromMs, toMs: fromMs + usualGraceMs });
   }
 
+  workloadChanged(workload: string, isDeleted: boolean, atMs: number): void {
+    const fact = { kind: 'gone', workload, atMs, isScaledDown: false } as const;
+    if (isDeleted) setNewest(this.#goneWorkloads, workload, fact, locksMax);
+    else this.#goneWorkloads.delete(workload);
+  }
+
   /** Ends the log, whose last event is from `endMs`. */
   evidence(endMs: number): Evidence {
     const { losses, facts } = this.#evidence;
@@ -191,6 +207,8 @@ export class AuditedLocks {
       losses: losses.concat(all.flatMap(([key, followed]) => lossAtEnd(key, followed, endMs) ?? [])),
       facts: facts.concat(
         all.flatMap(([, { failures }]) => failures),
+        all.flatMap(([key, followed]) => holdingAtEnd(key, followed, endMs)),
+        [...this.#goneWorkloads.values()],
         this.#contact.facts(),
       ),
       acquisitions: [],
@@ -204,7 +222,9 @@ export class AuditedLocks {
       isBlind: false,
       blind: null,
       pending: null,
-      turns: { count: 0, atMs: 0, renewedMs: null },
+      turns: { count: 0, atMs: 0, record: null },
+      createdMs: 0,
+      pods: [],
       failures: [],
     };
     setNewest(this.#followed, key, followed, locksMax);
@@ -234,31 +254,38 @@ export class AuditedLocks {
     if (tenure?.release == null) {
       for (const failure of followed.failures.splice(0)) this.#add('facts', failure);
       followed.writer = client;
+      if (client.pod !== null && followed.pods.at(-1) !== client.pod)
+        followed.pods = [...followed.pods.filter((pod) => pod !== client.pod), client.pod].slice(-podsMax);
     }
     followed.tenure = tenure;
     followed.isBlind = isBlind;
   }
 
-  /** Two pods that take turns in renewing under one identity both believe that they lead. */
+  /** Two pods that take turns in renewing under one identity both believe that they lead, unless the Lease is a heartbeat. */
   #countTurn(
     key: string,
     { turns, writer, tenure: before }: Followed,
     tenure: WatchedTenure,
     { client, content }: AuditedWrite,
   ): void {
-    const renewedMs = content?.record?.renewTime?.at ?? null;
-    if (renewedMs === turns.renewedMs) return;
-    turns.renewedMs = renewedMs;
-    if (before?.holder !== tenure.holder || tenure.renewedMs - turns.atMs > 2 * tenure.leaseMs)
-      turns.count = 0;
-    if (before?.holder !== tenure.holder || client.pod === null || (writer?.pod ?? client.pod) === client.pod)
-      return;
+    const record = content?.record ?? null;
+    if (record?.renewTime?.at === turns.record?.renewTime?.at) return;
+    // Programs that pass a Lease on under one identity count a transition each time.
+    const isSameTerm =
+      before?.holder === tenure.holder &&
+      isElectionRecord(record) &&
+      record?.transitions === turns.record?.transitions;
+    turns.record = record;
+    if (!isSameTerm || tenure.renewedMs - turns.atMs > 2 * tenure.leaseMs) turns.count = 0;
+    const otherPod = writer?.pod ?? null;
+    if (!isSameTerm || client.pod === null || otherPod === null || otherPod === client.pod) return;
     turns.atMs = tenure.renewedMs;
     turns.count += 1;
     const known = {
       lock: key,
       holder: tenure.holder,
       pod: client.pod,
+      otherPod,
       atMs: tenure.renewedMs,
       isElection: true,
     };
@@ -329,6 +356,11 @@ function withoutContent(loss: Loss): Loss {
   const known = { holder: null, writer: loss.holder ?? '', leaseMs: null, isElection: loss.everyMs !== null };
   const next = loss.next && { atMs: loss.next.atMs, holder: null, writer: loss.next.holder ?? '' };
   return { ...loss, ...known, next, ending: isGuessed ? 'silent' : loss.ending };
+}
+
+function holdingAtEnd(lock: string, { tenure, pods, createdMs }: Followed, endMs: number): readonly Fact[] {
+  if (tenure?.release !== null || vacancyOf(lock, tenure, endMs) !== null) return [];
+  return holdingOf(pods.at(-1) ?? null, { lock, atMs: createdMs, earlierPods: pods.slice(0, -1) });
 }
 
 function lossAtEnd(key: string, { tenure, failures, isBlind, blind }: Followed, endMs: number): Loss | null {

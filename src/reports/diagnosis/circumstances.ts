@@ -1,5 +1,6 @@
 /** Picks the facts that bear on one loss, by lock, pod and time. Pure. */
 import { joined } from '../records/coverage.ts';
+import { replaces, workloadKeyOf, type Abandonment } from './abandoned.ts';
 import type { Fact, FactOf, Loss } from './evidence.ts';
 import { isHeldUp } from './meanwhile.ts';
 import { usualGraceMs, wasKilled } from './pod-facts.ts';
@@ -49,6 +50,8 @@ export interface Circumstances {
   readonly served: FactOf<'served'> | null;
   /** Whether an audit log of that time was read. */
   readonly isAudited: boolean;
+  /** Set if the lock is vacant, and its workload no longer needs it. */
+  readonly abandonment: Abandonment | null;
 }
 
 /** LIMIT: the time for a renewal to reach the API server, or for a runtime to notice an exit. */
@@ -97,7 +100,7 @@ export class FactIndex {
       ...outages.values(),
     ];
     const subjectOf = (fact: Fact): string =>
-      'lock' in fact ? fact.lock : 'pod' in fact ? (fact.pod ?? '') : '';
+      'workload' in fact ? fact.workload : 'lock' in fact ? fact.lock : 'pod' in fact ? (fact.pod ?? '') : '';
     for (const keyOf of [
       ({ kind }: Fact): string => kind,
       (fact: Fact): string => `${fact.kind} ${subjectOf(fact)}`,
@@ -120,6 +123,10 @@ export class FactIndex {
     const ofLock = this.#of('failed', loss.lock);
     const failures = ofLock.between(fromMs, toMs).filter((each) => isOfHolder(each, loss));
     const stoppedMs = dueMs ?? failures[0]?.atMs ?? loss.gaveUpMs;
+    const lastFailure = ofLock.near(Infinity, nearMax).findLast(({ error }) => error !== 'conflict') ?? null;
+    const ranUntilMs = ranUntil(loss, ofPod('ended'), ofPod('running'));
+    // A holder that runs on, or a candidate that keeps trying, still wants the lock.
+    const isWanted = Math.max(lastFailure?.atMs ?? 0, ranUntilMs ?? 0) > loss.atMs + leaseMs + usualGraceMs;
     return {
       loss,
       leaseMs,
@@ -128,17 +135,25 @@ export class FactIndex {
       ...this.#surroundingsOf(loss, fromMs, toMs),
       bypass: bypassOf(loss, leaseMs, this.#of('bypass', loss.lock)),
       hasLedOn: hasLedOn(loss, leaseMs, ofLock),
-      lastFailure: ofLock.near(Infinity, nearMax).findLast(({ error }) => error !== 'conflict') ?? null,
+      lastFailure,
       end,
       probeKill: probeKillOf(loss, leaseMs, end, ofPod('probeKill')),
       deletion: deletionOf(loss, stoppedMs, ofPod('deleted')),
       isKilledNearDeletion: isKilledNear(end, ofPod('deleted')),
-      ranUntilMs: ranUntil(loss, ofPod('ended'), ofPod('running')),
+      ranUntilMs,
       ...nodeOf(loss, dueMs, ofPod('node')),
       outage: this.#outageOf(loss, fromMs, stoppedMs ?? fromMs + waitMs),
       served: dueMs === null ? null : this.#servedDuring(loss.atMs + 0.4 * leaseMs, loss.atMs + leaseMs),
       isAudited: this.#isAuditedAt(loss.atMs),
+      abandonment: this.#abandonmentOf(loss, isWanted),
     };
+  }
+
+  #abandonmentOf(loss: Loss, isWanted: boolean): Abandonment | null {
+    const workload = loss.next === null && loss.vacantMs !== null ? workloadKeyOf(loss.pod) : null;
+    if (workload === null) return null;
+    const held = isWanted ? [] : this.#of('holds', workload).near(Infinity, nearMax);
+    return held.findLast((each) => replaces(each, loss)) ?? this.#of('gone', workload).all.at(-1) ?? null;
   }
 
   #isAuditedAt(ms: number): boolean {

@@ -65,6 +65,8 @@ export const lossSchema = z.object({
   hasStoodAgain: z.boolean().optional(),
   /** The pod that owns a lock for life. */
   owner: text.optional(),
+  /** The second pod that renewed under the same identity. */
+  otherPod: text.optional(),
   /**
    * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
    * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody
@@ -221,6 +223,17 @@ export const factSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
   /** At `toMs`, the last report of the pod's node was from `fromMs`. */
   z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
+  /** A pod of `workload` holds a live lock, which was created at `atMs` (0: not known). `earlierPods` held it before (null: not known). */
+  z.object({
+    kind: z.literal('holds'),
+    atMs: ms,
+    workload: text,
+    lock: text,
+    holderPod: text,
+    earlierPods: z.array(text).readonly().nullable(),
+  }),
+  /** A workload was deleted, or wants no pods. abandoned.ts makes the keys of workloads. */
+  z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
   /** The API server stored the writes of others, or answered a replica. `isAudited`: it also logged each request that failed. */
   z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
   /** The API server did not answer a replica, or its audit log has no write to any lock. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { cutNote, type EventContent } from '../../api-server/event.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { factSchema, lossSchema, type Evidence, type Fact, type Loss } from './evidence.ts';
-import { leaderlessOf, type Incident } from './incident.ts';
+import { isOnlyAbandoned, leaderlessOf, type Incident } from './incident.ts';
 import { priceOfDurations } from './remedy/durations.ts';
 
 export const incidentMessage = 'lock lost its leader';
@@ -18,10 +18,16 @@ export interface Observed {
 
 /** `time` is left to the log, and the rest is flat, because log stores index fields. */
 export function incidentFields(incident: Incident, observed: Observed): object {
-  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing } = incident;
+  const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
   const advice = adviceOf(incident);
   const fields = { lock, cause, since, holder, pod, nextHolder, leaderlessMs, ongoing };
-  return { ...fields, detail: incident.evidence.join(' '), advice, observed: JSON.stringify(observed) };
+  return {
+    ...fields,
+    ...(abandoned !== undefined && { abandoned }),
+    detail: incident.evidence.join(' '),
+    advice,
+    observed: JSON.stringify(observed),
+  };
 }
 
 function adviceOf({ advice, remedy }: Incident): string {
@@ -40,7 +46,7 @@ export function incidentEvent(
   lock: LockRef & { readonly uid: string },
   id: string,
 ): EventContent {
-  const isOrderly = incident.cause === 'Released';
+  const isOrderly = incident.cause === 'Released' || isOnlyAbandoned(incident);
   const advice = isOrderly ? [] : [adviceOf(incident)];
   const leaderless = leaderlessOf(incident);
   const note = [

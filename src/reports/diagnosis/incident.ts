@@ -1,5 +1,6 @@
 /** Turns evidence into incidents: a loss with its cause, in words. Pure. */
 import { bypassRemedy } from '../records/bypass.ts';
+import { describeAbandonment } from './abandoned.ts';
 import { admitterOf, advice } from './advice.ts';
 import { bypassedLosses } from './bypassed-losses.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
@@ -25,6 +26,8 @@ export interface Incident {
   readonly failedUntil: string | null;
   readonly leaderlessMs: number | null;
   readonly ongoing: boolean;
+  /** Set if nobody needs the lock any more. It is a clause that says why. */
+  readonly abandoned?: string;
   readonly group: string;
   readonly evidence: readonly string[];
   readonly advice: string;
@@ -44,6 +47,8 @@ export interface OtherFailures {
 export interface Diagnosis {
   /** Oldest first. */
   readonly incidents: readonly Incident[];
+  /** The locks that were left behind without a fault. They are no incidents. */
+  readonly abandoned: readonly Incident[];
   readonly otherFailures: readonly OtherFailures[];
 }
 
@@ -75,10 +80,10 @@ export function diagnosisOf(found: Evidence, sinceMs = 0, site = unknownSite): D
   const recent = [...others]
     .filter(({ atMs }) => atMs >= sinceMs || isUndated(atMs))
     .sort((a, b) => a.atMs - b.atMs);
+  incidents.sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
   return {
-    incidents: withOutagesGrouped(
-      incidents.sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time)),
-    ),
+    incidents: withOutagesGrouped(incidents.filter((each) => !isOnlyAbandoned(each))),
+    abandoned: incidents.filter(isOnlyAbandoned),
     otherFailures: [...Map.groupBy(recent, ({ lock }) => lock)].map(([lock, failures]) => ({
       lock,
       count: failures.length,
@@ -116,7 +121,8 @@ function explainedBy(around: Circumstances): readonly FactOf<'failed'>[] {
 export function incidentsOf(around: Circumstances, site = unknownSite): readonly Incident[] {
   const { lock, holder, pod, next, vacantMs, failing } = around.loss;
   const stoppedMs = stoppedLeadingMs(around);
-  const untilMs = next?.atMs ?? vacantMs;
+  const abandoned = around.abandonment && describeAbandonment(around.abandonment);
+  const untilMs = abandoned === null ? (next?.atMs ?? vacantMs) : null;
   return causesOf(around).map((cause) => ({
     lock,
     cause,
@@ -128,10 +134,21 @@ export function incidentsOf(around: Circumstances, site = unknownSite): readonly
     failedUntil: failing && new Date(failing.toMs).toISOString(),
     leaderlessMs:
       stoppedMs === null || untilMs === null ? null : Math.max(0, Math.round(untilMs - stoppedMs)),
-    ongoing: next === null && vacantMs !== null,
+    ongoing: next === null && untilMs !== null,
     ...wordsOf(cause, around, site),
+    ...(abandoned !== null && { abandoned, ...(plainEnds.includes(cause) && { advice: leftoverAdvice }) }),
   }));
 }
+
+/** The causes that say no more than that the holder has stopped. */
+const plainEnds: readonly Cause[] = ['Released', 'PodDeleted', 'NoCandidate', 'Unknown'];
+const leftoverAdvice = 'Nothing: this is no outage, and the lock may be deleted.';
+
+export function isOnlyAbandoned({ abandoned, cause }: Incident): boolean {
+  return abandoned !== undefined && plainEnds.includes(cause);
+}
+
+const workedOn = 'The pod went on writing after it had lost the lock: see FormerLeader.';
 
 function wordsOf(
   cause: Cause,
@@ -149,10 +166,13 @@ function wordsOf(
     !isAbout(tellingFailure(whole));
   const around = isLater ? { ...whole, failures: [lastFailure] } : whole;
   const ofCause = around.bypass === null ? advice[cause](around) : bypassRemedy;
-  const remedy = around.bypass === null ? remedyOf(cause, around, site) : null;
+  // No duration and no early release stops a pod that works without the lock, and an abandoned lock needs neither.
+  const hasWorkedOn = site.hasWorkedOn?.(around.loss) === true;
+  const hasRemedy = around.bypass === null && around.abandonment === null && !hasWorkedOn;
+  const remedy = hasRemedy ? remedyOf(cause, around, site) : null;
   return {
     group: groupOf(cause, around),
-    evidence: evidenceOf(cause, around),
+    evidence: [...evidenceOf(cause, around), ...(hasWorkedOn ? [workedOn] : [])],
     // Events and log lines have only this.
     advice: [ofCause, remedy?.summary].filter((each) => each != null).join(' '),
     remedy,
@@ -195,7 +215,8 @@ function withOutagesGrouped(incidents: readonly Incident[]): readonly Incident[]
 }
 
 /** How long nobody led, as a clause; null if that is not known. */
-export function leaderlessOf({ leaderlessMs, ongoing, cause }: Incident): string | null {
+export function leaderlessOf({ leaderlessMs, ongoing, cause, abandoned }: Incident): string | null {
+  if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
   if (cause === 'SharedIdentity') return 'two led at once';
   if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
   if (leaderlessMs === null) return ongoing ? 'no leader now' : null;

@@ -143,7 +143,7 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   silent: (loss) =>
     `${holderOf(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
   shared: (loss) =>
-    `Two pods took turns in renewing the lock as ${loss.holder ?? 'its holder'}, one of them ${loss.pod ?? ''}.`,
+    `The pods ${loss.otherPod ?? ''} and ${loss.pod ?? ''} took turns in renewing the lock as ${loss.holder ?? 'its holder'}.`,
 };
 
 function failuresOf(around: Circumstances): string | null {

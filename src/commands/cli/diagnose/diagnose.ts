@@ -83,6 +83,8 @@ function scopeOf({
 function dataOf({
   sinceMs,
   incidents,
+  abandoned,
+  work,
   otherFailures,
   writers,
   sources,
@@ -92,6 +94,8 @@ function dataOf({
   return {
     since: sinceMs === null ? null : instant(sinceMs),
     incidents,
+    abandoned: abandoned.map(({ lock, time, pod, abandoned: reason }) => ({ lock, time, pod, reason })),
+    work: work && { concurrent: work.concurrent, writes: work.writes, resources: work.resources },
     otherFailures,
     writers: writers.map(({ fromMs, toMs, ...each }) => ({
       ...each,

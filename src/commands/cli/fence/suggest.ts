@@ -1,7 +1,6 @@
 /** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder. */
 import { eventsOfUser } from '../../history/audit-filters.ts';
-import { auditEvents, unusable } from '../../history/audit-log.ts';
-import { ReadCounts } from '../../history/audit-reader.ts';
+import { readAuditLogs, unusable } from '../../history/audit-log.ts';
 import { damagedEvents } from '../../history/caveats.ts';
 import { withClient } from '../../inspect/cluster/connect.ts';
 import { suggestFence } from '../../inspect/fence/suggest.ts';
@@ -21,15 +20,21 @@ export interface FenceSuggestOptions extends LockOptions {
 export async function fenceSuggest(options: FenceSuggestOptions, io: Io = processIo()): Promise<number> {
   const { lock, config } = lockAndConfig(options);
   return withClient(config, async (client) => {
-    const { fence, notes } = await suggestFence(client, lock, (user) => eventsIn(options.auditLog, user, io));
+    const { fence, notes } = await suggestFence(client, lock, (user, onEvent) =>
+      readEvents(options.auditLog, user, onEvent, io),
+    );
     for (const note of notes) io.stderr.write(`lockwarden: ${printable(note)}\n`);
     io.stdout.write(printData(fence, 'yaml'));
     return 0;
   });
 }
 
-async function* eventsIn(file: string, user: string, io: Io): AsyncIterable<JsonObject> {
-  const counts = new ReadCounts();
-  yield* auditEvents(auditSource([file], io), eventsOfUser(user), counts);
+async function readEvents(
+  file: string,
+  user: string,
+  onEvent: (event: JsonObject) => void,
+  io: Io,
+): Promise<void> {
+  const counts = await readAuditLogs(auditSource([file], io), eventsOfUser(user), onEvent);
   if (counts.damaged.count > 0) throw unusable([file], damagedEvents(counts));
 }

@@ -7,6 +7,7 @@ import { printable } from '../../../text/print/text.ts';
 import { counted, instant } from '../../../text/print/words.ts';
 import { coverageLines, isComplete, type Coverage } from '../../../reports/records/coverage.ts';
 import { incidentParagraphs, summaryOf, timeText } from './incident-text.ts';
+import { workParagraphs, workVerdict } from './work-text.ts';
 
 /** LIMIT: a few lines show a pattern; `-o json` has all. */
 const linesMax = 10;
@@ -20,14 +21,19 @@ interface Asked {
 }
 
 export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
-  const { incidents, otherFailures, writers, sources, coverage, caveats } = report;
+  const { incidents, abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
   const { isWide = false } = asked;
-  const isAnswered = incidents.some(({ cause }) => cause !== 'Released');
+  const isAnswered = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const paragraphs = [
     verdictOf(report, asked),
     ...incidentParagraphs(incidents, colour, stepped),
+    ...workParagraphs(work, colour),
+    listOf(
+      'Abandoned locks, which are no outage and may be deleted:',
+      abandoned.map(({ lock, abandoned: why = '' }) => `${lock}: ${why}`),
+    ),
     listOf('Failed requests that are not known to have cost a lock:', otherFailures.map(failuresText)),
     listOf(
       'Writers, where the audit log has no objects:',
@@ -64,14 +70,21 @@ function moreRemedies(count: number): string {
     : `Next: name a lock, or add -o wide, for the steps for ${counted(count, 'other lock')}.`;
 }
 
+function hasFault(incidents: readonly Incident[]): boolean {
+  return incidents.some(({ cause }) => cause !== 'Released');
+}
+
 function verdictOf(
-  { incidents, otherFailures, sinceMs, coverage, hasLock }: DiagnosisReport,
+  { incidents, work, otherFailures, sinceMs, coverage, hasLock }: DiagnosisReport,
   { name, namespace }: Asked,
 ): string {
   const place = namespace === null ? '' : ` in ${namespace}`;
   const scope = `${place}${sinceMs === null ? '' : ` since ${instant(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
-  if (incidents.some(({ cause }) => cause !== 'Released'))
+  const atOnce = workVerdict(work?.concurrent ?? [], scope);
+  if (atOnce !== '')
+    return `${atOnce}${hasFault(incidents) ? ` ${summaryOf(incidents)}.` : ''} Times are UTC.`;
+  if (hasFault(incidents))
     return `${summaryOf(incidents)}${scope}.${incidents.some(({ time }) => timeText(time) !== null) ? ' Times are UTC.' : ''}`;
   if (failed > 0)
     return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;

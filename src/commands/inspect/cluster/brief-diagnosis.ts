@@ -9,7 +9,7 @@ import { describeLock } from '../../../core/lock.ts';
 import { addStored, mayElect } from '../../../reports/diagnosis/elections.ts';
 import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
 import { noEvidence, type Evidence } from '../../../reports/diagnosis/evidence.ts';
-import { incidentsIn, type Incident } from '../../../reports/diagnosis/incident.ts';
+import { diagnosisOf, type Incident } from '../../../reports/diagnosis/incident.ts';
 import { withPodsCorrected } from '../../../reports/diagnosis/known-pods.ts';
 import { mergedLosses } from '../../../reports/diagnosis/merge.ts';
 import { nodeFacts, podFacts, podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
@@ -19,12 +19,15 @@ import type { LockStore } from '../../history/lock-store.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import type { HolderPods } from './holder-pods.ts';
 import { listEach, readNodeLease, type ClusterScope } from './read.ts';
+import { holdingFacts, readGoneWorkloads } from './workload-facts.ts';
 
 export interface Brief {
   /** Without orderly handovers, and without old locks that a program has left behind. */
   readonly incidents: readonly Incident[];
   /** For each lock whose holder restarts again and again, a sentence about it. */
   readonly restarts: ReadonlyMap<string, string>;
+  /** For each lock that nobody needs any more, a clause that says why. */
+  readonly abandoned: ReadonlyMap<string, string>;
 }
 
 /** LIMIT: as long as Events are kept. */
@@ -68,8 +71,14 @@ export async function briefOf(
   const read = async (key: string) =>
     [key, await readPod(scope, key, evidence, nowMs).catch(ignore)] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
+  const gone = await readGoneWorkloads(client, losses, holderPods).catch(ignore);
+  const facts = evidence.facts.concat(holdingFacts(locks, holderPods, now), gone ?? []);
 
-  const incidents = incidentsIn(evidence).filter(
+  const diagnosis = diagnosisOf({ ...evidence, facts });
+  const abandoned = [...diagnosis.incidents, ...diagnosis.abandoned].flatMap(({ lock, abandoned: why }) =>
+    why === undefined ? [] : [[lock, why] as const],
+  );
+  const incidents = diagnosis.incidents.filter(
     ({ lock, cause, time, ledAgain, ongoing, pod }) =>
       holders.has(lock) &&
       cause !== 'Released' &&
@@ -79,7 +88,7 @@ export async function briefOf(
     const sentence = restartsOf(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
     return sentence === null ? [] : [[lock, sentence] as const];
   });
-  return { incidents, restarts: new Map(restarts) };
+  return { incidents, restarts: new Map(restarts), abandoned: new Map(abandoned) };
 }
 
 async function readPod(

@@ -125,13 +125,14 @@ export class ClusterView implements RowSources {
     const at = this.scope.clock.monotonicMs();
     if (at - this.#diagnosedAt < diagnoseEveryMs) return;
     this.#diagnosedAt = at;
-    const { incidents, restarts } = await briefOf(this.scope, this.locks, this.holderPods);
+    const { incidents, restarts, abandoned } = await briefOf(this.scope, this.locks, this.holderPods);
     const entries = [...Map.groupBy(incidents, ({ lock }) => lock)].map(
       ([lock, all]): [string, Diagnosed] => [
         lock,
         { open: all.filter(({ ongoing }) => ongoing), restarts: restarts.get(lock) ?? null },
       ],
     );
+    for (const [lock, why] of abandoned) entries.push([lock, { open: [], restarts: null, abandoned: why }]);
     this.diagnosed = new Map(entries);
     ({
       byLock: this.hazards,

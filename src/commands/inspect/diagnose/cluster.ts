@@ -23,6 +23,7 @@ import { holderIn, HolderPods } from '../cluster/holder-pods.ts';
 import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
 import { listLocks, readFacts } from '../cluster/locks.ts';
 import { caveatIfDenied, listReplicaPods, readNodeLease, type ClusterScope } from '../cluster/read.ts';
+import { holdingFacts, readGoneWorkloads } from '../cluster/workload-facts.ts';
 import { readKeptIncidents } from '../logs/summary.ts';
 import { readLogInto, type Source } from '../logs/log-evidence.ts';
 import { forEach } from './for-each.ts';
@@ -111,6 +112,7 @@ export class ClusterEvidence {
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods, (lock) => this.#presentPods.get(lock) ?? null);
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
+    await this.#ifAllowed('whether locks were abandoned is not known', this.#readAbandoned());
     for (const [lock, found] of this.#leaseless.found)
       if (this.holders.has(lock))
         this.stuck.push(...leaselessIncidents(found, this.#evidence.facts, this.nowMs));
@@ -141,6 +143,12 @@ export class ClusterEvidence {
     await forEach([...pods].slice(0, podsMax), async (pod) =>
       this.#workloads.set(pod, await readWorkload(this.#question.client, pod)),
     );
+  }
+
+  async #readAbandoned(): Promise<void> {
+    const { facts } = this.#evidence;
+    for (const fact of holdingFacts(this.locks, this.#holderPods, this.#now)) facts.push(fact);
+    facts.push(...(await readGoneWorkloads(this.#question.client, this.losses(), this.#holderPods)));
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {

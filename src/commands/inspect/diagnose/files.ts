@@ -2,8 +2,10 @@
 import { createReadStream } from 'node:fs';
 import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
 import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
-import { lockAndPodEvents } from '../../history/audit-filters.ts';
+import { Overlaps } from '../../../reports/diagnosis/work/overlaps.ts';
+import { lockAndPodEvents, lockAndWorkEvents, requestIn } from '../../history/audit-filters.ts';
 import { readAuditLogs, unusable, type AuditSource } from '../../history/audit-log.ts';
+import { PodAudit } from '../../history/audit-pods.ts';
 import { caveatsOfInput, damagedEvents } from '../../history/caveats.ts';
 import { IncidentAudit } from '../../history/incident-audit.ts';
 import { nameOf, readLog } from '../../../text/input/files.ts';
@@ -24,11 +26,13 @@ export interface FileReading {
   readonly seen: Period[];
   readonly writers: WriterPeriod[];
   readonly caveats: string[];
+  /** Null without an audit log. */
+  overlaps: Overlaps | null;
 }
 
 /** @throws LockwardenError if a file cannot be read, or no audit log can be used */
 export async function readFiles(question: FileQuestion, evidence: Evidence): Promise<FileReading> {
-  const reading: FileReading = { sources: [], seen: [], writers: [], caveats: [] };
+  const reading: FileReading = { sources: [], seen: [], writers: [], caveats: [], overlaps: null };
   for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
   if (question.audit.files.length > 0) await readAudit(question, evidence, reading);
   return reading;
@@ -78,11 +82,16 @@ const withoutContent =
 async function readAudit(question: FileQuestion, evidence: Evidence, reading: FileReading): Promise<void> {
   const { audit: source, ownNamespace, isWanted } = question;
   const audit = new IncidentAudit(ownNamespace);
+  const overlaps = new Overlaps();
+  const pods = new PodAudit((request, standing) => overlaps.add(request, standing));
   let events = 0;
-  const counts = await readAuditLogs(source, lockAndPodEvents, (event) => {
-    events += 1;
+  const counts = await readAuditLogs(source, lockAndWorkEvents, (event) => {
+    if (lockAndPodEvents.matches(requestIn(event))) events += 1;
     audit.read(event);
+    pods.read(event);
   });
+  pods.end();
+  reading.overlaps = overlaps;
   if (events === 0 && counts.damaged.count > 0) throw unusable(source.files, damagedEvents(counts));
   const { losses, facts } = audit.evidence(counts.span?.toMs);
   for (const loss of losses) evidence.losses.push(loss);

@@ -2,7 +2,7 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
-import { noEvidence } from '../../../reports/diagnosis/evidence.ts';
+import { noEvidence, type Loss } from '../../../reports/diagnosis/evidence.ts';
 import { diagnosisOf, type Diagnosis, type Incident } from '../../../reports/diagnosis/incident.ts';
 import {
   isPartial,
@@ -20,6 +20,7 @@ import { coverageOf, extentOf, without, type Coverage } from '../../../reports/r
 import { ClusterEvidence } from './cluster.ts';
 import { readFiles } from './files.ts';
 import { readLiveLocks } from './live-locks.ts';
+import { workReport, type WorkReport } from './work.ts';
 import type { Source } from '../logs/log-evidence.ts';
 
 export interface DiagnosisQuestion {
@@ -39,6 +40,8 @@ export interface DiagnosisReport extends Diagnosis {
   readonly sinceMs: number | null;
   readonly sources: readonly Source[];
   readonly writers: readonly WriterPeriod[];
+  /** Null without an audit log. */
+  readonly work: WorkReport | null;
   /** Null if no source has a time. */
   readonly coverage: Coverage | null;
   readonly caveats: readonly string[];
@@ -81,8 +84,9 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   await cluster?.read();
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
-  const site = await siteOf(question, cluster);
-  const { incidents: lost, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
+  const hasWorkedOn = (loss: Loss): boolean => files.overlaps?.hasWorkedOn(loss) ?? false;
+  const site = { ...(await siteOf(question, cluster)), hasWorkedOn };
+  const { incidents: lost, abandoned, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
   const incidents = withStuck(lost, cluster?.stuck ?? [], sinceMs ?? 0);
   const seen = [...files.seen, ...(cluster?.coverage?.seen ?? [])];
   // These keep the reasons that the cluster knows for its gaps.
@@ -95,16 +99,20 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     inFiles,
     incidents.filter((each) => !isShown(each)),
   );
+  const work =
+    files.overlaps && workReport(files.overlaps, { scope, isWanted, ownNamespace, sinceMs: sinceMs ?? 0 });
   const hasLock = cluster && hasLockIn(cluster, scope);
   const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
   return {
     sinceMs,
     incidents: incidents.filter(isShown),
+    abandoned: abandoned.filter((each) => isShown(each) && isSince(each, sinceMs ?? 0)),
     otherFailures: otherFailures.filter(isShown),
+    work,
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
     coverage: asked && coverageOf(asked, [...seen, ...unseen], unseen),
-    caveats: [...files.caveats, ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
+    caveats: [...files.caveats, ...(work?.caveats ?? []), ...leftOut, ...absent, ...(cluster?.caveats ?? [])],
     hasLock,
   };
 }

@@ -1,6 +1,6 @@
 /** Collects from an audit log what the candidates of a lock have written, and whether they stood for election at the time. */
 import type { PodWrite } from '../../../enforcement/fence/suggest.ts';
-import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { PodRequest } from '../../../reports/diagnosis/work/terms.ts';
 
 export interface LeadingPod {
   readonly namespace: string;
@@ -11,9 +11,7 @@ export interface LeadingPod {
   readonly sinceMs: number;
 }
 
-const writeVerbs = ['create', 'update', 'patch', 'delete', 'deletecollection'];
-
-/** Takes the events of the candidates' ServiceAccount in any order. */
+/** Takes the requests of the candidates' ServiceAccount from a `PodAudit`. */
 export class PodWrites {
   readonly #term: LeadingPod;
   /** The first and the last time of each kind of write. */
@@ -28,29 +26,17 @@ export class PodWrites {
     this.#term = term;
   }
 
-  add(event: JsonObject): void {
-    const [pod] = listAt(event, 'user', 'extra', 'authentication.kubernetes.io/pod-name');
-    const atMs = Date.parse(textAt(event, 'requestReceivedTimestamp'));
+  add({ pod, verb, target, isWrite, result, arrivedMs: atMs }: PodRequest): void {
     this.events += 1;
-    if (typeof pod !== 'string' || Number.isNaN(atMs)) return;
+    if (pod === null) return;
     this.eventsOfPods += 1;
     this.#earliestMs = Math.min(this.#earliestMs, atMs);
-    const verb = textAt(event, 'verb');
-    const textOf = (field: string): string => textAt(event, 'objectRef', field);
-    const write = {
-      pod,
-      apiGroup: textOf('apiGroup'),
-      resource: textOf('resource'),
-      namespace: textOf('namespace'),
-    };
-    const isForLock =
-      write.resource === 'leases' &&
-      write.namespace === this.#term.namespace &&
-      textOf('name') === this.#term.lock;
-    if (isForLock && atMs < (this.#entries.get(pod)?.atMs ?? Infinity))
-      this.#entries.set(pod, { atMs, verb });
-    const isStored = Number(at(event, 'responseStatus', 'code') ?? NaN) < 300;
-    if (!writeVerbs.includes(verb) || !isStored) return;
+    const { apiGroup, resource, namespace, name } = target;
+    const isForLock = resource === 'leases' && namespace === this.#term.namespace && name === this.#term.lock;
+    if (isForLock && atMs < (this.#entries.get(pod.name)?.atMs ?? Infinity))
+      this.#entries.set(pod.name, { atMs, verb });
+    if (!isWrite || result !== 'succeeded') return;
+    const write = { pod: pod.name, apiGroup, resource, namespace };
     const key = JSON.stringify(write);
     const { firstMs = atMs, lastMs = atMs } = this.#writes.get(key) ?? {};
     this.#writes.set(key, { write, firstMs: Math.min(firstMs, atMs), lastMs: Math.max(lastMs, atMs) });

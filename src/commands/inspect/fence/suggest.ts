@@ -17,6 +17,7 @@ import { leftOpen, suggestedEntries } from '../../../enforcement/fence/suggest.t
 import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
+import { PodAudit } from '../../history/audit-pods.ts';
 import { PodWrites } from './pod-writes.ts';
 
 export interface Suggestion {
@@ -26,18 +27,20 @@ export interface Suggestion {
   readonly notes: readonly string[];
 }
 
-/** `eventsOf` reads the audit events of a user. @throws KubeError, or LockwardenError if the lock cannot be fenced */
+/** `readEvents` passes on the audit events of a user, in time order. @throws KubeError, or LockwardenError if the lock cannot be fenced */
 export async function suggestFence(
   client: KubeClient,
   lock: LockRef,
-  eventsOf: (user: string) => AsyncIterable<JsonObject>,
+  readEvents: (user: string, onEvent: (event: JsonObject) => void) => Promise<void>,
 ): Promise<Suggestion> {
   const { kind, namespace, name } = lock;
   if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
   const { pod, serviceAccount, workload, since } = await holderOf(client, namespace, name);
   const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
   const log = new PodWrites({ namespace, lock: name, pod, sinceMs: Date.parse(since) });
-  for await (const event of eventsOf(user)) log.add(event);
+  const audit = new PodAudit((request) => log.add(request));
+  await readEvents(user, (event) => audit.read(event));
+  audit.end();
   const writes = suggestedEntries(pod, log.writes);
   const open = [...leftOpen(pod, log.writes)].map(([resource, why]) => `${resource} is left out: ${why}`);
   if (writes.length === 0) throw unfenceable(describeLock(lock), whyNothing(log, user, pod, open));

@@ -13,6 +13,7 @@ import type { Decision } from '../../../core/decision.ts';
 import { describedLock, describeLock, type LockWrite } from '../../../core/lock.ts';
 import { recordOf } from '../../../core/stamps.ts';
 import { pairOf, samePair, type Stored } from '../../../core/stored.ts';
+import { replaces, storedHolding } from '../../../reports/diagnosis/abandoned.ts';
 import { causesOf, graceMs, isSettled, overdueMs } from '../../../reports/diagnosis/classify.ts';
 import type { Contact } from '../../../reports/diagnosis/contact.ts';
 import type { Fact, Loss } from '../../../reports/diagnosis/evidence.ts';
@@ -319,13 +320,30 @@ export class IncidentRecorder extends Loop {
     return new FactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
   }
 
+  /** A newer lock in the same namespace that the workload holds instead of the vacant one, as after a renaming. */
+  #replacementOf({ loss, tracked, renewed }: LossCase): readonly Fact[] {
+    if (loss.next !== null) return [];
+    for (const { lock, tenure, latest } of this.#options.renewals.all()) {
+      if (lock.namespace !== tracked.lock.namespace || tenure?.release !== null || latest === null) continue;
+      const isLive = this.#options.nowMs() - tenure.renewedMs <= tenure.leaseMs;
+      if (!isLive || (latest.state.createdAt ?? 0) <= (renewed.state.createdAt ?? 0)) continue;
+      const pod = tenure.pod ?? podOfHolder(describeLock(lock), tenure.holder);
+      const found = storedHolding(lock, latest.state, pod).filter((each) => replaces(each, loss));
+      if (found.length > 0) return found;
+    }
+    return [];
+  }
+
   #report(open: LossCase): void {
     const { loss, tracked, renewed } = open;
-    const cause = causesOf(this.#circumstancesOf(open)).at(-1) ?? 'Released';
+    open.facts = [...open.facts, ...this.#replacementOf(open)];
+    const around = this.#circumstancesOf(open);
+    const cause = causesOf(around).at(-1) ?? 'Released';
     const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
     const heldForMs = loss.atMs - (recordOf(renewed.state)?.acquireTime?.at ?? 0);
     const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
-    open.countsUntilMs = cause === 'Released' || mayBeMutex ? 0 : loss.atMs + forMs;
+    open.countsUntilMs =
+      cause === 'Released' || mayBeMutex || around.abandonment !== null ? 0 : loss.atMs + forMs;
     this.#cases.delete(open);
     const lock = { ...tracked.lock, uid: renewed.state.uid };
     this.#options.reporter.lost({ loss, facts: this.#factsOf(open) }, lock, String(renewed.version));

@@ -45,6 +45,8 @@ export interface Site {
   /** The lease that a lock has now. */
   readonly leaseMsOf: (lock: string) => number | null;
   readonly liveLockOf?: (loss: Loss) => LiveLock | null;
+  /** Whether an audit log shows that the holder went on working after this loss. */
+  readonly hasWorkedOn?: (loss: Loss) => boolean;
 }
 
 export interface Subject {

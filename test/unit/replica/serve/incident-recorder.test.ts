@@ -5,13 +5,13 @@ import { KubeError } from '../../../../src/api-server/errors.ts';
 import type { EventContent } from '../../../../src/api-server/event.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockRef, LockWrite } from '../../../../src/core/lock.ts';
-import { listAt } from '../../../../src/core/locks/json.ts';
+import { listAt, objectAt } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import type { Log } from '../../../../src/reports/records/logger.ts';
 import { IncidentRecorder } from '../../../../src/replica/serve/incidents/recorder.ts';
 import { IncidentReporter } from '../../../../src/replica/serve/incidents/reporter.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
-import { leaseObject, nodeLease, podObject, type PodState } from '../../reports/diagnosis/objects.ts';
+import { leaseObject, nodeLease, podObject, timeAt, type PodState } from '../../reports/diagnosis/objects.ts';
 import { t0 } from '../../commands/history/support/leases.ts';
 import { metricOf, testContext } from './context.ts';
 import { trackerOf } from '../../../support/renewals.ts';
@@ -24,6 +24,8 @@ class World {
   readonly objects = new Map<string, object>();
   /** The holders that renew every two seconds, by lock. */
   readonly renewing = new Map<string, string>();
+  /** The second in which a lock was created, where that matters. */
+  readonly created = new Map<string, number>();
   readonly context;
   readonly recorder;
   isAway = false;
@@ -94,6 +96,9 @@ class World {
       manager,
       version: (this.#version += 1),
     });
+    const created = this.created.get(name);
+    if (created !== undefined)
+      Object.assign(objectAt(object, 'metadata'), { creationTimestamp: timeAt(created) });
     this.objects.set(`metadata.name=${name}`, { items: [object] });
     const show = (): void =>
       this.context.memories.stored(lock, readLock('Lease', object), this.#time.monotonicMs(), isLive);
@@ -147,6 +152,25 @@ describe('the incident recorder', () => {
     await world.pass(300);
     expect([world.requests, world.lines]).toEqual([[], []]);
   });
+
+  it.each([
+    ['the next revision', 'app-5c9f7b6d48-ddddd', 0, 'LeaderHandedOver', /abandoned.*newer instead/],
+    ['another shard', 'app-7d4b9c8f6d-ccccc', 1, 'LeaderLost', /no leader/],
+  ])(
+    'tells an abandoned lock from an outage if %s holds a newer one',
+    async (_, next, count, reason, note) => {
+      const old = 'app-7d4b9c8f6d-bbbbb';
+      const world = await new World().lead(old);
+      world.created.set('newer', 8);
+      await world.lead(next, 'newer');
+      world.pod(old, { deleted: 15, ended: { at: 17, exitCode: 143 } });
+      world.renewing.delete('orders');
+      await world.pass(60);
+      expect(world.recorder.leaderless).toBe(count);
+      expect(world.events).toMatchObject([{ reason, note: expect.stringMatching(note) as string }]);
+      expect(world.events[0]?.note.includes('deadHolder')).toBe(count > 0);
+    },
+  );
 
   it('reports a release once, without a request', async () => {
     const world = await new World().lead();

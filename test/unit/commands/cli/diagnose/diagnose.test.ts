@@ -414,6 +414,14 @@ describe('lockwarden locks', () => {
     const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
     expect([...text.matchAll(/"code": "([a-z-]+)"/g)].map(([, code]) => code)).toEqual(codes);
   });
+
+  it('says that the lock of an uninstalled program is abandoned', async () => {
+    setUp({ ...silent, holder: 'app-7d4b9c8f6d-bbbbb_1' }, null);
+    const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
+    const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
+    expect(text).toContain('it is abandoned, because the workload team/app is gone');
+    expect(text).not.toContain('pod-gone');
+  });
 });
 
 describe('a release that bypassed lockwarden', () => {

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
@@ -13,6 +13,7 @@ import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts
 import { leaseObject, podObject, timeAt } from '../../../reports/diagnosis/objects.ts';
 import { orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
+import { a, b, c } from './support/scene.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => (cluster = started));
@@ -137,4 +138,43 @@ it('checks the early release against the lock, the policies and the suspension o
   expect(await remedy()).toContain('not released early: lockwarden is suspended');
   cluster.forbidden.add(policies);
   expect(await remedy()).toContain('because the policies were not read');
+});
+
+describe('a lock whose last pod is gone', () => {
+  const deployment = '/apis/apps/v1/namespaces/team/deployments/app';
+  const vacant = leaseObject(orders, { holder: `${a}_1`, renewed: -120, acquired: -600 });
+
+  function otherLock(pod: string, created: number, transitions: number): JsonObject {
+    const state = { holder: `${pod}_1`, renewed: -1, acquired: -130, transitions };
+    const lease = leaseObject({ ...orders, name: 'new' }, state);
+    return { ...lease, metadata: { ...objectAt(lease, 'metadata'), creationTimestamp: timeAt(created) } };
+  }
+
+  it.each<[string, string | null, string | null, JsonObject | null, number | null]>([
+    ['a renaming', 'now holds lease/team/new instead', c, otherLock(c, -130, 0), 1],
+    ['a renaming and a failover', 'now holds lease/team/new instead', c, otherLock(c, -130, 1), 1],
+    ['an uninstallation', 'is gone', null, null, null],
+    ['scaling down', 'is scaled to zero', null, null, 0],
+    ['pods that cannot be created', null, null, null, 1],
+    ['pods that no Deployment makes', null, c, null, null],
+    ['another shard', null, b, otherLock(b, -130, 0), 2],
+    ['another shard after a rollout', null, c, otherLock(c, -90_000, 4), 2],
+  ])('after %s has the reason %j to be abandoned', async (_, reason, pod, other, replicas) => {
+    cluster.lists.set(leases, other === null ? [vacant] : [vacant, other]);
+    cluster.lists.set(pods, pod === null ? [] : [podObject(pod)]);
+    if (replicas !== null) cluster.objects.set(deployment, { spec: { replicas } });
+    const { abandoned, incidents } = await report();
+    expect(abandoned).toMatchObject(
+      reason === null ? [] : [{ abandoned: `the workload team/app ${reason}`, remedy: null }],
+    );
+    expect(incidents.filter(({ ongoing }) => ongoing)).toHaveLength(reason === null ? 1 : 0);
+  });
+
+  it('stays an incident if its workload may not be read', async () => {
+    cluster.lists.set(leases, [vacant]);
+    cluster.forbidden.add(deployment);
+    const { incidents, caveats } = await report();
+    expect(incidents).toMatchObject([{ ongoing: true }]);
+    expect(caveats.join()).toContain('whether locks were abandoned is not known');
+  });
 });

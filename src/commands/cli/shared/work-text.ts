@@ -1,0 +1,49 @@
+/** Prints for people whether two pods worked at once. Pure. */
+import type { ConcurrentWork } from '../../../reports/diagnosis/work/concurrent-work.ts';
+import type { WorkReport } from '../../inspect/diagnose/work.ts';
+import { painter } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { counted, instant, listed } from '../../../text/print/words.ts';
+
+/** LIMIT: a few show a pattern; `-o json` has all. */
+const [paragraphsMax, resourcesMax] = [10, 5];
+
+/** Empty if nothing was found. */
+export function workVerdict(cases: readonly ConcurrentWork[], scope: string): string {
+  const certain = cases.filter(({ isTwoLeaders }) => isTwoLeaders).length;
+  const parts = [
+    certain > 0 && `${counted(certain, 'case')} of two leaders`,
+    certain < cases.length && `${counted(cases.length - certain, 'case')} that may be on purpose`,
+  ].filter((each) => each !== false);
+  return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${parts.join(', and ')}.`;
+}
+
+/** A paragraph for each case, with those of two leaders last. Without cases, what was compared. */
+export function workParagraphs(work: WorkReport | null, colour: boolean): readonly string[] {
+  if (work === null || work.writes === 0) return [];
+  const { concurrent, writes, resources } = work;
+  const more = resources.length - resourcesMax;
+  const named = listed([...resources.slice(0, resourcesMax), ...(more > 0 ? [`${more} more`] : [])]);
+  if (concurrent.length === 0)
+    return [
+      `No pods were seen to write in turn, or after losing a lock. Compared: ${counted(writes, 'write')} to ${printable(named)}. An audit log shows no work outside the Kubernetes API.`,
+    ];
+  const shown = concurrent.toSorted((a, b) => Number(a.isTwoLeaders) - Number(b.isTwoLeaders));
+  const left = shown.length - paragraphsMax;
+  return [
+    left > 0 ? `${counted(left, 'more case is', 'more cases are')} left out: -o json` : '',
+    ...shown.slice(-paragraphsMax).map((each) => paragraphOf(each, colour)),
+  ];
+}
+
+function paragraphOf(work: ConcurrentWork, colour: boolean): string {
+  const { cause, isTwoLeaders, user, locks, first, last, evidence, advice } = work;
+  const period = [...new Set([first, last].map((time) => instant(Date.parse(time))))].join(' to ');
+  const lines = [
+    `${period}  ${isTwoLeaders ? 'two led at once' : 'this may be on purpose'}`,
+    ...evidence.map((each) => `- ${each}`),
+    `To change: ${advice}`,
+  ];
+  const title = `${painter(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(listed(locks) || user)}`;
+  return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
+}

@@ -1,0 +1,116 @@
+/**
+ * Reads from an audit log which pod made which request, with which result, and who held the locks then. `diagnose` and `fence suggest`
+ * both use it. The events must come in time order, and the level Metadata is enough. Never throws.
+ */
+import { accountOf } from '../../core/identity.ts';
+import { describeLock, emptyRecord, type LockRecord } from '../../core/lock.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { asText, at, fieldsOf, listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { instantOf } from '../../core/locks/recorded-time.ts';
+import { isHeartbeat } from '../../reports/diagnosis/elections.ts';
+import { Terms, type PodRequest, type Standing, type TokenPod } from '../../reports/diagnosis/work/terms.ts';
+import { isDryRun, isWriteVerb, kindOf, readAuditEvent } from './audit-event.ts';
+import { nobody, storedState } from './seen-write.ts';
+
+/** LIMIT: the slowest usual leaders renew twice in this time, which shows who held a lock at its beginning. */
+const lookAheadMs = 60_000;
+/** LIMIT: about 10 MiB. In a busier log, the reader looks less far ahead. */
+const waitingMax = 20_000;
+
+export class PodAudit {
+  readonly #terms = new Terms();
+  readonly #onRequest: (request: PodRequest, standing: () => Standing) => void;
+  #waiting: PodRequest[] = [];
+
+  /** `onRequest` gets every request, in order. `standing` may be called only during that call. */
+  constructor(onRequest: (request: PodRequest, standing: () => Standing) => void) {
+    this.#onRequest = onRequest;
+  }
+
+  read(event: JsonObject): void {
+    const record = recordIn(event);
+    const request = requestOf(event, this.#lockOf(event, record));
+    if (request === null) return;
+    const { lock, isWrite, result, doneMs } = request;
+    if (lock !== null && isWrite && result === 'succeeded' && !request.isDryRun)
+      this.#terms.wrote(lock, request, record);
+    this.#waiting.push(request);
+    // Requests leave in batches, because taking the first of a long array is slow.
+    if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
+    else if (doneMs - (this.#waiting[0]?.doneMs ?? doneMs) > 1.25 * lookAheadMs)
+      this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));
+  }
+
+  /** Ends the log. */
+  end(): void {
+    this.#pass(Infinity);
+  }
+
+  #pass(count: number): void {
+    for (const request of this.#waiting.splice(0, count))
+      this.#onRequest(request, () => this.#terms.standingOf(request));
+  }
+
+  /** Only its record shows that a ConfigMap or an Endpoints object is a lock. */
+  #lockOf(event: JsonObject, record: LockRecord | null): string | null {
+    const kind = kindOf(event);
+    const [namespace, name] = [textAt(event, 'objectRef', 'namespace'), nameIn(event)];
+    if (kind === null || name === '' || isHeartbeat({ namespace, name })) return null;
+    const lock = describeLock({ kind, namespace, name });
+    return kind === 'Lease' || record?.holder != null || this.#terms.follows(lock) ? lock : null;
+  }
+}
+
+/** The record of a lock after a write. Null if the event does not show all of it. */
+function recordIn(event: JsonObject): LockRecord | null {
+  if (event['verb'] === 'delete') return emptyRecord;
+  const writes = readAuditEvent(event);
+  const write = typeof writes === 'string' ? undefined : writes[0];
+  if ((write?.shows !== 'stored' && write?.shows !== 'sent') || write.object === null) return null;
+  return recordOf(storedState(write.lock, write.object).state) ?? emptyRecord;
+}
+
+function requestOf(event: JsonObject, lock: string | null): PodRequest | null {
+  const { impersonatedUser, user, userAgent, objectRef, requestReceivedTimestamp, stageTimestamp } = event;
+  const arrivedMs = instantOf(asText(requestReceivedTimestamp));
+  if (arrivedMs === null) return null;
+  const { username, extra } = fieldsOf(impersonatedUser ?? user);
+  const { apiGroup, resource, subresource, namespace } = fieldsOf(objectRef);
+  const verb = asText(event['verb']);
+  return {
+    user: asText(username),
+    pod: podIn(asText(username), extra),
+    program: /^[^/ ]{0,64}/.exec(asText(userAgent))?.[0] ?? '',
+    verb,
+    target: {
+      apiGroup: asText(apiGroup),
+      resource: asText(resource),
+      subresource: asText(subresource),
+      namespace: asText(namespace),
+      name: nameIn(event),
+    },
+    result: resultOf(Number(at(event, 'responseStatus', 'code') ?? NaN)),
+    isWrite: isWriteVerb(verb),
+    isDryRun: isDryRun(event),
+    lock,
+    arrivedMs,
+    doneMs: instantOf(asText(stageTimestamp)) ?? arrivedMs,
+  };
+}
+
+function nameIn(event: JsonObject): string {
+  return textAt(event, 'objectRef', 'name') || textAt(event, 'responseObject', 'metadata', 'name');
+}
+
+function podIn(username: string, extra: unknown): TokenPod | null {
+  const claim = (key: string): string => asText(listAt(extra, `authentication.kubernetes.io/${key}`)[0]);
+  const [name, namespace] = [claim('pod-name'), accountOf({ ...nobody, username })?.namespace];
+  if (name === '' || namespace === undefined) return null;
+  return { namespace, name, id: `${namespace}/${name} ${claim('pod-uid')}` };
+}
+
+function resultOf(code: number): PodRequest['result'] {
+  if (Number.isNaN(code)) return 'unfinished';
+  if (code === 409) return 'conflict';
+  return code < 300 ? 'succeeded' : code < 500 ? 'refused' : 'failed';
+}

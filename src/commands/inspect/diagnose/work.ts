@@ -1,0 +1,69 @@
+/** Answers whether two pods worked at once, for the locks and the time in question. It says what an audit log lacks for that answer. */
+import { accountOf } from '../../../core/identity.ts';
+import { isPartial, type LockName } from '../../../reports/diagnosis/lock-names.ts';
+import { concurrentWorkOf, type ConcurrentWork } from '../../../reports/diagnosis/work/concurrent-work.ts';
+import type { Overlaps, Writer } from '../../../reports/diagnosis/work/overlaps.ts';
+import { counted } from '../../../text/print/words.ts';
+import { nobody } from '../../history/seen-write.ts';
+
+export interface WorkQuestion {
+  readonly scope: LockName;
+  readonly isWanted: (lock: string) => boolean;
+  readonly ownNamespace: string;
+  readonly sinceMs: number;
+}
+
+export interface WorkReport {
+  readonly concurrent: readonly ConcurrentWork[];
+  /** The writes that were compared: those of pods, other than to locks. */
+  readonly writes: number;
+  readonly resources: readonly string[];
+  readonly caveats: readonly string[];
+}
+
+const auditRule =
+  '{level: Metadata, userGroups: ["system:serviceaccounts"], verbs: [create, update, patch, delete]}';
+
+export function workReport(overlaps: Overlaps, question: WorkQuestion): WorkReport {
+  const all = [...overlaps.writers.values()];
+  const writers = all.filter((writer) => isAskedAbout(writer, question));
+  const users = new Set(writers.map(({ user }) => user));
+  const found = overlaps.found.filter(({ user }) => users.has(user)).sort((a, b) => a.fromMs - b.fromMs);
+  const recent = found.filter(({ toMs }) => toMs >= question.sinceMs);
+  const hasLeases = all.some(({ locks }) => locks.length > 0);
+  const writes = writers.reduce((sum, writer) => sum + writer.writes, 0);
+  const caveats = [
+    ...unseenWork(writes === 0 ? writers : writers.filter(({ locks }) => locks.length > 0), writes),
+    recent.length < found.length &&
+      `the audit log has ${counted(found.length - recent.length, 'earlier case')} of pods that wrote in turn or late: see them with a longer --since`,
+    overlaps.isCut &&
+      'the audit log has too many writes to compare all of them: give only the lines of one ServiceAccount, or a shorter log',
+  ];
+  return {
+    concurrent: recent.map((overlap) => concurrentWorkOf(overlap, hasLeases)),
+    writes,
+    resources: [...new Set(writers.flatMap(({ resources }) => [...resources.keys()]))].sort(),
+    caveats: caveats.filter((each) => each !== false),
+  };
+}
+
+/** lockwarden's own replicas write their ConfigMaps in turn on purpose. */
+function isAskedAbout({ user, locks }: Writer, { scope, isWanted, ownNamespace }: WorkQuestion): boolean {
+  const account = accountOf({ ...nobody, username: user });
+  if (account?.namespace === ownNamespace && account.name === 'lockwarden') return false;
+  const isInScope = isPartial(scope.namespace) || account?.namespace === scope.namespace;
+  return locks.some(isWanted) || (account !== null && isInScope && isPartial(scope.name));
+}
+
+function unseenWork(writers: readonly Writer[], allWrites: number): readonly (string | false)[] {
+  const usersIn = ([first, ...more]: readonly Writer[]): string =>
+    `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${counted(more.length, 'other user')}`}`;
+  const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);
+  const idle = writers.filter(({ hasPodNames, writes }) => hasPodNames && writes === 0);
+  return [
+    (idle.length > 0 || (allWrites === 0 && unnamed.length === 0)) &&
+      `which pods worked: apart from locks, the audit log has no writes of ${usersIn(idle)}. If they make any, the audit policy lacks the rule \`${auditRule}\``,
+    unnamed.length > 0 &&
+      `which pods worked: the audit log names no pod for ${usersIn(unnamed)}. The audit rule \`${auditRule}\` shows pods only if each uses its own projected token, and the export keeps \`user.extra\`; GKE's does not`,
+  ];
+}

@@ -1,0 +1,77 @@
+/** Recognises a lock that has no leader because nobody needs it any more: its workload holds another lock instead, or is gone. Pure. */
+import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
+import { workloadOf, type Workload } from '../../core/pod-names.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { FactOf, Loss } from './evidence.ts';
+import { roundingMs } from './timing.ts';
+
+export type Abandonment = FactOf<'holds'> | FactOf<'gone'>;
+
+/** LIMIT: Kubernetes calls a rollout failed after ten minutes without progress. */
+const rolloutMs = 600_000;
+
+/** The resources of the group `apps`. */
+export const workloadResources: Readonly<Record<Workload['kind'], string>> = {
+  Deployment: 'deployments',
+  StatefulSet: 'statefulsets',
+  Generated: 'daemonsets',
+};
+
+export function workloadKindOf(resource: string): Workload['kind'] | null {
+  const kinds = ['Deployment', 'StatefulSet', 'Generated'] as const;
+  return kinds.find((kind) => workloadResources[kind] === resource) ?? null;
+}
+
+export function workloadKey(namespace: string, { kind, name }: Workload): string {
+  return `${kind}/${namespace}/${name}`;
+}
+
+/** `pod` is `NAMESPACE/NAME`. Null if its name shows no workload. */
+export function workloadKeyOf(pod: string | null): string | null {
+  const [namespace = '', name = ''] = pod?.split('/') ?? [];
+  const workload = workloadOf(name);
+  return workload && workloadKey(namespace, workload);
+}
+
+/** Whether the names of two pods show different ReplicaSets. The pods of other workloads have no revision in their names. */
+export function areOtherRevisions(a: string, b: string): boolean {
+  const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
+  const randomLength = 5;
+  return (
+    workloadOf(ofA)?.kind === 'Deployment' && ofA.slice(0, -randomLength) !== ofB.slice(0, -randomLength)
+  );
+}
+
+/** The fact that `pod` holds a live lock; none if its name shows no workload. */
+export function holdingOf(
+  pod: string | null,
+  known: Pick<FactOf<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
+): readonly FactOf<'holds'>[] {
+  const workload = workloadKeyOf(pod);
+  return pod === null || workload === null ? [] : [{ kind: 'holds', workload, holderPod: pod, ...known }];
+}
+
+export function storedHolding(
+  lock: LockRef,
+  state: LockState,
+  pod: string | null,
+): readonly FactOf<'holds'>[] {
+  const earlierPods = recordOf(state)?.transitions === 0 ? [] : null;
+  return holdingOf(pod, { lock: describeLock(lock), atMs: state.createdAt ?? 0, earlierPods });
+}
+
+/** Whether a lock has taken the place of the lost one. A lock that was in use beside it has not: shards hold one lock each. */
+export function replaces(holding: FactOf<'holds'>, { lock, pod, atMs }: Loss): boolean {
+  const { workload, holderPod, earlierPods } = holding;
+  if (pod === null || holding.lock === lock || workload !== workloadKeyOf(pod)) return false;
+  const laterMs = holding.atMs + roundingMs - atMs;
+  if (!workload.startsWith('Deployment/')) return laterMs >= 0 && laterMs < rolloutMs;
+  if (!areOtherRevisions(holderPod, pod)) return false;
+  return earlierPods?.every((each) => areOtherRevisions(each, pod)) ?? laterMs > -rolloutMs;
+}
+
+export function describeAbandonment(fact: Abandonment): string {
+  const name = fact.workload.slice(fact.workload.indexOf('/') + 1);
+  if (fact.kind === 'holds') return `the workload ${name} now holds ${fact.lock} instead`;
+  return `the workload ${name} ${fact.isScaledDown ? 'is scaled to zero' : 'is gone'}`;
+}

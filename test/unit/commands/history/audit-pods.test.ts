@@ -1,0 +1,49 @@
+import { describe, expect, it } from 'vitest';
+import { lockAndWorkEvents } from '../../../../src/commands/history/audit-filters.ts';
+import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
+import { PodAudit } from '../../../../src/commands/history/audit-pods.ts';
+import type { JsonObject } from '../../../../src/core/locks/json.ts';
+import { testIo } from '../cli/support/io.ts';
+import { a, b, c, Scene } from '../inspect/diagnose/support/scene.ts';
+
+function read(input: string, onEvent: (event: JsonObject) => void): Promise<unknown> {
+  return readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, lockAndWorkEvents, onEvent);
+}
+
+describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
+  it('gives each attempt with its result, and how its pod stood to the lock then', async () => {
+    const { log } = new Scene(level)
+      .works(a, [0.5, 0.5])
+      .leads(a, [1, 20])
+      .works(b, [10, 10], { verb: 'create', code: 409 })
+      .leads(b, [37, 300])
+      .works(a, [40, 40], { code: 403 })
+      .works(b, [200, 200], { code: 500 })
+      .works(c, [400, 400]);
+    const seen: string[] = [];
+    const audit = new PodAudit(({ pod, lock, result }, standing) => {
+      const { held, lost, leader } = standing();
+      const role = held.length > 0 ? 'holder' : lost ? 'former holder' : leader ? 'standby' : 'alone';
+      if (lock === null) seen.push(`${pod?.name ?? ''} ${result} as ${role}`);
+    });
+    await read(log, (event) => audit.read(event));
+    expect(seen).toHaveLength(4);
+    audit.end();
+    expect(seen).toEqual([
+      `${a} succeeded as holder`,
+      `${b} conflict as standby`,
+      `${a} refused as former holder`,
+      `${b} failed as holder`,
+      `${c} succeeded as alone`,
+    ]);
+  });
+});
+
+it('drops the content of Secrets before the events are sorted', async () => {
+  const event = JSON.parse(new Scene('').works(a, [0, 0], { object: 'secrets/key' }).log) as JsonObject;
+  const requestObject = { metadata: { annotations: { copy: 'hidden' } }, stringData: { key: 'hidden' } };
+  const events: JsonObject[] = [];
+  await read(JSON.stringify({ ...event, level: 'Request', requestObject }), (each) => events.push(each));
+  expect(events).toHaveLength(1);
+  expect(JSON.stringify(events)).not.toContain('hidden');
+});

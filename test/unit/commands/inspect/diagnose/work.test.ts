@@ -1,0 +1,311 @@
+import { describe, expect, it } from 'vitest';
+import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import type { ConcurrentWork } from '../../../../../src/reports/diagnosis/work/concurrent-work.ts';
+import { timeAt } from '../../../reports/diagnosis/objects.ts';
+import { temporaryFiles } from '../../cli/support/files.ts';
+import { resultOf } from '../../cli/support/io.ts';
+import { a, b, c, d, Scene } from './support/scene.ts';
+
+const { fileOf } = temporaryFiles();
+
+interface Printed {
+  readonly incidents: readonly Incident[];
+  readonly abandoned: readonly { readonly lock: string; readonly reason: string }[];
+  readonly work: { readonly concurrent: readonly ConcurrentWork[]; readonly writes: number };
+  readonly limits: readonly string[];
+}
+
+async function diagnosed({ log }: { readonly log: string }, options: Partial<DiagnoseOptions> = {}) {
+  const usual = { log: [], auditLog: [fileOf(log)], allNamespaces: false, lockwardenNamespace: 'own' };
+  const print = async (output: 'text' | 'json'): Promise<string> => {
+    const { text, exitCode } = await resultOf((io) => diagnose({ ...usual, ...options, output }, io));
+    expect(exitCode).toBe(0);
+    return text;
+  };
+  return { ...(JSON.parse(await print('json')) as Printed), text: await print('text') };
+}
+
+type Play = (scene: Scene) => Scene;
+
+const other = { object: 'configmaps/other' };
+const heartbeat = {
+  identity: 'extension',
+  verb: 'patch',
+  spec: { acquireTime: null, leaseTransitions: null },
+};
+const frozen: Play = (scene) => scene.runs(a, [0, 20]).runs(b, [37, 100], { transitions: 1 });
+const renamed: Play = (scene) =>
+  scene.runs(a, [0, 44], { lock: 'old' }).runs(c, [13.5, 140]).does(44.5, 'delete', `pods/${a}`);
+
+describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
+  const played = (play: Play) => diagnosed(play(new Scene(level)));
+
+  it.each<[string, ConcurrentWork['cause'], RegExp, Play]>([
+    ['an old leader that goes on', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [38.5, 100])],
+    ['one late write', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [37.3, 37.3])],
+    [
+      'late writes to an object that the new leader leaves alone',
+      'FormerLeader',
+      /fence suggest lease\/app -n team/,
+      (s) => frozen(s).works(a, [1, 20], other).works(a, [40, 42], other),
+    ],
+    [
+      'a late creation',
+      'FormerLeader',
+      /fence/,
+      (s) => frozen(s).works(a, [40, 40], { object: 'configmaps/new', verb: 'create', code: 201 }),
+    ],
+    [
+      'work after a release',
+      'FormerLeader',
+      /before it gives up the lock/,
+      (s) => s.runs(a, [0, 20], { releases: true }).runs(b, [21, 60]).works(a, [21.5, 30]),
+    ],
+    [
+      'an old leader that keeps a Lease of its own',
+      'FormerLeader',
+      /fence/,
+      (s) =>
+        frozen(s)
+          .leads(a, [0, 100], { lock: `member-${a}` })
+          .works(a, [40.5, 60]),
+    ],
+    [
+      'one identity',
+      'SharedIdentity',
+      /identity of its own/,
+      (s) => s.runs(a, [0, 60], { identity: 'x' }).runs(b, [13.5, 60], { identity: 'x' }),
+    ],
+    [
+      'one identity with slow renewals, since before the log',
+      'SharedIdentity',
+      /one-pod-per-identity/,
+      (s) =>
+        s.runs(a, [1, 400], { identity: 'x', every: 26 }).runs(b, [14, 400], { identity: 'x', every: 26 }),
+    ],
+    ['a renamed lock', 'TwoLocks', /one lock name/, renamed],
+  ])('finds two leaders for %s', async (_, cause, cure, play) => {
+    const { work, text } = await played(play);
+    expect(work.concurrent).toMatchObject([{ cause, isTwoLeaders: true }]);
+    expect(work.concurrent[0]?.pods.toSorted()).toEqual(
+      [a, cause === 'TwoLocks' ? c : b].map((pod) => `team/${pod}`).sort(),
+    );
+    expect(work.concurrent[0]?.advice).toMatch(cure);
+    expect(text).toMatch(/^Two pods worked at once: 1 case of two leaders\./);
+    expect(text).not.toMatch(/No incident|To survive it|longer lease|deadHolder/);
+  });
+
+  it.each<[string, ConcurrentWork['cause'], Play]>([
+    ['a standby that works', 'StandbyWorks', (s) => s.runs(a, [0, 60]).works(b, [10.5, 60])],
+    [
+      'replicas that all write, through a failover',
+      'StandbyWorks',
+      (s) => frozen(s).works(b, [0.5, 36]).works(a, [40.5, 100]),
+    ],
+    ['pods without an election', 'NoElection', (s) => s.works(a, [0, 60]).works(b, [0.5, 60])],
+    [
+      'pods that share a heartbeat',
+      'NoElection',
+      (s) => s.runs(a, [0, 60], heartbeat).runs(b, [0.5, 60], heartbeat),
+    ],
+    [
+      'a DaemonSet',
+      'NoElection',
+      (s) => s.works('agent-bbbbb', [0, 9]).works('agent-ccccc', [0.3, 9]).works('agent-ddddd', [0.6, 9]),
+    ],
+    [
+      'shards that share an object, through a rollout',
+      'TwoLocks',
+      (s) =>
+        s
+          .runs(a, [0, 60], { lock: 'one', releases: true })
+          .runs(b, [0.5, 30.5], { lock: 'two', releases: true })
+          .runs(c, [32.5, 100], { lock: 'two' })
+          .runs(d, [62, 100], { lock: 'one' }),
+    ],
+    [
+      'a restarted container that writes what no leader writes',
+      'FormerLeader',
+      (s) => frozen(s).works(a, [45, 45], { object: 'secrets/certificate' }),
+    ],
+  ])('gives only the evidence for %s', async (_, cause, play) => {
+    const { work, text } = await played(play);
+    expect(work.concurrent).toMatchObject([{ cause, isTwoLeaders: false }]);
+    expect(work.concurrent[0]?.advice).toMatch(/^Nothing, if /);
+    for (const pod of work.concurrent[0]?.pods ?? []) expect(text).toContain(pod);
+    expect(text).not.toMatch(/two leaders|two led/i);
+  });
+
+  it.each<[string, Play]>([
+    ['a failover', frozen],
+    ['a rollout', (s) => s.runs(a, [0, 20], { releases: true }).runs(c, [21, 60])],
+    [
+      'handovers back and forth',
+      (s) =>
+        [a, b, a, b, a, b, a].reduce(
+          (all, pod, turn) => all.runs(pod, [5 * turn, 5 * turn + 4], { releases: true }),
+          s,
+        ),
+    ],
+    [
+      'a write that was under way at the handover',
+      (s) => s.runs(a, [0, 20], { releases: true }).runs(b, [20.4, 60]).works(a, [20.6, 20.6]),
+    ],
+    ['shards', (s) => s.runs(a, [0, 60], { lock: 'one' }).runs(b, [0.5, 60], { lock: 'two', ...other })],
+    [
+      'a pod that loses one of its two locks',
+      (s) => frozen(s).runs(a, [0.5, 100], { lock: 'two', ...other }),
+    ],
+    [
+      'sidecars that lead in different pods',
+      (s) => s.runs(a, [0, 60], { lock: 'one' }).runs(c, [0.5, 60], { lock: 'two', agent: 'attacher/v4' }),
+    ],
+    [
+      'the next pod under the same identity',
+      (s) => s.runs(a, [0, 20], { identity: 'x' }).runs(b, [22, 60], { identity: 'x' }),
+    ],
+    [
+      'the next pod of a StatefulSet, which writes at its start',
+      (s) => s.runs('db-0', [0, 20]).runs('db-1', [37, 60]).works('db-0', [40.5, 40.5], { uid: 'new' }),
+    ],
+    [
+      'a restarted container that writes what it wrote as a standby',
+      (s) => frozen(s).works(b, [5, 5], other).works(a, [45, 45], other),
+    ],
+    ['Jobs, one after the other', (s) => s.works('job-bbbbb', [0, 9]).works('job-ccccc', [10, 19])],
+    ['pods that start together', (s) => s.works(a, [0, 1]).works(b, [0.5, 1.5])],
+    ['pods of two ServiceAccounts', (s) => s.works(a, [0, 60]).works(b, [0.5, 60], { account: 'team:b' })],
+    ['late writes that a fence refused', (s) => frozen(s).works(a, [40, 60], { code: 403 })],
+    ['late dry runs', (s) => frozen(s).works(a, [40, 60], { query: '?dryRun=All' })],
+    ['late Events', (s) => frozen(s).works(a, [40, 60], { object: 'events/one' })],
+    ['a former leader that labels its pod', (s) => frozen(s).works(a, [40, 40], { object: `pods/${a}` })],
+  ])('finds nothing for %s', async (_, play) => {
+    const { work, text } = await played(play);
+    expect(work.concurrent).toEqual([]);
+    expect(text).toMatch(/No pods were seen to write in turn.*Compared: \d+ writes to configmaps\./);
+    expect(text).not.toMatch(/two (leaders|pods|led)|at once|SharedIdentity/i);
+  });
+
+  it('names the period and the objects', async () => {
+    const { work, text } = await played((s) => frozen(s).works(a, [40, 50]));
+    expect(work.concurrent).toMatchObject([
+      { first: timeAt(40.1), last: timeAt(50.1), locks: ['lease/team/app'] },
+    ]);
+    expect(text).toContain(`team/${a} still wrote configmaps/state in team. The log has 11 late writes.`);
+  });
+
+  it('reports each time by itself if they are far apart', async () => {
+    const again: Play = (s) => s.runs(a, [1_000, 1_020], { transitions: 2 }).works(b, [1_005.5, 1_008]);
+    const { work } = await played((s) => again(frozen(s).works(a, [40, 42])));
+    expect(work.concurrent.map(({ pods }) => pods[0])).toEqual([`team/${a}`, `team/${b}`]);
+  });
+
+  it('does not take a shared heartbeat for two leaders, nor its silence for an answer', async () => {
+    const { text } = await played((s) => s.leads(a, [0, 60], heartbeat).leads(b, [0.9, 60], heartbeat));
+    expect(text).not.toMatch(/two (leaders|pods|led)|at once|SharedIdentity|No pods were seen/i);
+    expect(text).toMatch(/no writes of system:serviceaccount:team:app.*lacks the rule `\{level: Metadata/);
+  });
+
+  it.each<[string, string, Play]>([
+    ['was renamed', 'the workload team/app now holds lease/team/app instead', renamed],
+    [
+      'was released before its renaming',
+      'the workload team/app now holds lease/team/app instead',
+      (s) => s.runs(a, [0, 20], { lock: 'old', releases: true }).runs(c, [30, 140]),
+    ],
+    [
+      'was uninstalled',
+      'the workload team/app is gone',
+      (s) =>
+        s
+          .runs(a, [0, 20], { lock: 'old' })
+          .does(20.5, 'delete', 'deployments.apps/app')
+          .does(140, 'create', 'deployments.apps/other'),
+    ],
+  ])('calls a lock that %s abandoned', async (_, reason, play) => {
+    const { abandoned, incidents, text } = await played(play);
+    expect(abandoned).toMatchObject([{ lock: 'lease/team/old', reason }]);
+    expect(incidents).toEqual([]);
+    expect(text).toContain(`lease/team/old: ${reason}`);
+    expect(text).not.toMatch(/no leader|deadHolder/);
+  });
+
+  it.each<[string, Play]>([
+    ['one shard', (s) => s.runs(a, [0, 20], { lock: 'old' }).runs(b, [0.5, 140], other)],
+    [
+      'one shard after a rollout',
+      (s) => s.runs(a, [0, 20], { lock: 'old' }).runs(b, [0.5, 30], other).runs(c, [47, 140], other),
+    ],
+    [
+      'a workload that was installed again',
+      (s) =>
+        s
+          .runs(a, [0, 20], { lock: 'old' })
+          .does(20.5, 'delete', 'deployments.apps/app')
+          .does(140, 'create', 'deployments.apps/app'),
+    ],
+  ])('still reports the vacant lock of %s', async (_, play) => {
+    const { abandoned, incidents } = await played(play);
+    expect(abandoned).toEqual([]);
+    expect(incidents).toContainEqual(expect.objectContaining({ lock: 'lease/team/old', ongoing: true }));
+  });
+});
+
+describe('diagnose with an audit log', () => {
+  const scene = (): Scene => new Scene('RequestResponse');
+  const twoLeaders = frozen(scene()).works(a, [40, 60]);
+
+  it('advises a longer lease only if the old leader has stopped', async () => {
+    expect((await diagnosed(frozen(scene()))).incidents[0]?.remedy?.durations).not.toBeNull();
+    expect((await diagnosed(twoLeaders)).incidents).toMatchObject([{ remedy: null }]);
+  });
+
+  it('names both pods of a shared identity, also if the log has no work', async () => {
+    const shared = scene().leads(a, [0, 60], { identity: 'x' }).leads(b, [1, 60], { identity: 'x' });
+    const { incidents, text } = await diagnosed(shared);
+    expect(incidents).toMatchObject([{ cause: 'SharedIdentity' }]);
+    for (const pod of [a, b]) expect(text).toContain(pod);
+  });
+
+  it('sees no shared identity if each new writer counts a transition', async () => {
+    const passed = [a, b, a, b, a, b, a].reduce(
+      (all, pod, turn) => all.runs(pod, [3 * turn, 3 * turn + 2], { identity: 'x', transitions: turn }),
+      scene(),
+    );
+    expect(await diagnosed(passed)).toMatchObject({ incidents: [], work: { concurrent: [] } });
+  });
+
+  it('says that the log names no pods', async () => {
+    const { limits, text } = await diagnosed({ log: twoLeaders.log.replaceAll('pod-name', 'other') });
+    expect(limits).toEqual([expect.stringMatching(/names no pod for system:serviceaccount:team:app.*token/)]);
+    expect(text).not.toContain('No pods were seen');
+  });
+
+  it('does not deny an election if the log has no Leases', async () => {
+    const { text } = await diagnosed(scene().works(a, [0, 9]).works(b, [0.5, 9]));
+    expect(text).toContain('it hides whether these pods elect');
+  });
+
+  it.each<[Partial<DiagnoseOptions>, number]>([
+    [{ namespace: 'team' }, 1],
+    [{ lock: 'lease/app' }, 1],
+    [{ namespace: 'other' }, 0],
+    [{ lock: 'lease/other' }, 0],
+  ])('keeps to %j', async (options, count) =>
+    expect((await diagnosed(twoLeaders, options)).work.concurrent).toHaveLength(count),
+  );
+
+  it('leaves out the replicas of lockwarden', async () => {
+    const own = { account: 'own:lockwarden' };
+    const { work } = await diagnosed(scene().works(a, [0, 9], own).works(b, [0.5, 9], own));
+    expect(work.concurrent).toEqual([]);
+  });
+
+  it('shows names without control characters', async () => {
+    const object = 'configmaps/\u001b[2J';
+    const { text } = await diagnosed(scene().works(a, [0, 9], { object }).works(b, [0.5, 9], { object }));
+    expect(text).toContain('NoElection');
+    expect(text).not.toContain('\u001b');
+  });
+});
