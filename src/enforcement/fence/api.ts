@@ -11,7 +11,7 @@ import { labelKey, labelValue } from '../../policy/selector.ts';
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
 /** LIMIT: every entry of a fence with selectors is a binding of its own. */
-const listMaxItems = 32;
+export const listMaxItems = 32;
 
 const name = (description: string): z.ZodString =>
   z

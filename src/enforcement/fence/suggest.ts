@@ -1,65 +1,118 @@
-/** Suggests the entries of a fence from the observed writes of pods. Pure. */
-import type { FenceEntry } from './api.ts';
+/** Suggests the entries of a fence from the observed writes of its candidates, and gives the reasons. Pure. */
+import { listed } from '../../text/print/words.ts';
 import { describeResource, isProtectable } from './resources.ts';
+import { entriesFor, isBuiltIn, type Proposal } from './suggested-entries.ts';
 
-/** A write by a pod of the candidates' ServiceAccount. */
+/** A write that a candidate made or tried. */
 export interface PodWrite {
   readonly pod: string;
+  /** A pod that has not yet stood for election is a standby too. */
+  readonly role: 'holder' | 'former holder' | 'standby';
   readonly apiGroup: string;
   readonly resource: string;
-  /** Empty for cluster-scoped objects. */
-  readonly namespace: string;
-  /** The pod made it before it stood for election, as an init container does. */
-  readonly isEarly?: boolean;
+  readonly place: 'own namespace' | 'other namespace' | 'cluster';
+  /** `conflict` includes AlreadyExists. `attempt` is a dry run, or got any other error. */
+  readonly outcome: 'stored' | 'conflict' | 'attempt';
 }
 
-/** Requests that every candidate makes, and that store no object. */
-const notStored = /^(authentication|authorization)\.k8s\.io\/|^\/serviceaccounts$/;
-
-/** Groups of Kubernetes itself, whose objects many others write as well. */
-const isBuiltIn = (apiGroup: string): boolean => !apiGroup.includes('.') || apiGroup.endsWith('.k8s.io');
-
-/** LIMIT: as many as an entry may have. */
-const namesMax = 32;
-
-const keyOf = ({ apiGroup, resource }: PodWrite): string => describeResource(apiGroup, resource);
-
-function canBeFenced({ apiGroup, resource }: PodWrite): boolean {
-  return resource !== '' && isProtectable(apiGroup, resource) && !notStored.test(`${apiGroup}/${resource}`);
+/** What the candidates did with one resource. */
+interface Use {
+  readonly name: string;
+  readonly apiGroup: string;
+  readonly resource: string;
+  /** Where present and former holders wrote it. */
+  readonly places: ReadonlySet<PodWrite['place']>;
+  readonly late: PodWrite | undefined;
+  readonly standby: PodWrite | undefined;
 }
 
-/** The resources that pods write while they do not lead, and why each must stay open. */
-export function leftOpen(holder: string, writes: readonly PodWrite[]): ReadonlyMap<string, string> {
-  const open = writes.filter(
-    (write) => canBeFenced(write) && (write.pod !== holder || write.isEarly === true),
+/** Programs keep the certificates of their webhooks in these resources, and often renew them in every pod. */
+const certificates =
+  /^(secrets$|\w+webhookconfigurations\.admissionregistration\.|customresourcedefinitions\.apiextensions\.|apiservices\.apiregistration\.)/;
+
+export const rareWrites =
+  'the standbys of some operators write them to renew certificates, so rarely that a trial misses it';
+
+const standbyAdvice =
+  'a fence for what standbys write would block the next rollout, if new pods need those writes. Add such a resource only if their writes are a mistake. If they write other objects than the leader does, add it with `objects` or `namespaces`';
+
+/** Fences what holders write, unless a standby has tried to write it too. `namespace` is that of the lock. */
+export function proposalFromWrites(namespace: string, writes: readonly PodWrite[]): Proposal {
+  const uses = usesOf(writes);
+  const open = uses.filter(({ standby }) => standby !== undefined);
+  const fenced = uses.filter(({ standby, places }) => standby === undefined && places.size > 0);
+  const failed = uses.filter(({ standby, places }) => standby === undefined && places.size === 0);
+  const entries = entriesFor(
+    fenced.map((use) => ({ ...use, ...(isNarrow(use) && { onlyIn: namespace }) })),
+    open.map(({ apiGroup }) => apiGroup),
   );
-  return new Map(
-    open.map((write) => [
-      keyOf(write),
-      write.isEarly === true
-        ? `\`${write.pod}\` wrote it before it stood for election, so a fence would block the next rollout`
-        : `\`${write.pod}\` writes it without holding the lock`,
-    ]),
-  );
+  const notes = [
+    ...open.flatMap(standbyNote),
+    ...(open.length > 0 ? [standbyAdvice] : []),
+    ...failed.map(({ name }) => `${name} is left out: the log has only failed writes or dry runs of it`),
+    ...fenced.flatMap(lateNote),
+    ...reachNotes(namespace, fenced),
+    ...entries.notes,
+  ];
+  return { writes: entries.writes, notes };
 }
 
-/** One entry per API group. Built-in resources are narrowed to the namespaces that were written, because a fence slows every write that it matches. */
-export function suggestedEntries(holder: string, writes: readonly PodWrite[]): readonly FenceEntry[] {
-  const open = leftOpen(holder, writes);
-  const own = writes.filter((write) => canBeFenced(write) && !open.has(keyOf(write)));
-  const groups = Map.groupBy(own, ({ apiGroup }) => apiGroup);
-  return [...groups].sort().flatMap(([apiGroup, each]) => {
-    const namespaces = sorted(each.map(({ namespace }) => namespace));
-    const resources = sorted(each.map(({ resource }) => resource));
-    const isNarrow = isBuiltIn(apiGroup) && !namespaces.includes('') && namespaces.length <= namesMax;
-    return Array.from({ length: Math.ceil(resources.length / namesMax) }, (_, part) => ({
-      ...(apiGroup !== '' && { apiGroups: [apiGroup] }),
-      resources: resources.slice(part * namesMax, (part + 1) * namesMax),
-      ...(isNarrow && { namespaces }),
-    }));
+function usesOf(writes: readonly PodWrite[]): readonly Use[] {
+  const protectable = writes.filter(({ apiGroup, resource }) => isProtectable(apiGroup, resource));
+  const byName = Map.groupBy(protectable, ({ apiGroup, resource }) => describeResource(apiGroup, resource));
+  return [...byName].map(([name, each]) => {
+    const { apiGroup = '', resource = '' } = each[0] ?? {};
+    // A failed attempt does not show that the resource exists, and a fence with an unknown resource is not ready.
+    const work = each.filter(({ role, outcome }) => role !== 'standby' && outcome !== 'attempt');
+    const late = each.find(({ role }) => role === 'former holder');
+    const standby = each.find(({ role }) => role === 'standby');
+    return { name, apiGroup, resource, places: new Set(work.map(({ place }) => place)), late, standby };
   });
 }
 
-function sorted(texts: readonly string[]): string[] {
-  return [...new Set(texts)].sort();
+/** Many others write built-in resources, and a fence slows down every write that it covers. */
+function isNarrow({ apiGroup, places }: Use): boolean {
+  return isBuiltIn(apiGroup) && places.size === 1 && places.has('own namespace');
+}
+
+const verbOf = ({ outcome }: PodWrite): string => (outcome === 'stored' ? 'wrote' : 'tried to write');
+
+function standbyNote({ name, standby, late }: Use): readonly string[] {
+  if (standby === undefined) return [];
+  const price = late && `. So this fence does not stop the late writes of the former holder \`${late.pod}\``;
+  return [
+    `${name} is left out: \`${standby.pod}\` ${verbOf(standby)} it without holding the lock${price ?? ''}`,
+  ];
+}
+
+function lateNote({ name, late }: Use): readonly string[] {
+  if (late === undefined) return [];
+  return [
+    `${name} is in the fence: the former holder \`${late.pod}\` ${verbOf(late)} it after it had lost the lock. Remove it if pods need that write when they restart`,
+  ];
+}
+
+/** Says where the fence is narrower or wider than the user may expect. */
+function reachNotes(namespace: string, fenced: readonly Use[]): readonly string[] {
+  const note = (applies: (use: Use) => boolean, text: (names: string) => string): readonly string[] => {
+    const names = fenced.filter(applies).map(({ name }) => name);
+    return names.length === 0 ? [] : [text(listed(names.sort()))];
+  };
+  return [
+    ...note(
+      isNarrow,
+      (names) =>
+        `the fence covers ${names} only in the namespace \`${namespace}\`, because the log shows no such writes elsewhere. Remove \`namespaces\` if the leader may write them in other namespaces`,
+    ),
+    ...note(
+      ({ apiGroup, places }) => isBuiltIn(apiGroup) && places.has('other namespace'),
+      (names) =>
+        `the fence covers ${names} in all namespaces, because the leader wrote them outside its own. That slows down everybody’s writes a little, so add \`namespaces\` if the leader keeps to a fixed list`,
+    ),
+    ...note(
+      ({ name }) => certificates.test(name),
+      (names) =>
+        `remove ${names} from the fence, unless you know that only the leader writes them: ${rareWrites}`,
+    ),
+  ];
 }

@@ -1,63 +1,135 @@
-/** Collects from an audit log what the candidates of a lock have written, and whether they stood for election at the time. */
+/** Collects from an audit log what the candidates of a lock have tried to write, and how each stood to the lock at that time. */
+import { describeLock } from '../../../core/lock.ts';
+import { hasPodName } from '../../../core/pod-names.ts';
+import { podPattern } from '../../../enforcement/fence/pods.ts';
 import type { PodWrite } from '../../../enforcement/fence/suggest.ts';
-import type { PodRequest } from '../../../reports/diagnosis/work/terms.ts';
+import { toleranceMs } from '../../../reports/diagnosis/tenure.ts';
+import { mayBeWork } from '../../../reports/diagnosis/work/overlaps.ts';
+import type { PodRequest, Standing, Term, TokenPod } from '../../../reports/diagnosis/work/terms.ts';
+import { setNewest } from '../../../reports/records/lru.ts';
 
-export interface LeadingPod {
+/** What the cluster shows of an election now. Times are Unix milliseconds. */
+export interface Election {
   readonly namespace: string;
   readonly lock: string;
+  readonly workload: string;
   /** The holder's pod. */
   readonly pod: string;
-  /** When it took the lock, in Unix milliseconds; NaN if the Lease does not say. */
+  /** When it took the lock; NaN if the Lease does not say. */
   readonly sinceMs: number;
+  /** By the name of a pod, the latest restart of any of its containers. */
+  readonly restartsMs: ReadonlyMap<string, number>;
 }
+
+interface LockWrite {
+  readonly term: Term;
+  readonly atMs: number;
+}
+
+/** Equal writes of one pod. Their role is null if they came before the log showed any holder. */
+interface Seen extends Omit<PodWrite, 'role'> {
+  readonly role: PodWrite['role'] | null;
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
+/** LIMIT: about 30 MiB, which is enough for a thousand pods that each write a hundred resources. */
+const keptMax = 100_000;
 
 /** Takes the requests of the candidates' ServiceAccount from a `PodAudit`. */
 export class PodWrites {
-  readonly #term: LeadingPod;
-  /** The first and the last time of each kind of write. */
-  readonly #writes = new Map<string, { readonly write: PodWrite; firstMs: number; lastMs: number }>();
-  /** By pod, its first request for the lock. */
-  readonly #entries = new Map<string, { readonly atMs: number; readonly verb: string }>();
-  #earliestMs = Infinity;
+  readonly #election: Election;
+  readonly #lock: string;
+  readonly #candidates: RegExp;
+  readonly #seen = new Map<string, Seen>();
+  /** By the id of a pod, its latest write to the lock. */
+  readonly #renewals = new Map<string, LockWrite>();
+  /** By the name of a pod, when it first read the lock. */
+  readonly #firstReadsMs = new Map<string, number>();
+  #firstLockWrite: LockWrite | null = null;
   events = 0;
   eventsOfPods = 0;
 
-  constructor(term: LeadingPod) {
-    this.#term = term;
+  constructor(election: Election) {
+    this.#election = election;
+    this.#lock = describeLock({ kind: 'Lease', namespace: election.namespace, name: election.lock });
+    this.#candidates = new RegExp(podPattern(election.workload));
   }
 
-  add({ pod, verb, target, isWrite, result, arrivedMs: atMs }: PodRequest): void {
+  add(request: PodRequest, standing: () => Standing): void {
+    const { pod } = request;
     this.events += 1;
     if (pod === null) return;
     this.eventsOfPods += 1;
-    this.#earliestMs = Math.min(this.#earliestMs, atMs);
-    const { apiGroup, resource, namespace, name } = target;
-    const isForLock = resource === 'leases' && namespace === this.#term.namespace && name === this.#term.lock;
-    if (isForLock && atMs < (this.#entries.get(pod.name)?.atMs ?? Infinity))
-      this.#entries.set(pod.name, { atMs, verb });
-    if (!isWrite || result !== 'succeeded') return;
-    const write = { pod: pod.name, apiGroup, resource, namespace };
-    const key = JSON.stringify(write);
-    const { firstMs = atMs, lastMs = atMs } = this.#writes.get(key) ?? {};
-    this.#writes.set(key, { write, firstMs: Math.min(firstMs, atMs), lastMs: Math.max(lastMs, atMs) });
+    // A fence does not refuse the other pods of the ServiceAccount, such as those of a Job.
+    if (!this.#candidates.test(pod.name)) return;
+    if (request.lock === this.#lock) this.#addForLock(pod, request, standing);
+    else if (request.isWrite && mayBeWork(request.target)) this.#addWrite(pod, request);
   }
 
-  /** Whether the log begins so late that it cannot show what the holder wrote when it started. */
-  get missesStart(): boolean {
-    return this.#earliestMs >= this.#term.sinceMs;
+  /** Whether the log has writes to the lock. Only those tell a former holder from a standby. */
+  get showsHolders(): boolean {
+    return this.#firstLockWrite !== null;
   }
 
-  /** Leaves out what other pods wrote before the holder's term while they stood for election: they may have led then. */
   get writes(): readonly PodWrite[] {
-    const { pod: holder, sinceMs } = this.#term;
-    return [...this.#writes.values()].flatMap(({ write, firstMs, lastMs }): readonly PodWrite[] => {
-      const entry = this.#entries.get(write.pod);
-      // A candidate begins by reading or creating the lock. If its first request is a renewal, it began before the log did.
-      const isBeforeEntry =
-        entry !== undefined && ['get', 'create'].includes(entry.verb) && firstMs < entry.atMs;
-      const isEarly = write.pod === holder && !Number.isNaN(sinceMs) ? firstMs < sinceMs : isBeforeEntry;
-      if (isEarly) return [{ ...write, isEarly }];
-      return lastMs < sinceMs ? [] : [write];
+    return [...this.#seen.values()].flatMap((seen) => {
+      const role = seen.role ?? this.#roleAtStartOfLog(seen);
+      return role === null ? [] : { ...seen, role };
     });
   }
+
+  #addForLock(pod: TokenPod, request: PodRequest, standing: () => Standing): void {
+    const { verb, isWrite, isDryRun, result, arrivedMs: atMs } = request;
+    if (verb === 'get' && !this.#firstReadsMs.has(pod.name))
+      setNewest(this.#firstReadsMs, pod.name, atMs, keptMax);
+    if (!isWrite || isDryRun || result !== 'succeeded') return;
+    const term = standing().held.findLast(({ lock }) => lock === this.#lock);
+    if (term === undefined) return;
+    this.#firstLockWrite ??= { term, atMs };
+    setNewest(this.#renewals, pod.id, { term, atMs }, keptMax);
+  }
+
+  #addWrite(pod: TokenPod, request: PodRequest): void {
+    const { apiGroup, resource, namespace } = request.target;
+    const inNamespace = namespace === this.#election.namespace ? 'own namespace' : 'other namespace';
+    const place = namespace === '' ? 'cluster' : inNamespace;
+    const role = this.showsHolders ? this.#roleOf(pod, request) : null;
+    const write = { pod: pod.name, role, apiGroup, resource, place, outcome: outcomeOf(request) } as const;
+    const key = JSON.stringify(write);
+    const { firstMs = request.arrivedMs } = this.#seen.get(key) ?? {};
+    setNewest(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
+  }
+
+  /** The tolerance of `Standing` does not fit here: a pod may write at its start, and win the lock a moment later. */
+  #roleOf(pod: TokenPod, { target, arrivedMs }: PodRequest): PodWrite['role'] {
+    const renewal = this.#renewals.get(pod.id);
+    const restartMs = this.#election.restartsMs.get(pod.name) ?? NaN;
+    if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
+    if (arrivedMs <= renewal.term.endedMs) return 'holder';
+    // A pod that has lost the lock must still be able to take the leader's label off itself.
+    return hasPodName(target.name, pod.name) ? 'standby' : 'former holder';
+  }
+
+  /** Null if the pod may or may not have led then. */
+  #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): PodWrite['role'] | null {
+    const { pod: holder, sinceMs } = this.#election;
+    const first = this.#firstLockWrite;
+    if (first !== null) {
+      if (first.term.pod.name !== pod || first.term.fromMs !== -Infinity) return 'standby';
+      // The Lease tells only when the present term began.
+      if (pod !== holder || first.atMs < sinceMs - toleranceMs) return null;
+    }
+    if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
+    // A candidate begins by reading the lock.
+    if (firstMs < (this.#firstReadsMs.get(pod) ?? NaN)) return 'standby';
+    if (pod === holder) return 'holder';
+    return lastMs < sinceMs ? null : 'standby';
+  }
+}
+
+function outcomeOf({ result, isDryRun }: PodRequest): PodWrite['outcome'] {
+  if (isDryRun) return 'attempt';
+  if (result === 'succeeded') return 'stored';
+  return result === 'conflict' ? 'conflict' : 'attempt';
 }

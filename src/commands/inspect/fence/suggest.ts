@@ -1,4 +1,5 @@
-/** Derives a fence for a lock from its holder's pod, and from that pod's writes in an audit log. */
+/** Derives a fence for a lock from its holder's pod, and from the candidates' writes in an audit log, or else from their rights. */
+import type { KubeConfig } from '@kubernetes/client-node';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
 import { resolvePod } from '../../../core/holder-pod.ts';
@@ -13,37 +14,48 @@ import {
   workloadNameMax,
   workloadsOf,
 } from '../../../enforcement/fence/pods.ts';
-import { leftOpen, suggestedEntries } from '../../../enforcement/fence/suggest.ts';
-import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { proposalFromWrites } from '../../../enforcement/fence/suggest.ts';
+import type { Proposal } from '../../../enforcement/fence/suggested-entries.ts';
+import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
 import { PodAudit } from '../../history/audit-pods.ts';
-import { PodWrites } from './pod-writes.ts';
+import { PodWrites, type Election } from './pod-writes.ts';
+import { proposalFromRights } from './writable.ts';
 
 export interface Suggestion {
   /** A LockFence that only warns. */
   readonly fence: JsonObject;
-  /** The writes that it leaves out, or may have missed. */
+  /** What it narrows, leaves out or may have missed, and why. */
   readonly notes: readonly string[];
 }
 
-/** `readEvents` passes on the audit events of a user, in time order. @throws KubeError, or LockwardenError if the lock cannot be fenced */
+/** Passes on the audit events of a user, in time order. */
+export type EventReader = (user: string, onEvent: (event: JsonObject) => void) => Promise<void>;
+
+/** `readEvents` is null if there is no audit log. @throws KubeError, or LockwardenError if the lock cannot be fenced */
 export async function suggestFence(
   client: KubeClient,
+  config: KubeConfig,
   lock: LockRef,
-  readEvents: (user: string, onEvent: (event: JsonObject) => void) => Promise<void>,
+  readEvents: EventReader | null,
 ): Promise<Suggestion> {
   const { kind, namespace, name } = lock;
   if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
-  const { pod, serviceAccount, workload, since } = await holderOf(client, namespace, name);
+  const election = await readElection(client, namespace, name);
+  const { serviceAccount, workload } = election;
   const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
-  const log = new PodWrites({ namespace, lock: name, pod, sinceMs: Date.parse(since) });
-  const audit = new PodAudit((request) => log.add(request));
-  await readEvents(user, (event) => audit.read(event));
-  audit.end();
-  const writes = suggestedEntries(pod, log.writes);
-  const open = [...leftOpen(pod, log.writes)].map(([resource, why]) => `${resource} is left out: ${why}`);
-  if (writes.length === 0) throw unfenceable(describeLock(lock), whyNothing(log, user, pod, open));
+  const { writes, notes } =
+    readEvents === null
+      ? await proposalFromRights(client, config, user, namespace)
+      : await proposalFromLog(readEvents, user, election);
+  if (writes.length === 0) {
+    const why =
+      readEvents === null
+        ? 'its ServiceAccount may write no custom resource, so give --audit-log, or write the fence by hand'
+        : 'the audit log has no writes that only holders of the lock have made';
+    throw unfenceable(describeLock(lock), printable([why, ...notes].join('; ')));
+  }
   const candidates = { serviceAccount, ...(workload !== serviceAccount && { workload }) };
   // The name must be a DNS label, which cannot end with `-`.
   const metadata = {
@@ -54,36 +66,44 @@ export async function suggestFence(
     namespace,
   };
   const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
-  return {
-    fence: { apiVersion, kind: lockFence.kind, metadata, spec },
-    notes: [...open, ...(log.missesStart ? [missedStart] : [])],
-  };
+  return { fence: { apiVersion, kind: lockFence.kind, metadata, spec }, notes: [...notes, nextStep] };
 }
 
-const missedStart =
-  'the audit log begins after the holder took the lock, so it does not show what a new pod writes first: watch the warnings during a rollout before you set Deny';
+const nextStep =
+  'this fence only warns, because standbys may make writes that were not seen. Watch its warnings through a rollout before you set Deny';
 
-function whyNothing(log: PodWrites, user: string, pod: string, open: readonly string[]): string {
-  if (log.events === 0) return `the audit log has no requests of \`${user}\``;
-  if (log.eventsOfPods === 0)
-    return 'the audit log does not say which pod made a request, so the leader’s writes cannot be told from the others';
-  const none = `the audit log has no writes that only \`${pod}\` has made since it took the lock`;
-  return printable([none, ...open].join('; '));
+const noHolders =
+  'the audit log has no writes to the lock, so a former holder looks like a standby. Let the audit policy log Leases';
+
+async function proposalFromLog(readEvents: EventReader, user: string, election: Election): Promise<Proposal> {
+  const log = new PodWrites(election);
+  const audit = new PodAudit((request, standing) => log.add(request, standing));
+  await readEvents(user, (event) => audit.read(event));
+  audit.end();
+  if (log.eventsOfPods === 0) {
+    const why =
+      log.events === 0
+        ? `the audit log has no requests of \`${user}\``
+        : 'the audit log does not say which pod made a request, so the leader’s writes cannot be told from the others';
+    const lock = describeLock({ kind: 'Lease', namespace: election.namespace, name: election.lock });
+    throw unfenceable(
+      lock,
+      `${why}. Leave out --audit-log to get a fence from the rights of the ServiceAccount`,
+    );
+  }
+  const { writes, notes } = proposalFromWrites(election.namespace, log.writes);
+  return { writes, notes: log.showsHolders ? notes : [...notes, noHolders] };
 }
 
 function unfenceable(lock: string, why: string): Error {
   return usageError(`no fence can be suggested for ${lock}: ${why}`);
 }
 
-interface Holder {
-  readonly pod: string;
-  readonly serviceAccount: string;
-  readonly workload: string;
-  /** The Lease's raw `acquireTime`. */
-  readonly since: string;
-}
-
-async function holderOf(client: KubeClient, namespace: string, name: string): Promise<Holder> {
+async function readElection(
+  client: KubeClient,
+  namespace: string,
+  name: string,
+): Promise<Election & { readonly serviceAccount: string }> {
   const path = collectionOfLocks('Lease', namespace);
   const [leases, pods] = await Promise.all([
     client.request({ method: 'GET', path }),
@@ -117,7 +137,18 @@ async function holderOf(client: KubeClient, namespace: string, name: string): Pr
   const other = holders.find((each) => each.lock !== name && isOfWorkload.test(each.identity));
   if (other !== undefined)
     throw unfenceable(lock, `pods of \`${workload}\` hold lease/${other.lock} as well, and may share work`);
-  return { pod, workload, serviceAccount: textAt(found, 'spec', 'serviceAccountName'), since: own.since };
+  const serviceAccount = textAt(found, 'spec', 'serviceAccountName');
+  const restartsMs = new Map(listAt(pods.body, 'items').map((each) => [nameOf(each), lastRestartMs(each)]));
+  return { namespace, lock: name, workload, pod, sinceMs: Date.parse(own.since), restartsMs, serviceAccount };
+}
+
+/** Minus infinity if no container of the pod has restarted. */
+function lastRestartMs(pod: unknown): number {
+  const startsMs = listAt(pod, 'status', 'containerStatuses')
+    .filter((status) => Number(at(status, 'restartCount')) > 0)
+    .flatMap((status) => [at(status, 'state', 'running'), at(status, 'lastState', 'terminated')])
+    .map((state) => Date.parse(textAt(state, 'startedAt')));
+  return Math.max(...startsMs.filter((ms) => !Number.isNaN(ms)));
 }
 
 function whyNoPod(identity: string, namespace: string, pods: readonly unknown[]): string {

@@ -159,8 +159,8 @@ describe('fence suggest', () => {
 
   it('proposes what only the holder has written since it took the lock', async () => {
     const before = event(standby, 'configmaps', { second: 5 });
-    const refused = event(standby, 'configmaps', { code: 403 });
-    const shared = [event(leader, 'secrets'), event(standby, 'secrets')];
+    const refused = event(standby, 'services', { code: 403 });
+    const shared = [event(leader, 'secrets'), event(standby, 'secrets'), event(leader, 'services')];
     expect(await suggest(before, refused, 'no JSON', ...shared, event(leader, 'configmaps'))).toBe(0);
     expect(parse(io.text)).toMatchObject({
       metadata: { name: 'operator', namespace: 'team' },

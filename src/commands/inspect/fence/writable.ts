@@ -1,0 +1,99 @@
+/** Suggests the entries of a fence without an audit log: the custom resources that a ServiceAccount may write. */
+import type { KubeConfig } from '@kubernetes/client-node';
+import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
+import { isKind, sentenceOfMissing } from '../../../api-server/errors.ts';
+import { asText, at, listAt, textAt } from '../../../core/locks/json.ts';
+import { readServed, type ServedResource } from '../../../enforcement/fence/served.ts';
+import { rareWrites } from '../../../enforcement/fence/suggest.ts';
+import { entriesFor, isBuiltIn, type Proposal } from '../../../enforcement/fence/suggested-entries.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { listed } from '../../../text/print/words.ts';
+import { isWriteVerb } from '../../history/audit-event.ts';
+
+/** A rule of RBAC that allows writes. */
+type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
+
+/** `user` is a ServiceAccount of `namespace`. @throws KubeError, or LockwardenError if it may not be impersonated */
+export async function proposalFromRights(
+  client: KubeClient,
+  config: KubeConfig,
+  user: string,
+  namespace: string,
+): Promise<Proposal> {
+  const { rules, isIncomplete } = await readRules(config, user, namespace);
+  const named = rules.flatMap(({ apiGroups }) => apiGroups);
+  const hasWildcard = named.includes('*');
+  const all = hasWildcard ? [...named, ...(await readGroups(client))] : named;
+  const apiGroups = [...new Set(all)].filter((group) => group !== '*' && !isBuiltIn(group));
+  const served = await readServed(client, [{ writes: [{ apiGroups, resources: ['*'] }] }]);
+  const { writes, notes } = entriesFor(
+    apiGroups.flatMap((apiGroup) =>
+      [...(served.get(apiGroup)?.values() ?? [])]
+        .filter((resource) => isStored(resource) && rules.some((rule) => allows(rule, apiGroup, resource)))
+        .map(({ name }) => ({ apiGroup, resource: name })),
+    ),
+  );
+  const missing = apiGroups.filter((group) => (served.get(group)?.size ?? 0) === 0);
+  const caveats = [
+    `without an audit log, only the rights that \`${user}\` has in \`${namespace}\` or in the whole cluster are known. Rights that it has only in other namespaces are left out`,
+    `built-in resources are left out, because rights do not show whether standbys write them. Add those that only the leader writes, but take care with Secrets and webhook configurations: ${rareWrites}`,
+    isIncomplete &&
+      'the API server cannot list all rights, as with an authorization webhook, so some may be missing',
+    hasWildcard &&
+      'a role allows writes in every API group, so the custom resources of other programs count too. Remove those that the leader does not write, because a fence slows down every write that it covers',
+    missing.length > 0 &&
+      `these API groups are left out, because they are not installed or did not answer: ${listed(missing)}`,
+  ];
+  return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
+}
+
+/** One review as the ServiceAccount lists all its rules. The roles `edit` and `admin` allow that, but not the reading of ClusterRoles. */
+async function readRules(
+  config: KubeConfig,
+  user: string,
+  namespace: string,
+): Promise<{ readonly rules: readonly Rule[]; readonly isIncomplete: boolean }> {
+  // The API server adds the groups of a ServiceAccount by itself. Naming them would need the right to impersonate groups.
+  const client = createKubeClient(config, { impersonate: { user, groups: [] } });
+  try {
+    const path = '/apis/authorization.k8s.io/v1/selfsubjectrulesreviews';
+    const { body } = await client.request({ method: 'POST', path, body: { spec: { namespace } } });
+    const texts = (rule: unknown, key: string): readonly string[] => listAt(rule, key).map(asText);
+    const rules = listAt(body, 'status', 'resourceRules')
+      .filter((rule) => texts(rule, 'verbs').some((verb) => verb === '*' || isWriteVerb(verb)))
+      .map((rule) => ({ apiGroups: texts(rule, 'apiGroups'), resources: texts(rule, 'resources') }));
+    return { rules, isIncomplete: at(body, 'status', 'incomplete') === true };
+  } catch (cause) {
+    if (!isKind(cause, 'forbidden')) throw cause;
+    // Newer API servers name a verb of constrained impersonation, which is not enough by itself.
+    const right = { verb: 'impersonate', apiGroup: '', resource: 'serviceaccounts', namespace };
+    const why =
+      cause.missing?.verb.startsWith(right.verb) === true
+        ? sentenceOfMissing({ ...cause.missing, ...right })
+        : cause.message;
+    const message = `the rights of \`${user}\` cannot be read: ${why}. With --audit-log, that is not needed`;
+    throw new LockwardenError('PermissionMissing', message, { cause });
+  } finally {
+    client.close();
+  }
+}
+
+async function readGroups(client: KubeClient): Promise<readonly string[]> {
+  const { body } = await client.request({ method: 'GET', path: '/apis' });
+  return listAt(body, 'groups').map((group) => textAt(group, 'name'));
+}
+
+/** Aggregated API servers also serve metrics and reviews. */
+function isStored({ verbs }: ServedResource): boolean {
+  return verbs.includes('list') && verbs.map(asText).some(isWriteVerb);
+}
+
+/** A right for a subresource counts, because many controllers write only the status. */
+function allows({ apiGroups, resources }: Rule, apiGroup: string, served: ServedResource): boolean {
+  const { name, subresources } = served;
+  const names = ['*', name, ...subresources.flatMap((each) => [`${name}/${each}`, `*/${each}`])];
+  return (
+    apiGroups.some((each) => each === '*' || each === apiGroup) &&
+    resources.some((each) => names.includes(each))
+  );
+}

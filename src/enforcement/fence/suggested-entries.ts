@@ -1,0 +1,68 @@
+/** Turns a list of resources into the entries of a suggested fence, within the limits of a fence. Pure. */
+import { listed } from '../../text/print/words.ts';
+import { listMaxItems, type FenceEntry } from './api.ts';
+import { namesIn, namesMax } from './limits.ts';
+
+export interface Proposal {
+  readonly writes: readonly FenceEntry[];
+  /** What was narrowed or left out, and why. */
+  readonly notes: readonly string[];
+}
+
+export interface WantedResource {
+  readonly apiGroup: string;
+  readonly resource: string;
+  /** Narrows the entry to this namespace. */
+  readonly onlyIn?: string;
+}
+
+/** The groups of Kubernetes itself. Other groups that end in `.k8s.io`, such as that of the Gateway API, come from CRDs. */
+const builtIn =
+  /^([^.]*|(admissionregistration|apiextensions|apiregistration|authentication|(rbac\.)?authorization|certificates|coordination|discovery|events|\w+\.apiserver|networking|node|resource|scheduling|storage|storagemigration)\.k8s\.io)$/;
+
+export const isBuiltIn = (apiGroup: string): boolean => builtIn.test(apiGroup);
+
+/** Names each resource if they all fit. Otherwise custom API groups are covered as a whole, except those in `exactGroups`. */
+export function entriesFor(wanted: readonly WantedResource[], exactGroups: readonly string[] = []): Proposal {
+  const exact = exactEntries(wanted);
+  if (fits(exact)) return { writes: exact, notes: [] };
+  const isExact = (apiGroup: string): boolean => isBuiltIn(apiGroup) || exactGroups.includes(apiGroup);
+  const whole = sorted(wanted.map(({ apiGroup }) => apiGroup).filter((each) => !isExact(each)));
+  const all = [
+    ...exactEntries(wanted.filter(({ apiGroup }) => isExact(apiGroup))),
+    ...inParts(whole).map((apiGroups) => ({ apiGroups, resources: ['*'] })),
+  ];
+  const writes = all.filter((_, index) => fits(all.slice(0, index + 1)));
+  const cut = sorted(all.slice(writes.length).flatMap(({ apiGroups = ['the core group'] }) => apiGroups));
+  const notes = [
+    `a fence cannot name all ${wanted.length} resources, so \`*\` covers whole API groups where possible`,
+    ...(cut.length > 0 ? [`resources of these API groups do not fit, and are left out: ${listed(cut)}`] : []),
+  ];
+  return { writes, notes };
+}
+
+function fits(writes: readonly FenceEntry[]): boolean {
+  return writes.length <= listMaxItems && namesIn({ writes }) <= namesMax;
+}
+
+function exactEntries(wanted: readonly WantedResource[]): readonly FenceEntry[] {
+  const groups = Map.groupBy(wanted, ({ apiGroup, onlyIn = '' }) => `${apiGroup} ${onlyIn}`);
+  return sorted([...groups.keys()]).flatMap((key) => {
+    const [apiGroup = '', onlyIn = ''] = key.split(' ');
+    return inParts(sorted(groups.get(key)?.map(({ resource }) => resource) ?? [])).map((resources) => ({
+      ...(apiGroup !== '' && { apiGroups: [apiGroup] }),
+      resources,
+      ...(onlyIn !== '' && { namespaces: [onlyIn] }),
+    }));
+  });
+}
+
+function inParts(names: readonly string[]): string[][] {
+  return Array.from({ length: Math.ceil(names.length / listMaxItems) }, (_, part) =>
+    names.slice(part * listMaxItems, (part + 1) * listMaxItems),
+  );
+}
+
+function sorted(texts: readonly string[]): string[] {
+  return [...new Set(texts)].sort();
+}
