@@ -26,8 +26,8 @@ import {
   writeKeyOf,
   type BypassEntry,
 } from '../../../stored/bypasses.ts';
-import type { ProtectionReport } from '../canary/protection-report.ts';
-import type { Roster } from '../certificates/roster.ts';
+import type { ProtectionReport } from '../protection-report.ts';
+import type { Roster } from '../roster.ts';
 import type { Context } from '../context.ts';
 import { Publisher } from '../publisher.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';

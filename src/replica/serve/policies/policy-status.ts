@@ -35,7 +35,7 @@ import { Pacer } from '../../../api-server/pacer.ts';
 import type { PolicyChecks } from './policy-checks.ts';
 import type { Policies, WatchedPolicy } from './policies.ts';
 import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
-import type { ProtectionReport } from '../canary/protection-report.ts';
+import type { ProtectionReport } from '../protection-report.ts';
 
 interface Sources {
   readonly policies: Policies;

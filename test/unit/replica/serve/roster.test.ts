@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import { presenceName, type ReplicaState } from '../../../../src/stored/presence.ts';
-import { Roster } from '../../../../src/replica/serve/certificates/roster.ts';
+import { Roster } from '../../../../src/replica/serve/roster.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
 import { configure, context, logger, server, standalone, time } from './fixture.ts';
 import { patience } from '../../../support/patience.ts';

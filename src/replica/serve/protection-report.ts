@@ -1,11 +1,11 @@
 /** The state of protection as this replica sees it. The leader also counts the locks in each state, for the metrics. */
-import { Loop } from '../../../api-server/loop.ts';
-import type { LockRef } from '../../../core/lock.ts';
-import type { Settings } from '../../../core/settings.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import type { Stored } from '../../../core/stored.ts';
-import type { LeaderTask } from '../../../election/leader-task.ts';
-import type { Term } from '../../../election/term.ts';
+import { Loop } from '../../api-server/loop.ts';
+import type { LockRef } from '../../core/lock.ts';
+import type { Settings } from '../../core/settings.ts';
+import { recordOf } from '../../core/stamps.ts';
+import type { Stored } from '../../core/stored.ts';
+import type { LeaderTask } from '../../election/leader-task.ts';
+import type { Term } from '../../election/term.ts';
 import {
   noLocks,
   protectionOrder,
@@ -18,18 +18,18 @@ import {
   type Protection,
   type ProtectionCounts,
   type ProtectionWhileDown,
-} from '../../../enforcement/judge/protection.ts';
-import type { Target } from '../../../enforcement/judge/thefts.ts';
-import type { PolicyStore } from '../../../policy/store.ts';
-import { guardOf } from '../../../enforcement/stand-in/guard.ts';
-import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
-import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
-import type { Prober } from './prober.ts';
-import type { Roster } from '../certificates/roster.ts';
-import type { Context } from '../context.ts';
-import type { Holders } from '../facts/holders.ts';
-import { Pacer } from '../../../api-server/pacer.ts';
-import type { WebhookWriter } from '../webhook-writer.ts';
+} from '../../enforcement/judge/protection.ts';
+import type { Target } from '../../enforcement/judge/thefts.ts';
+import type { PolicyStore } from '../../policy/store.ts';
+import { guardOf } from '../../enforcement/stand-in/guard.ts';
+import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
+import type { StandInKeeper } from '../../enforcement/stand-in/keeper.ts';
+import type { Prober } from './canary/prober.ts';
+import type { Roster } from './roster.ts';
+import type { Context } from './context.ts';
+import type { Holders } from './facts/holders.ts';
+import { Pacer } from '../../api-server/pacer.ts';
+import type { WebhookWriter } from './webhook-writer.ts';
 
 interface Sources {
   readonly store: PolicyStore;

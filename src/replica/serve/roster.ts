@@ -1,12 +1,12 @@
 /** Reports this replica's state to the others, and watches theirs. */
-import { objectAt, type JsonObject } from '../../../core/locks/json.ts';
-import { ObservedObject } from '../../../api-server/observed-object.ts';
-import { abortAfter, untilAborted } from '../../../api-server/ports.ts';
-import type { Failure } from '../../../enforcement/judge/failures.ts';
-import { messageOf } from '../../../runtime/errors.ts';
-import type { Context } from '../context.ts';
-import { Publisher } from '../publisher.ts';
-import type { Leadership } from '../leadership.ts';
+import { objectAt, type JsonObject } from '../../core/locks/json.ts';
+import { ObservedObject } from '../../api-server/observed-object.ts';
+import { abortAfter, untilAborted } from '../../api-server/ports.ts';
+import type { Failure } from '../../enforcement/judge/failures.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import type { Context } from './context.ts';
+import { Publisher } from './publisher.ts';
+import type { Leadership } from './leadership.ts';
 import {
   afterReport,
   judgedAtMs,
@@ -17,7 +17,7 @@ import {
   type OwnReports,
   type Replica,
   type ReplicaState,
-} from '../../../stored/presence.ts';
+} from '../../stored/presence.ts';
 
 /** LIMIT: five replicas that report every five seconds make one small write a second. */
 const intervalMs = 5_000;
