@@ -66,3 +66,16 @@ export function intersectPatterns(a: string, b: string): string | null {
 }
 
 const longer = (a: string, b: string): string => (a.length >= b.length ? a : b);
+
+/**
+ * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
+ * `other` can match it.
+ */
+export function isWithin(pattern: string, other: string): boolean {
+  return matchesPattern(other, pattern);
+}
+
+/** Whether a pattern has only stars, and so matches every name. */
+export function isAnything(pattern: string): boolean {
+  return /^\*+$/.test(pattern);
+}

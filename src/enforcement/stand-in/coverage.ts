@@ -1,8 +1,8 @@
 /** Works out which Leases of one namespace the stand-in covers, and with which settings. Pure. */
 import type { Settings } from '../../core/settings.ts';
-import { isAnything } from '../../policy/lint/names.ts';
+import { withOverlaps } from '../../policy/overlaps.ts';
+import { isAnything } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { withOverlaps } from './overlaps.ts';
 import { convert, settingsByName, type PatternSettings } from './overrides.ts';
 import { mildestOf, union, type NamespaceSettings } from './scope.ts';
 

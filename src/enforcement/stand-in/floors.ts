@@ -4,12 +4,11 @@
  * for all of its locks, as far as the floor allows. That is less exact, but refuses nothing that lockwarden would allow. Pure.
  */
 import { levelOf } from '../../policy/floor.ts';
-import { isWithin } from '../../policy/lint/names.ts';
-import { intersectPatterns, typicalName } from '../../policy/pattern.ts';
+import { widest } from '../../policy/overlaps.ts';
+import { intersectPatterns, isWithin, typicalName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
 import { mergedToMildest } from './mildest-policy.ts';
-import { widest } from './overlaps.ts';
 import { convert, settingsByName } from './overrides.ts';
 import { settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
 

@@ -1,5 +1,4 @@
 /** Valid Kubernetes names, and operations on name patterns. */
-import { matchesPattern } from '../pattern.ts';
 
 /** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
 export type NameKind = 'lock' | 'namespace';
@@ -38,17 +37,4 @@ export function haveSamePrefix(a: string, b: string): boolean {
     if (a[at] !== b[at]) return false;
   }
   return true;
-}
-
-/**
- * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
- * `other` can match it.
- */
-export function isWithin(pattern: string, other: string): boolean {
-  return matchesPattern(other, pattern);
-}
-
-/** Whether a pattern has only stars, and so matches every name. */
-export function isAnything(pattern: string): boolean {
-  return /^\*+$/.test(pattern);
 }

@@ -1,11 +1,11 @@
 /** Patterns that match nothing, exclude everything, or exclude nothing. */
 import type { Path } from '../../text/input/yaml.ts';
 import { openShiftPrefix, takesByPriority, unguardedNamespaces } from '../built-in.ts';
-import { intersectPatterns, matchesPattern } from '../pattern.ts';
+import { intersectPatterns, isAnything, isWithin, matchesPattern } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import { labelsFor } from './example-locks.ts';
 import { quotedList, type Remark } from './finding.ts';
-import { isAnything, isWithin, nameFor, type NameKind } from './names.ts';
+import { nameFor, type NameKind } from './names.ts';
 
 export function* patternRemarks(policy: Policy, ownNamespace: string): Generator<Remark> {
   for (const kind of ['lock', 'namespace'] as const) {

@@ -2,9 +2,9 @@
 import { builtInDefaults } from '../../core/settings.ts';
 import type { Path } from '../../text/input/yaml.ts';
 import { isSystemNamespace } from '../built-in.ts';
+import { isAnything } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import type { Remark } from './finding.ts';
-import { isAnything } from './names.ts';
 
 /**
  * Records hold whole seconds, at least one.

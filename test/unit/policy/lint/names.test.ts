@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { haveSamePrefix, isName, isWithin, nameFor } from '../../../../src/policy/lint/names.ts';
+import { haveSamePrefix, isName, nameFor } from '../../../../src/policy/lint/names.ts';
 import { labelsFor } from '../../../../src/policy/lint/example-locks.ts';
-import { intersectPatterns, matchesPattern } from '../../../../src/policy/pattern.ts';
+import { intersectPatterns, isWithin, matchesPattern } from '../../../../src/policy/pattern.ts';
 import { selects, type LabelSelector, type Requirement } from '../../../../src/policy/selector.ts';
 
 const long = 'a'.repeat(63);

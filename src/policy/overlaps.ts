@@ -4,8 +4,7 @@
  * INVARIANT: take a name that matches no pattern of `leftOut`, and from each list at most one pattern that it matches. Then it matches one of
  * `patterns` that lies within all of those. So the typical names of `patterns` meet the policies in every combination that real names do.
  */
-import { isWithin } from '../../policy/lint/names.ts';
-import { intersectPatterns } from '../../policy/pattern.ts';
+import { intersectPatterns, isWithin } from './pattern.ts';
 
 export interface Overlaps {
   /** The given patterns and their overlaps. */
