@@ -2,9 +2,10 @@
  * Finds out which pod holds a lock, and as which user it writes. A replica knows both for the takeovers that it has judged, and reads the
  * other holders' pods in the background. A pod that no replica knew becomes a shared fact. The user is kept for the checks of policies.
  */
+import { Backoff } from '../../../api-server/backoff.ts';
 import { isKind } from '../../../api-server/errors.ts';
 import { requesterIn } from '../../../api-server/holder-requester.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop, retryAfterOf } from '../../../api-server/loop.ts';
 import { podReportOf, readPodNamed } from '../../../api-server/pod-reports.ts';
 import { TokenBucket } from '../../../api-server/token-bucket.ts';
 import type { Decision } from '../../../core/decision.ts';
@@ -50,11 +51,19 @@ export class Holders extends Loop {
   readonly #dormant = new Set<string>();
   /** LIMIT: no verdict depends on a user, so users get five requests a second, however fast locks change hands. */
   readonly #userLookups = new TokenBucket({ burst: inAdvanceMax, perSecond: 5 });
+  /** LIMIT: lookups go on within five seconds after a right is granted. The loop's own back-off would end whenever no lock is due. */
+  readonly #backoff = new Backoff({ capMs: 5_000 });
   #hasWarned = false;
 
   constructor(context: Context) {
     const { memories, sleep } = context;
-    super({ check: (signal) => this.#check(signal), onError: (error) => this.#failed(error), sleep });
+    super({
+      check: (signal) => this.#check(signal),
+      onError: (error) => this.#failed(error),
+      retryAfterMs: (error) => this.#backoff.nextMs(retryAfterOf(error)),
+      retryMs: pauseMs,
+      sleep,
+    });
     this.#context = context;
     memories.onShown((lock, before, after) => this.#shown(lock, before, after));
     void context.sync.done.then(() => this.wake());
@@ -105,15 +114,18 @@ export class Holders extends Loop {
     const { sync, clock } = this.#context;
     if (!sync.isDone) return Infinity;
     const lookups: Promise<void>[] = [];
+    // After a failure, one lookup must succeed before the others follow.
+    const atOnce = this.#backoff.attempts === 0 ? batchMax : 1;
     const leftMin = this.#queue.size - scanMax;
     for (const [key, { lock, dueAt, isNew }] of this.#queue) {
-      if (dueAt > clock.monotonicMs() || lookups.length === batchMax || this.#queue.size === leftMin) break;
+      if (dueAt > clock.monotonicMs() || lookups.length === atOnce || this.#queue.size === leftMin) break;
       this.#queue.delete(key);
       const lookup = this.#lookUp(lock, isNew, signal);
       if (lookup !== null) lookups.push(lookup);
     }
     const failure = (await Promise.allSettled(lookups)).find((each) => each.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
+    if (lookups.length > 0) this.#backoff.reset();
     // `wake` must not cut this pause short.
     if (lookups.length > 0) await this.#context.sleep(pauseMs, signal);
     const [next] = this.#queue.values();

@@ -128,3 +128,25 @@ it('asks only once more for a missing pod, however often a policy needs its user
   }
   expect(request).toHaveBeenCalledTimes(2);
 });
+
+it.each(['forbidden', 'server-error'] as const)(
+  'backs off while lookups fail as %s, and catches up soon after they work again',
+  async (kind) => {
+    const answer = request.getMockImplementation()!;
+    const locks = Array.from({ length: 10 }, (_, index) => ({ ...lock, name: `lock-${index}` }));
+    const renewFor = async (seconds: number): Promise<void> => {
+      for (let second = 0; second < seconds; second += 1) {
+        for (const each of locks) show('db-0', context.nowMs(), each);
+        await pass(1_000);
+      }
+    };
+    pods.set('db-0', t0 - 600_000);
+    request.mockRejectedValue(new KubeError(kind, 'no'));
+    await renewFor(120);
+    expect(request.mock.calls.length).toBeLessThanOrEqual(60);
+
+    request.mockImplementation(answer);
+    await renewFor(6);
+    expect(locks.map((each) => context.memories.holderPod(each))).toEqual(locks.map(() => found));
+  },
+);
