@@ -1,4 +1,5 @@
 /** Starts and stops the components of a replica. Each belongs to one group, and the groups give the order. */
+import type { Logger } from '../../api-server/ports.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 
 /** The groups start from top to bottom, and stop from bottom to top. */
@@ -44,9 +45,22 @@ export class Components {
     for (const each of [...this.#groups.values()].flat()) if (!stopping.aborted) await each.start?.(stopping);
   }
 
-  /** The members of a group stop together. After `deadline`, the remaining groups are stopped without waiting for them. */
-  async stop(hurry: AbortSignal, deadline: Promise<unknown>): Promise<void> {
+  /**
+   * The members of a group stop together. After `deadline`, the remaining groups are stopped without waiting for them.
+   * @throws the first error of a component, after all others have stopped
+   */
+  async stop(hurry: AbortSignal, deadline: Promise<unknown>, logger: Logger): Promise<void> {
+    const errors: unknown[] = [];
+    const stopOne = async (component: Component): Promise<void> => {
+      try {
+        await component.stop?.(hurry);
+      } catch (error) {
+        logger.error({ err: error }, 'component not stopped');
+        errors.push(error);
+      }
+    };
     for (const members of [...this.#groups.values()].reverse())
-      await Promise.race([Promise.all(members.map((each) => each.stop?.(hurry))), deadline]);
+      await Promise.race([Promise.all(members.map(stopOne)), deadline]);
+    if (errors.length > 0) throw errors[0];
   }
 }

@@ -235,7 +235,7 @@ export class Server {
   stop(): Promise<void> {
     if (this.#stopped !== null) this.#hurrying.abort();
     this.#stopping.abort();
-    const hurry = this.#hurrying.signal;
-    return (this.#stopped ??= this.#components.stop(hurry, shutdownDeadline(this.#context, hurry)));
+    const [context, hurry] = [this.#context, this.#hurrying.signal];
+    return (this.#stopped ??= this.#components.stop(hurry, shutdownDeadline(context, hurry), context.logger));
   }
 }

@@ -35,22 +35,21 @@ export async function shutdownDeadline(context: Context, hurry: AbortSignal): Pr
   await context.sleep(hurryMs, new AbortController().signal);
 }
 
-/** This may take long if the API server hangs. */
+/** This may take long if the API server hangs. @throws the first error of a step, after all others have ended */
 export async function withdraw(duties: Duties, hurry: AbortSignal): Promise<void> {
   const { context, leadership } = duties;
   // A second drain closes all connections.
   void untilAborted(hurry).then(() => drain(duties));
   // The stand-in must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
+  const steps: Promise<unknown>[] = [wakeStandIn(duties, hurry)];
   if (context.isStandalone) {
-    await wakeStandIn(duties, hurry);
+    await Promise.allSettled(steps);
     // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
-    const resigned = leadership.resign();
-    await unregister(duties, hurry);
-    await drain(duties);
-    await Promise.race([resigned, untilAborted(hurry)]);
-  } else {
-    await Promise.all([wakeStandIn(duties, hurry), drain(duties), leadership.resign()]);
-  }
+    steps.push(Promise.race([leadership.resign(), untilAborted(hurry)]));
+    steps.push(unregister(duties, hurry).then(() => drain(duties)));
+  } else steps.push(drain(duties), leadership.resign());
+  await Promise.allSettled(steps);
+  await Promise.all(steps);
 }
 
 function drain({ context, webhook }: Duties): Promise<void> {

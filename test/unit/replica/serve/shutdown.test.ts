@@ -31,7 +31,7 @@ function run(options: Partial<ServeOptions>, overrides: Partial<Duties & { canar
   return {
     hurry,
     calls,
-    done: components.stop(hurry.signal, shutdownDeadline(duties.context, hurry.signal)),
+    done: components.stop(hurry.signal, shutdownDeadline(duties.context, hurry.signal), logger),
   };
 }
 
@@ -114,6 +114,42 @@ test('the later groups are stopped although one hangs', async () => {
   const { calls, done } = run({ shutdownGracePeriod: '10ms' }, { webhook: { drain: hang } });
   await done;
   expect(calls.slice(-2)).toEqual(['reporter', 'rest']);
+});
+
+test('a component whose stop fails skips no other, and its error is logged and thrown', async () => {
+  const [first, second] = [new Error('first'), new Error('second')];
+  const calls: string[] = [];
+  const slow = Promise.withResolvers<undefined>();
+  const components = new Components();
+  const throwAtOnce = (): never => {
+    throw first;
+  };
+  components.add('checks', { stop: throwAtOnce });
+  components.add('checks', { stop: () => slow.promise.then(() => calls.push('same group')) });
+  components.add('service', { stop: () => Promise.reject(second) });
+  components.add('process', { stop: () => calls.push('last group') });
+  const done = components.stop(new AbortController().signal, hang(), logger);
+  await new Promise(setImmediate);
+  slow.resolve(undefined);
+  await expect(done).rejects.toBe(first);
+  expect(calls).toEqual(['same group', 'last group']);
+  expect(logger.lines).toEqual(['error component not stopped', 'error component not stopped']);
+  expect(logger.fields).toEqual([{ err: first }, { err: second }]);
+});
+
+test.each([
+  ['a standalone process', standalone, 'resign unregister switch'],
+  ['a replica', {}, 'resign'],
+])('%s finishes its drain although the heartbeat fails to stop', async (_, options, steps) => {
+  const error = new Error('defect');
+  const drained = Promise.withResolvers<undefined>();
+  const heartbeat = { stop: () => Promise.reject(error), release: hang };
+  const { calls, done } = run(options, { heartbeat, webhook: { drain: () => drained.promise } });
+  await new Promise(setImmediate);
+  expect(calls.join(' ')).toBe(`canary ${steps}`);
+  drained.resolve(undefined);
+  await expect(done).rejects.toBe(error);
+  expect(calls.join(' ')).toBe(`canary ${steps} reporter rest`);
 });
 
 test('after the longest drain, the last writes have their three seconds before the pod is killed', async () => {
