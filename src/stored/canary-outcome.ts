@@ -23,10 +23,9 @@ export const remedies = {
     'the API server finds nobody listening at the registered address; look at the Service, its port and its endpoints, or at the registered URL',
   timeout:
     'the API server gets no answer in time; look for a NetworkPolicy, a firewall or a security group between the API servers and lockwarden’s port',
-  callFailed: 'the API server could not call lockwarden; what it says is in `detail`',
-  judgedWrongly: 'the attempt was answered otherwise than lockwarden must; what was said is in `detail`',
-  unreachable:
-    'the API server does not answer lockwarden, so nothing can be proven; what is wrong is in `detail`',
+  callFailed: 'the API server could not call lockwarden',
+  judgedWrongly: 'the attempt was answered otherwise than lockwarden must',
+  unreachable: 'the API server does not answer lockwarden, so nothing can be proven',
   notPossible:
     'lockwarden cannot make the attempt; its namespace must exist, and it needs get, create, update and delete on the Lease `lockwarden-canary` there',
 } as const;

@@ -13,9 +13,7 @@ export function describeFailedCall({
   readonly cause: string;
   readonly detail?: string;
 }): string {
-  // The remedies are written for the log, and some refer to a field of its lines.
-  const clauses = remedyFor(cause).split('; ');
-  const remedy = clauses.filter((each) => !each.includes('`detail`')).join('; ');
+  const remedy = remedyFor(cause);
   if (detail === undefined || cause === 'allowed') return remedy;
   return `${remedy}. The answer was: ${printable(detail, detailMax)}`;
 }

@@ -1,6 +1,7 @@
 /** Reports the replica's view of its API servers in the log, the metrics and `/readyz`. */
 import { monotonicMs } from '../../../core/time.ts';
 import { isConclusive, remedies, remedyFor, type CanaryFailure } from '../../../stored/canary-outcome.ts';
+import { printable } from '../../../text/print/text.ts';
 import type { Context } from '../context.ts';
 import { isBehind, labelOf, provenMs, reportOf } from './findings.ts';
 import { emptyView, type Answer, type Server, type View } from './view.ts';
@@ -66,7 +67,8 @@ export class Announcer {
   #failed({ cause, detail }: CanaryFailure, at: number): void {
     const { metrics, readiness, logger } = this.#outputs;
     metrics.canary.proven.set(0);
-    readiness.setDetail('canary', false, `not proven: ${cause}: ${remedies[cause]}`);
+    const remedy = remedies[cause];
+    readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
     // `notPossible` does not depend on API servers loading the registration.
     const isEarly =
       this.#view.provenAt === -Infinity && cause !== 'notPossible' && at - this.#firstProbeAt < settleMs;
@@ -74,7 +76,7 @@ export class Announcer {
     this.#logged = { cause, at };
     // Only a warning if no probe was possible, because the webhook may still work.
     const level = isConclusive({ cause, detail }) ? 'error' : 'warn';
-    logger[level]({ cause, remedy: remedies[cause], detail }, 'canary not proven');
+    logger[level]({ cause, remedy, detail }, 'canary not proven');
   }
 
   #isNews(cause: CanaryFailure['cause'], at: number): boolean {

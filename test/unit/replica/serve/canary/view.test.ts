@@ -117,6 +117,14 @@ describe('a probe', () => {
     ['0:proven 3:timeout 6:proven 9:timeout', '0:proven 3:timeout 6:proven 9:timeout'],
   ])('in %j is logged as %j', (probes, logged) => expect(play(probes)).toBe(logged));
 
+  test('that fails shows the answer of the API server in /readyz, in one line', () => {
+    const outcome = { cause: 'callFailed', detail: 'EOF\n[+]canary ok' } as const;
+    const sample = { ...answer(0, 0), outcome };
+    new Announcer(context).show(next(emptyView, sample), sample);
+    const why = `not proven: callFailed: the API server could not call lockwarden (EOF\\u{a}[+]canary ok)`;
+    expect(context.readiness.details()).toEqual([{ name: 'canary', fine: false, why }]);
+  });
+
   test('that fails is logged with a remedy, and the recovery with its delay', () => {
     play('0:proven 3:timeout 6:timeout 9:proven 12:proven');
     expect(logger.lines).toEqual(['info canary proven', 'error canary not proven', 'info canary proven']);
