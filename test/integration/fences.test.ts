@@ -11,7 +11,7 @@ import { fenceSuggest } from '../../src/commands/cli/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { gapsOf } from '../../src/enforcement/fence/gaps.ts';
 import { FenceKeeper } from '../../src/enforcement/fence/keeper.ts';
-import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { fenceObjects, openedObjects } from '../../src/enforcement/fence/objects.ts';
 import { alwaysServed } from '../../src/enforcement/fence/resources.ts';
 import { readServed } from '../../src/enforcement/fence/served.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
@@ -169,6 +169,25 @@ describe('when the lock changes', () => {
     }
   });
 
+  test('a deletion passes once the policy names the renewal that has run out, and only until the next one', async () => {
+    const own = await createFencedTeam(controlPlane.kubeconfig, client, 'run-out');
+    const other = await own.pod(second);
+    const path = `/api/v1/namespaces/${own.admin.name}/configmaps/work`;
+    const deletion = async (): Promise<string> =>
+      (await failureOf(other.client.request({ method: 'DELETE', path, query: { dryRun: 'All' } })))
+        ?.message ?? 'passes';
+    const renewTime = microTime();
+    await own.hold(first, { renewTime, leaseDurationSeconds: 600 });
+    await vi.waitFor(
+      async () => expect(await deletion()).toContain(`last renewed at ${renewTime}; `),
+      patience,
+    );
+    await new Applier(client).apply(openedObjects(own.fence, renewTime)[0] ?? {});
+    await vi.waitFor(async () => expect(await deletion()).toBe('passes'), patience);
+    await own.hold(first);
+    await vi.waitFor(async () => expect(await deletion()).toContain('NotTheHolder'), patience);
+  });
+
   test('a released or deleted lock refuses nobody, and whoever takes it next writes', async () => {
     await team.hold('', { leaseDurationSeconds: 1 });
     await untilAllowed(standby);
@@ -210,8 +229,6 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   const team = await createFencedTeam(kubeconfig, client, 'suggest');
   const [leader, standby] = [await team.pod(first), await team.pod(second)];
   await team.hold(first);
-  await untilRefused(standby);
-  await team.hold(first);
   expect(await work(leader)).toBeNull();
   const outputs: string[] = [];
   const { fence: installed } = team;
@@ -234,6 +251,9 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
       enforcement: 'Warn',
     },
   });
+  // Only now, because `suggest` leaves out what a standby has tried to write.
+  await team.hold(first, { leaseDurationSeconds: 600 });
+  await untilRefused(standby);
   expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
   expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
   expect(outputs[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));

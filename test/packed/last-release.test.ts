@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import ts from 'typescript';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { isObject } from '../../src/core/locks/json.ts';
+import { anchorName, printedAnchorName } from '../../src/enforcement/cel/anchors.ts';
 import { bundle } from '../../tools/image/bundle.ts';
 import { eventOf, linesOf, withTheft } from '../unit/commands/history/support/audit-events.ts';
 import { root } from '../project/style/tree.ts';
@@ -51,7 +52,8 @@ const readers = {
     ),
   objects: (text: string) =>
     (JSON.parse(text) as { items: { kind: string; metadata: { name: string } }[] }).items.map(
-      ({ kind, metadata }) => `${kind}/${metadata.name}`,
+      // The anchor that `fence` prints had the name of the installation's, and so it conflicted with Helm.
+      ({ kind, metadata }) => `${kind}/${metadata.name.replace(printedAnchorName, anchorName)}`,
     ),
   junit: (text: string) => text.match(/<[\w/]+|\b(?:name|tests|failures|line)="[^"]*"/g) ?? [],
   none: () => ({}),
@@ -90,6 +92,7 @@ describe.skipIf(!isInHistory(lastRelease))(`compared with ${lastRelease.name}`, 
     await writeFile(join(folder, 'records.log'), stdout);
   }, 240_000);
 
+  afterAll(() => vi.unstubAllEnvs());
   afterAll(() => rm(folder, { recursive: true, force: true }));
 
   it.each<[string, number, keyof typeof readers]>([
@@ -108,6 +111,8 @@ describe.skipIf(!isInHistory(lastRelease))(`compared with ${lastRelease.name}`, 
     ['review records.log -o json', 0, 'json'],
     ['review timeline lease/lock records.log -n el-go-lease-453f -o json', 0, 'json'],
   ])('`lockwarden %s` ends with %d and prints the same values', async (command, code, reader) => {
+    // `fence` would ask the developer's cluster for its anchor.
+    vi.stubEnv('KUBECONFIG', join(folder, 'missing'));
     const resultOf = (program: string): ReturnType<typeof run> =>
       run(process.execPath, [program, ...command.split(' ')], folder);
     const [was, is] = await Promise.all([

@@ -5,11 +5,13 @@
  * later policies against stale Leases until it restarts (kubernetes#130887). Validating and mutating policies share that watch, so there is
  * an anchor of each type to keep it running. lockwarden never deletes anchors.
  */
-import type { JsonObject } from '../../core/locks/json.ts';
+import { textAt, type JsonObject } from '../../core/locks/json.ts';
 import { retainedAnnotations } from '../../policy/retained.ts';
 import { admissionBinding, admissionPolicy, leaseKind, leaseRef, metadataOf } from './admission-objects.ts';
 
 export const anchorName = 'lockwarden-anchor';
+/** `lockwarden fence` prints an anchor of its own, so that kubectl neither changes nor deletes the one that Helm or Argo CD manages. */
+export const printedAnchorName = 'lockwarden-anchor-for-fences';
 
 const noResource = {
   apiGroups: ['lockwarden.dev'],
@@ -28,11 +30,20 @@ const doNothing = {
 };
 
 /** The policy of a type, and its binding. LIMIT: API servers before Kubernetes 1.36 have no mutating ones. */
-export function anchorObjects(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
-  const metadata = { ...metadataOf('anchor', anchorName), annotations: retainedAnnotations };
+export function anchorObjects(type: 'Validating' | 'Mutating', name = anchorName): readonly JsonObject[] {
+  const metadata = { ...metadataOf('anchor', name), annotations: retainedAnnotations };
   const matchConstraints = { matchPolicy: 'Equivalent', resourceRules: [noResource] };
   const policy = { paramKind: leaseKind, matchConstraints, ...doNothing[type] };
   const actions = type === 'Validating' ? { validationActions: ['Deny'] } : {};
-  const binding = { policyName: anchorName, ...actions, paramRef: leaseRef('default', anchorName) };
+  const binding = { policyName: name, ...actions, paramRef: leaseRef('default', anchorName) };
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
+}
+
+/** An API server ignores a policy without a binding, so an anchor needs both. */
+export function hasAnchor(policies: readonly unknown[], bindings: readonly unknown[]): boolean {
+  return [anchorName, printedAnchorName].some(
+    (name) =>
+      policies.some((policy) => textAt(policy, 'metadata', 'name') === name) &&
+      bindings.some((binding) => textAt(binding, 'spec', 'policyName') === name),
+  );
 }

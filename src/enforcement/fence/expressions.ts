@@ -3,9 +3,11 @@
  *
  * The policy's parameter is the lock, from this API server's cache. INVARIANT: an expression never fails, and a lock counts as free unless
  * it is known to be live. A stale cache must not refuse a new leader, so the lock's age is measured against the stamp that the API server
- * has just put on this write.
+ * has just put on this write. A deletion, `scale`, an eviction and the removal of a finalizer get no stamp, and CEL has no clock. For these,
+ * the keeper writes into the policy which renewal it has seen run out.
  */
-import { all, any, literal, not, variablesOf } from '../cel/cel.ts';
+import { listAt, textAt } from '../../core/locks/json.ts';
+import { all, any, literal, not, variablesOf, type Variable } from '../cel/cel.ts';
 import { after, before, isStamped, params, printableName } from '../cel/lease-cel.ts';
 import { identityPattern, podNameMax, podPattern } from './pods.ts';
 
@@ -40,19 +42,58 @@ const stampsOf = (entries: string): string =>
   `${entries}.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`;
 
 /** LIMIT: seconds that the holder's clock may be ahead before a stale cache refuses a new leader. Short leases get less. */
-const margin = `(${params.duration} > 5 ? 2 : 1)`;
+export const marginSeconds = 2;
+const margin = `(${params.duration} > 5 ? ${marginSeconds} : 1)`;
 
-/** The logic is in variables because Kubernetes type-checks validations: a MicroTime is a timestamp there, but text at run time. */
-export const variables = variablesOf({
-  isTimed: all(params.hasRenewTime, params.hasDuration),
-  // Each stamp is a lower bound on the time of this write. A deletion has no stamp of its own.
-  stamps: `${stampsOf(after.entries)} + ${stampsOf(before.entries)}`,
-  hasRunOut: all(
-    'variables.isTimed',
-    `variables.stamps.exists(t, t >= timestamp(${params.renewTime}) + duration(string(${params.duration} - ${margin}) + 's'))`,
-  ),
-  // Such a write gets no new stamp, and does no harm.
-  changesNothing: 'object == oldObject',
-  mayPass: any(not('variables.isTimed'), 'variables.hasRunOut', 'variables.changesNothing'),
-  refusal: `'lease/' + params.?metadata.?namespace.orValue('') + '/' + params.?metadata.?name.orValue('') + ': ' + ${writerPods}[0] + ' does not hold this lock and may not write what it protects; held by ' + ${printableName(params.holder)} + '; ${refusalMark}'`,
-});
+const lockNamespace = "params.?metadata.?namespace.orValue('')";
+const lockName = "params.?metadata.?name.orValue('')";
+
+const refusal = [
+  `'lease/' + ${lockNamespace} + '/' + ${lockName} + ': ' + ${writerPods}[0]`,
+  `' does not hold this lock and may not write what it protects; held by ' + ${printableName(params.holder)}`,
+  `'; last renewed at ' + (variables.isTimed ? ${params.renewTime} : '')`,
+  `'; if that lease has run out: lockwarden release lease/' + ${lockName} + ' -n ' + ${lockNamespace} + ' --reason TEXT'`,
+  `'; ${refusalMark}'`,
+].join(' +\n');
+
+/** The renew time in a refusal, which shows what that API server knows of the lock. Null for the refusals of earlier releases. */
+export function renewalInRefusal(message: string): string | null {
+  return /; last renewed at (\S+); if [^;]+; \[/.exec(message)?.[1] ?? null;
+}
+
+/**
+ * The logic is in variables because Kubernetes type-checks validations: a MicroTime is a timestamp there, but text at run time.
+ *
+ * @param runOutRenewal a renew time whose lease is known to have run out. INVARIANT: only that very time opens the fence, so the next
+ * renewal or takeover closes it again, whether lockwarden runs or not.
+ */
+export function variablesFor(runOutRenewal?: string): readonly Variable[] {
+  return variablesOf({
+    isTimed: all(params.hasRenewTime, params.hasDuration),
+    // Each stamp is a lower bound on the time of this write. A deletion has no stamp of its own.
+    stamps: `${stampsOf(after.entries)} + ${stampsOf(before.entries)}`,
+    hasRunOut: all(
+      'variables.isTimed',
+      `variables.stamps.exists(t, t >= timestamp(${params.renewTime}) + duration(string(${params.duration} - ${margin}) + 's'))`,
+    ),
+    wasSeenToRunOut:
+      runOutRenewal === undefined ? 'false' : `${params.renewTime} == ${literal(runOutRenewal)}`,
+    // Such a write gets no new stamp, and does no harm.
+    changesNothing: 'object == oldObject',
+    mayPass: any(
+      not('variables.isTimed'),
+      'variables.wasSeenToRunOut',
+      'variables.hasRunOut',
+      'variables.changesNothing',
+    ),
+    refusal,
+  });
+}
+
+/** Reads the argument of `variablesFor` back from a stored policy. */
+export function runOutRenewalIn(policy: unknown): string | undefined {
+  const variable = listAt(policy, 'spec', 'variables').find(
+    (each) => textAt(each, 'name') === 'wasSeenToRunOut',
+  );
+  return / == '([-+.:\dTZ]+)'$/.exec(textAt(variable, 'expression'))?.[1];
+}

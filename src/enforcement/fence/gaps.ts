@@ -1,65 +1,73 @@
-/** Finds the writes that a fence lets pass although its author wants them refused. Its status, `lint`, `explain` and `prove` all ask here. Pure. */
-import { quote } from '../../core/message.ts';
+/** Finds where a fence does not do what its author wants. Its status, `lint`, `explain` and `prove` all ask here. Pure. */
+import { quote, releaseCommand } from '../../core/message.ts';
 import type { Path } from '../../text/input/yaml.ts';
 import { didYouMean } from '../../policy/lint/finding.ts';
-import type { Holding } from '../../policy/lint/lock-out.ts';
 import { workloadOf, type FenceEntry, type LockFence } from './api.ts';
-import { identityPattern, isIdentityOf, workloadNameMax } from './pods.ts';
+import type { FenceHolder, LeaseFacts } from './lease-facts.ts';
+import { areRivals } from './overlaps.ts';
+import { identityPattern, workloadNameMax } from './pods.ts';
 import { describeResource, isProtectable, protectedBy } from './resources.ts';
 import type { Served } from './served.ts';
 
 export interface FenceGap {
   /** Also the reason of the fence's condition. */
-  readonly kind: 'HolderNotRecognised' | 'LongWorkloadName' | 'UnknownResource' | 'UnlabelledWrites';
-  /** The writes that pass: every write, all writes of a resource, or only those of a subresource. */
-  readonly extent: 'whole' | 'entry' | 'subresource';
+  readonly kind:
+    | 'HolderNotRecognised'
+    | 'LongWorkloadName'
+    | 'TokenWithoutPod'
+    | 'OtherLock'
+    | 'UnknownResource'
+    | 'LockRunOut'
+    | 'UnlabelledWrites';
+  /** Whether somebody must correct it. The other gaps are narrow, or end with the next election. */
+  readonly isFault: boolean;
   readonly path: Path;
   readonly why: string;
   readonly suggestion: string;
 }
 
-export interface FenceHolder {
-  readonly identity: string;
-  /** The user name of the pod that holds the lock; null: not known. */
-  readonly username: string | null;
-}
-
-export function fenceHolderOf({ record, requester }: Holding): FenceHolder {
-  const identity = record.holder ?? '';
-  // A pod that appoints a holder is not the holder.
-  const isOwn = requester?.pod != null && isIdentityOf(requester.pod.name, identity);
-  return { identity, username: isOwn ? requester.username : null };
-}
-
-export interface FenceFacts {
+export interface FenceFacts extends LeaseFacts {
   readonly served: Served;
-  /** Null: nobody holds the lock, or that is not known. */
-  readonly holder: FenceHolder | null;
+  /** The fences of the same namespace. */
+  readonly fences?: readonly LockFence[];
 }
 
-/** A fence, and the pattern of the identities that it takes for its pods. By default it is the one that this version writes. */
-export type Recognising = LockFence & { readonly identities?: string };
+/** A fence, with what its stored policy has beside it. The defaults are those of `lockwarden fence`. */
+export type EnforcedFence = LockFence & {
+  /** The pattern of the identities that it takes for its pods. */
+  readonly identities?: string | undefined;
+  /** The renew time that it knows to have run out. */
+  readonly runOutRenewal?: string | undefined;
+};
 
-/** The widest gaps come first. */
-export function gapsOf(fence: Recognising, { served, holder }: FenceFacts): readonly FenceGap[] {
+/** The widest gaps come first, and faults before the others. */
+export function gapsOf(fence: EnforcedFence, facts: FenceFacts): readonly FenceGap[] {
+  const { served, holder } = facts;
   const pathOf = (index: number): Path => ['spec', 'writes', index];
   return [
     ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
+    ...otherLockGaps(fence, facts),
     ...fence.writes.flatMap((entry, index) => resourceGaps(entry, served, pathOf(index))),
+    ...runOutGaps(fence, holder),
     ...fence.writes.flatMap((entry, index) => labelGaps(entry, served, pathOf(index))),
   ];
+}
+
+export function describeGap({ why, suggestion }: FenceGap): string {
+  return `${why} (${suggestion})`;
 }
 
 function nameGaps(fence: LockFence): readonly FenceGap[] {
   if (workloadOf(fence).length <= workloadNameMax) return [];
   const why = `it refuses nobody if its workload is a Deployment: after a name of more than ${workloadNameMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
   const suggestion = 'give the Deployment a shorter name';
-  return [{ kind: 'LongWorkloadName', extent: 'whole', path: ['spec', 'candidates'], why, suggestion }];
+  return [{ kind: 'LongWorkloadName', isFault: true, path: ['spec', 'candidates'], why, suggestion }];
 }
 
-function holderGaps(fence: Recognising, { identity, username }: FenceHolder): readonly FenceGap[] {
+function holderGaps(fence: EnforcedFence, holder: FenceHolder): readonly FenceGap[] {
+  const { identity, username, lacksPodToken = false } = holder;
   const { namespace, candidates, identities = identityPattern(workloadOf(fence)) } = fence;
-  const gap = { kind: 'HolderNotRecognised', extent: 'whole', path: ['spec', 'candidates'] } as const;
+  const gap = { kind: 'HolderNotRecognised', isFault: true, path: ['spec', 'candidates'] } as const;
   if (!new RegExp(identities).test(identity)) {
     const tooLong = nameGaps(fence);
     if (tooLong.length > 0) return tooLong;
@@ -72,14 +80,58 @@ function holderGaps(fence: Recognising, { identity, username }: FenceHolder): re
       'correct `candidates.workload`, or let the candidates use their pod’s name instead of a node’s name or a UUID';
     return [{ ...gap, why, suggestion }];
   }
+  if (lacksPodToken) {
+    const why =
+      'it refuses nobody: the holder uses no token that is bound to its pod, so the API server cannot tell the candidates apart';
+    const suggestion =
+      'let the pods use the token that Kubernetes mounts, instead of a Secret or a kubeconfig';
+    return [{ ...gap, kind: 'TokenWithoutPod', why, suggestion }];
+  }
   if (username === null || username === `system:serviceaccount:${namespace}:${candidates.serviceAccount}`)
     return [];
   const why = `it refuses nobody: the holder is ${quote(username)}, not the ServiceAccount \`${candidates.serviceAccount}\` of \`${namespace}\``;
   return [{ ...gap, why, suggestion: 'correct `candidates.serviceAccount`' }];
 }
 
+function otherLockGaps(fence: LockFence, { holder, liveLeases = [], fences = [] }: FenceFacts): FenceGap[] {
+  const workload = workloadOf(fence);
+  const candidate = new RegExp(identityPattern(workload));
+  const other = liveLeases.find(({ name, identity }) => {
+    const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
+    // A Lease that is named after its pod is a heartbeat.
+    if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
+    // With a fence for other resources, the author has said which lock guards what.
+    const own = fences.filter(({ lock }) => lock === name);
+    return own.length === 0 || own.some((each) => areRivals(fence, each));
+  });
+  if (other === undefined) return [];
+  const gap = { kind: 'OtherLock', isFault: true, path: ['spec', 'lock'] } as const;
+  const held = `a pod of \`${workload}\` holds lease/${other.name}`;
+  if (holder === null || holder.runOutRenewal !== undefined) {
+    const why = `it stops no late writes: ${held}, and none holds lease/${fence.lock}`;
+    return [{ ...gap, why, suggestion: 'if the lock was renamed, correct `lock`' }];
+  }
+  const why = `it can refuse a rightful leader: ${held} too, and the two locks can go to different pods`;
+  const suggestion =
+    'give each lock a fence for the resources that only its leader writes, or remove the fence';
+  return [{ ...gap, why, suggestion }];
+}
+
+function runOutGaps(fence: EnforcedFence, holder: FenceHolder | null): readonly FenceGap[] {
+  if (holder?.runOutRenewal === undefined) return [];
+  const { namespace, lock, runOutRenewal } = fence;
+  const gap = { kind: 'LockRunOut', isFault: false, path: ['spec', 'lock'] } as const;
+  if (runOutRenewal === holder.runOutRenewal) {
+    const why = `it refuses nobody, because lease/${lock} has run out`;
+    return [{ ...gap, why, suggestion: 'the next renewal or takeover puts it in force again' }];
+  }
+  const why = `lease/${lock} has run out, but the fence still applies when other pods delete, scale, evict or remove a finalizer`;
+  const suggestion = `if no pod takes the lock, free it with \`${releaseCommand({ kind: 'Lease', namespace, name: lock })}\``;
+  return [{ ...gap, why, suggestion }];
+}
+
 function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Served, entry: Path): FenceGap[] {
-  const gap = { kind: 'UnknownResource', extent: 'entry' } as const;
+  const gap = { kind: 'UnknownResource', isFault: true } as const;
   const missingGroups = apiGroups.flatMap((group, index) => {
     if (served.get(group)?.size !== 0) return [];
     const why = `it has no effect on the API group \`${group}\`, which does not exist`;
@@ -119,5 +171,5 @@ function labelGaps(entry: FenceEntry, served: Served, path: Path): readonly Fenc
   if (missed.length === 0) return [];
   const why = `it does not refuse writes to ${missed.sort().join(', ')}: they carry no labels, so \`objects\` never selects them`;
   const suggestion = 'if the leader uses them, narrow this entry with `namespaces` instead of `objects`';
-  return [{ kind: 'UnlabelledWrites', extent: 'subresource', path: [...path, 'objects'], why, suggestion }];
+  return [{ kind: 'UnlabelledWrites', isFault: false, path: [...path, 'objects'], why, suggestion }];
 }

@@ -2,6 +2,7 @@
 import { enforcements } from '../../core/reasons.ts';
 import { listAt, objectAt, textAt } from '../../core/locks/json.ts';
 import type { FenceEntry, LockFence } from './api.ts';
+import { runOutRenewalIn } from './expressions.ts';
 import { gapsOf } from './gaps.ts';
 import { isIdentityOf, podNameMax, podPattern } from './pods.ts';
 import type { Served } from './served.ts';
@@ -9,6 +10,8 @@ import type { Served } from './served.ts';
 export interface InstalledFence extends LockFence {
   /** The pattern in its policy. Earlier releases wrote another one for long names. */
   readonly identities: string;
+  /** The renew time that its policy knows to have run out. */
+  readonly runOutRenewal: string | undefined;
 }
 
 /** Selects the policies and bindings of fences. */
@@ -44,7 +47,7 @@ export function refusesPod(
     isIdentityOf(name, identity) &&
     new RegExp(podPattern(fence.candidates.workload ?? '')).test(name) &&
     fence.writes.every(({ apiGroups = [''] }) => apiGroups.every((group) => served.has(group))) &&
-    gapsOf(fence, { served, holder }).every(({ extent }) => extent === 'subresource')
+    gapsOf(fence, { served, holder }).every(({ isFault }) => !isFault)
   );
 }
 
@@ -73,6 +76,7 @@ function fenceOf(policy: unknown, bindings: readonly unknown[]): InstalledFence 
     writes: bindings.flatMap((binding) => entriesOf(policy, binding)),
     enforcement,
     identities,
+    runOutRenewal: runOutRenewalIn(policy),
   };
 }
 

@@ -18,11 +18,11 @@ import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { lockFence, type LockFence } from './api.ts';
-import type { FenceHolder } from './gaps.ts';
-import { installedFences } from './installed.ts';
+import { installedFences, type InstalledFence } from './installed.ts';
+import type { LeaseFacts } from './lease-facts.ts';
 import { FenceAllowance } from './limits.ts';
 import { listFences, type ListedFence } from './listed.ts';
-import { fenceObjects, policyNameOf } from './objects.ts';
+import { openedObjects, policyNameOf } from './objects.ts';
 import { readServed, type Served } from './served.ts';
 import { notReady, overLimit, readyOf, unwrittenReasons, type Ready } from './status.ts';
 
@@ -41,8 +41,8 @@ export interface FenceKeeperOptions {
   readonly nowMs: () => number | null;
   readonly logger: Logger;
   readonly sleep: Sleep;
-  /** The holder of a fence's lock; null: nobody. Undefined, also by default: that is not known. */
-  readonly holderOf?: (fence: LockFence) => FenceHolder | null | undefined;
+  /** What the replica knows of a fence's lock, and of the Leases beside it. Default: nothing. */
+  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<LeaseFacts>;
   /** Whether an administrator has lifted the limits for a namespace. Default: for none. */
   readonly isUnlimited?: (namespace: string) => boolean;
   /** lockwarden's namespace, and whether an administrator has stopped lockwarden. Default: it cannot be stopped. */
@@ -51,7 +51,7 @@ export interface FenceKeeperOptions {
   readonly synced?: Promise<unknown>;
 }
 
-/** LIMIT: a new fence is in force within ten seconds. Three lists in that time cost an API server next to nothing. */
+/** LIMIT: within ten seconds, a new fence is in force, and one whose lock has run out is open. Three lists in that time cost an API server next to nothing. */
 const tickMs = 10_000;
 /** Marks the policies and bindings that this task manages, and deletes with their LockFence. */
 const keptBy = 'lockwarden.dev/kept-by';
@@ -63,6 +63,8 @@ const restFactor = 4;
 interface Pass {
   readonly term: Term;
   readonly served: Served;
+  /** The valid fences of the namespace that has its turn. */
+  readonly fences: readonly LockFence[];
   /** The managed objects that no fence has claimed so far, by the name of their policy. Bindings come first: none may outlive its policy. */
   readonly unclaimed: Map<string, readonly JsonObject[]>;
 }
@@ -112,10 +114,12 @@ export class FenceKeeper implements LeaderTask {
     const versions = all.flatMap((listed) =>
       'lock' in listed.content ? listed.content : storedVersionsOf(unclaimed.get(policyNameOf(listed))),
     );
-    const pass = { term, unclaimed, served: await readServed(client, versions, term.signal) };
-    for (const [namespace, fences] of byNamespace) {
-      const allowance = isUnlimited(namespace) ? null : new FenceAllowance(pass.served);
-      for (const listed of fences)
+    const served = await readServed(client, versions, term.signal);
+    for (const [namespace, ofNamespace] of byNamespace) {
+      const allowance = isUnlimited(namespace) ? null : new FenceAllowance(served);
+      const fences = ofNamespace.flatMap(({ content }) => ('lock' in content ? content : []));
+      const pass = { term, unclaimed, served, fences };
+      for (const listed of ofNamespace)
         await this.#writeStatus(listed, await this.#keep(listed, allowance, pass), term);
     }
     for (const object of [...unclaimed.values()].flat()) await this.#remove(object, term);
@@ -153,9 +157,13 @@ export class FenceKeeper implements LeaderTask {
     return ready;
   }
 
-  async #enforce(fence: LockFence, { term, served, unclaimed }: Pass): Promise<Ready> {
+  async #enforce(fence: LockFence, { term, served, fences, unclaimed }: Pass): Promise<Ready> {
     const stored = new Map(unclaimed.get(policyNameOf(fence))?.map((object) => [pathOf(object), object]));
-    const desired = this.#desired(fence);
+    const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
+    // An earlier renewal stays in the policy. It opens nothing any more, and a leader that has just started may not know better yet.
+    const runOutRenewal =
+      leases?.holder?.runOutRenewal ?? storedVersionsOf([...stored.values()])[0]?.runOutRenewal;
+    const desired = this.#desired(fence, runOutRenewal);
     try {
       for (const object of desired)
         if (!stored.has(pathOf(object)) && (await this.#isAppliedByHand(object, term)))
@@ -169,8 +177,8 @@ export class FenceKeeper implements LeaderTask {
       }
       unclaimed.set(policyNameOf(fence), [...stored.values()]);
       if (this.#stop !== null) return notReady(this.#stop, stopMessages[this.#stop]);
-      const holder = this.#options.holderOf?.(fence);
-      return readyOf(fence, { served, holder: holder ?? null }, holder !== null);
+      const facts = { served, fences, holder: null, ...leases };
+      return readyOf({ ...fence, runOutRenewal }, facts, leases?.holder !== null);
     } catch (error) {
       // One refused fence must not block the others.
       if (!isKind(error, 'invalid') && !isKind(error, 'forbidden')) throw error;
@@ -178,11 +186,10 @@ export class FenceKeeper implements LeaderTask {
     }
   }
 
-  #desired(fence: LockFence): readonly JsonObject[] {
+  #desired(fence: LockFence, runOutRenewal: string | undefined): readonly JsonObject[] {
     const { stops } = this.#options;
-    const objects = fenceObjects(this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence).map(
-      withLabel,
-    );
+    const enforced: LockFence = this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence;
+    const objects = openedObjects(enforced, runOutRenewal).map(withLabel);
     return stops === undefined ? objects : objects.map((object) => suspendable(object, stops.namespace));
   }
 
@@ -249,7 +256,7 @@ function isManaged(object: unknown): boolean {
   return textAt(object, 'metadata', 'labels', keptBy) === 'lockwarden';
 }
 
-function storedVersionsOf(objects: readonly JsonObject[] = []): readonly LockFence[] {
+function storedVersionsOf(objects: readonly JsonObject[] = []): readonly InstalledFence[] {
   return installedFences(
     objects.filter(isPolicy),
     objects.filter((object) => !isPolicy(object)),

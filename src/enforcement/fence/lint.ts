@@ -3,10 +3,10 @@ import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
 import type { PathFault } from '../../text/input/yaml.ts';
 import { findingsOf, type Finding, type Remark } from '../../policy/lint/finding.ts';
 import { at, textAt } from '../../core/locks/json.ts';
-import { selects } from '../../policy/selector.ts';
-import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { describeFence, workloadOf, type LockFence } from './api.ts';
 import { gapsOf } from './gaps.ts';
 import { coveringMax, FenceAllowance, unlimitedLabel } from './limits.ts';
+import { areRivals, overlaps } from './overlaps.ts';
 import { readFences } from './parse.ts';
 import { alwaysServed } from './resources.ts';
 
@@ -15,7 +15,7 @@ export function lintFences(files: readonly SourceFile[]): { fences: number; find
   const read = files.map(readFences).flatMap((file) => ('fences' in file ? file.fences : []));
   const valid = read.flatMap(({ parsed }) => ('fence' in parsed ? [parsed.fence] : []));
   const faults: Finding[] = [];
-  const overlaps: Finding[] = [];
+  const conflicts: Finding[] = [];
   const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceAllowance(alwaysServed)]));
   const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
   for (const { manifest, parsed } of read) {
@@ -28,10 +28,10 @@ export function lintFences(files: readonly SourceFile[]): { fences: number; find
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
       faults.push(...findingsOf(manifest, [...gapRemarks(fence), ...nodeRemarks(fence, onNodes)]));
-      overlaps.push(...findingsOf(manifest, [...overlapping, ...limits]));
+      conflicts.push(...findingsOf(manifest, [...overlapping, ...limits]));
     }
   }
-  return { fences: read.length, findings: [...faults, ...overlaps] };
+  return { fences: read.length, findings: [...faults, ...conflicts] };
 }
 
 /** The gaps that can be seen without a cluster. */
@@ -84,14 +84,7 @@ export function faultRemark(fault: PathFault): Remark {
 
 function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<Remark> {
   const others = all.filter((other) => other !== fence);
-  const overlapping = (counts: (a: FenceEntry, b: FenceEntry) => boolean): readonly LockFence[] =>
-    others.filter(({ writes }) =>
-      fence.writes.some((a) => writes.some((b) => overlap(a, b) && counts(a, b))),
-    );
-
-  const rival = overlapping((a, b) => selectsAllOf(a, b) || selectsAllOf(b, a)).find(
-    (other) => candidatesOf(other) === candidatesOf(fence) && other.lock !== fence.lock,
-  );
+  const rival = others.find((other) => areRivals(fence, other));
   if (rival !== undefined)
     yield {
       rule: 'RivalFences',
@@ -102,7 +95,9 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
     };
 
   // An entry with a label selector slows no other writes.
-  const slowing = overlapping((a, b) => (a.objects ?? b.objects) === undefined);
+  const slowing = others.filter((other) =>
+    overlaps(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
+  );
   if (slowing.length >= coveringMax)
     yield {
       rule: 'CostlyFences',
@@ -110,21 +105,4 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
       message: `${slowing.length} other fences cover the same resources, and each slows down every write of them`,
       suggestion: 'narrow them with `namespaces` or `objects`',
     };
-}
-
-const candidatesOf = (fence: LockFence): string =>
-  `${fence.namespace}/${fence.candidates.serviceAccount}/${workloadOf(fence)}`;
-
-const selectsAllOf = (wide: FenceEntry, narrow: FenceEntry): boolean =>
-  selects({ matchLabels: wide.objects }, narrow.objects ?? {});
-
-/** Whether both entries cover some of the same resources, whatever their labels. */
-function overlap(a: FenceEntry, b: FenceEntry): boolean {
-  const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
-    some === undefined || others === undefined || some.some((each) => others.includes(each));
-  return (
-    intersect(a.apiGroups ?? [''], b.apiGroups ?? ['']) &&
-    ([...a.resources, ...b.resources].includes('*') || intersect(a.resources, b.resources)) &&
-    intersect(a.namespaces, b.namespaces)
-  );
 }

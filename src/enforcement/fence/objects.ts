@@ -10,7 +10,7 @@ import {
 } from '../cel/admission-objects.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { describeFence, workloadOf, type FenceEntry, type LockFence } from './api.ts';
-import { isByAnotherPod, variables } from './expressions.ts';
+import { isByAnotherPod, variablesFor } from './expressions.ts';
 
 const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Deny: ['Deny', 'Audit'],
@@ -35,7 +35,12 @@ export function isFencePolicy(policy: unknown): boolean {
 
 /** The policy and its bindings, the policy first. Equal fences give equal objects. */
 export function fenceObjects(fence: LockFence): readonly JsonObject[] {
-  return [policyOf(fence), ...bindingsOf(fence)];
+  return openedObjects(fence, undefined);
+}
+
+/** The same objects, which refuse nobody for as long as the lock has the renew time `runOutRenewal`. */
+export function openedObjects(fence: LockFence, runOutRenewal: string | undefined): readonly JsonObject[] {
+  return [policyOf(fence, runOutRenewal), ...bindingsOf(fence)];
 }
 
 const validation = {
@@ -45,7 +50,7 @@ const validation = {
   messageExpression: 'variables.refusal',
 };
 
-function policyOf(fence: LockFence): JsonObject {
+function policyOf(fence: LockFence, runOutRenewal: string | undefined): JsonObject {
   const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
   const metadata = { ...metadataOf('fence', policyNameOf(fence)), annotations };
   const resourceRules = fence.writes.map(ruleOf);
@@ -54,7 +59,7 @@ function policyOf(fence: LockFence): JsonObject {
     paramKind: leaseKind,
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
     matchConditions: [{ name: conditionName, expression }],
-    variables,
+    variables: variablesFor(runOutRenewal),
     validations: [validation],
   });
 }

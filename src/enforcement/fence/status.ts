@@ -1,7 +1,6 @@
 /** The `Ready` condition of a LockFence. Pure. */
 import type { Enforcement } from '../../core/reasons.ts';
-import type { LockFence } from './api.ts';
-import { gapsOf, type FenceFacts } from './gaps.ts';
+import { describeGap, gapsOf, type EnforcedFence, type FenceFacts } from './gaps.ts';
 import { unlimitedLabel } from './limits.ts';
 
 export interface Ready {
@@ -32,12 +31,11 @@ const effects: Readonly<Record<Enforcement, string>> = {
 };
 
 /** The condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
-export function readyOf(fence: LockFence, facts: FenceFacts, isHeld: boolean): Ready {
+export function readyOf(fence: EnforcedFence, facts: FenceFacts, isHeld: boolean): Ready {
   const gaps = gapsOf(fence, facts);
-  const sentences = gaps.map(({ why, suggestion }) => `${why} (${suggestion})`);
+  const sentences = gaps.map(describeGap);
   const [widest] = gaps;
-  if (widest !== undefined && widest.extent !== 'subresource')
-    return notReady(widest.kind, sentences.join('; '));
+  if (widest?.isFault === true) return notReady(widest.kind, sentences.join('; '));
   // A fence is often applied before its workload, and scripts wait for it. So a free lock is no fault.
   const idle = isHeld ? [] : [`it refuses nobody until somebody holds lease/${fence.lock}`];
   const message = [effects[fence.enforcement ?? 'Deny'], ...idle, ...sentences].join('; ');

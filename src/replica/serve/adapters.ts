@@ -12,6 +12,7 @@ import { ReadApi } from '../read-api/read-api.ts';
 import { DecisionReporter, type DecisionReporterOptions } from '../../reports/records/decision-reporter.ts';
 import type { RecentRejections } from '../../reports/records/recent-rejections.ts';
 import type { Context } from './context.ts';
+import { FenceLeases } from './fence-leases.ts';
 import type { PolicyChecks } from './policies/policy-checks.ts';
 import { RenewalTracker } from './renewal-tracker.ts';
 
@@ -55,10 +56,11 @@ export function createFailover(
 }
 
 export function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyChecks): FenceKeeper {
+  const leases = new FenceLeases(context, (namespace) => checks.locksIn(namespace));
   return new FenceKeeper({
     ...context,
     nowMs: () => context.serverTime.atLeastMs,
-    holderOf: (fence) => checks.holderOf(fence),
+    leaseFactsOf: (fence, signal) => leases.of(fence, signal),
     isUnlimited: (namespace) =>
       store.labelsOf(context.ownNamespace)[unlimitedLabel(namespace)] === 'unlimited',
     stops: { namespace: context.ownNamespace, current: () => stopOf(context) },

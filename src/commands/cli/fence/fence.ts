@@ -1,21 +1,65 @@
 /** `lockwarden fence`: prints the admission policies that enforce fences. */
-import { anchorObjects } from '../../../enforcement/cel/anchors.ts';
+import { fstatSync } from 'node:fs';
+import { KubeError } from '../../../api-server/errors.ts';
+import { anchorObjects, hasAnchor, printedAnchorName } from '../../../enforcement/cel/anchors.ts';
 import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { printable } from '../../../text/print/text.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
 import { choiceOf } from '../choice.ts';
 import { fencesOf } from './files.ts';
 import { processIo, type Io } from '../io.ts';
 import { printers } from '../shared/object-printers.ts';
 
-export interface FenceOptions {
+export interface FenceOptions extends ClusterFlags {
   /** Files, folders, or `-` for standard input. */
   readonly files: readonly string[];
   readonly output: string;
 }
 
+/** LIMIT: the command works without a cluster, so it does not wait long for one. */
+const timeoutMs = 3_000;
+
+const withoutClock =
+  'once its lock has run out, a fence that is applied by hand still refuses deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
+const keepAnchor = `the output includes ${printedAnchorName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
+
 /** Prints the objects. Resolves to the exit code. @throws LockwardenError `UsageInvalid` */
-export async function fence(options: FenceOptions, io: Io = processIo()): Promise<number> {
+export async function fence(
+  options: FenceOptions,
+  io: Io = processIo(),
+  isPiped = isPipe(io.stdout),
+): Promise<number> {
   const print = printers[choiceOf('--output', options.output, ['yaml', 'json'])];
   const fences = await fencesOf(options.files, io.stdin);
-  io.stdout.write(print([...anchorObjects('Validating'), ...fences.flatMap(fenceObjects)]));
+  // The pipe may end in `kubectl delete`, and nothing can protect an anchor from that. A file may be for any cluster, so it always gets one.
+  const anchored = isPiped ? await serverWithAnchor(options) : null;
+  const anchor = anchored === null ? anchorObjects('Validating', printedAnchorName) : [];
+  const aboutAnchor =
+    anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
+  for (const note of [withoutClock, aboutAnchor]) io.stderr.write(`lockwarden: ${note}\n`);
+  io.stdout.write(print([...anchor, ...fences.flatMap(fenceObjects)]));
   return 0;
+}
+
+/** Programs that start this one often give it a socket instead of a pipe. */
+function isPipe(stream: object): boolean {
+  const stats = 'fd' in stream && typeof stream.fd === 'number' ? fstatSync(stream.fd) : null;
+  return stats !== null && (stats.isFIFO() || stats.isSocket());
+}
+
+/** The URL of the cluster, if it is known to have an anchor. */
+async function serverWithAnchor(flags: ClusterFlags): Promise<string | null> {
+  try {
+    return await withClient(kubeconfigOf(flags), async (client) => {
+      const found = await readAdmissionPolicies(client, { timeoutMs });
+      return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
+    });
+  } catch (error) {
+    // A cluster that the user has named must be usable.
+    const isNamed = (flags.kubeconfig ?? flags.context) !== undefined;
+    if (!isNamed && (error instanceof KubeError || error instanceof LockwardenError)) return null;
+    throw error;
+  }
 }

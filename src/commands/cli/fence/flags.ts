@@ -5,17 +5,18 @@ export function addFence(program: CliCommand): void {
   const fence = withFences(program.command('fence'))
     .description('Print admission policies that refuse the writes of a leader that has lost its lock.')
     .enablePositionalOptions()
+    .clusterFlags('in a pipe: ')
     .outputFlag('yaml', 'json')
     .addHelpText('after', fenceExamples)
     .runs(async () => (await import('./fence.ts')).fence);
 
   fence
     .command('suggest')
-    .description('Suggest a fence from the writes of a lock’s holder. The fence only warns.')
+    .description('Suggest a fence from the writes or the rights of a lock’s holder. The fence only warns.')
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
-    .requiredOption('--audit-log <file>', 'an API server’s audit log with the writes; `-` is standard input')
+    .option('--audit-log <file>', 'an API server’s audit log with the writes; `-` is standard input')
     .addHelpText('after', suggestExamples)
     .runs(async () => (await import('./suggest.ts')).fenceSuggest);
 
@@ -42,11 +43,16 @@ const fenceExamples = `
 Examples:
   lockwarden fence fence.yaml | kubectl apply -f -   enforce a fence; lockwarden need not be installed
   lockwarden fence suggest lease/my-operator -n team --audit-log audit.log
-  lockwarden fence prove fence.yaml                  check it, with dry runs`;
+  lockwarden fence prove fence.yaml                  check it, with dry runs
+
+In a pipe, the anchor is left out if the cluster has one, so that \`kubectl delete -f -\` keeps it. Name the same cluster as for kubectl.`;
 
 const suggestExamples = `
-Example:
-  lockwarden fence suggest lease/my-operator -n team --audit-log audit.log > fence.yaml`;
+Examples:
+  lockwarden fence suggest lease/my-operator -n team > fence.yaml
+  lockwarden fence suggest lease/my-operator -n team --audit-log audit.log > fence.yaml
+
+Without a log, it suggests the custom resources that the holder’s ServiceAccount may write, and needs the right to impersonate it.`;
 
 const proveExamples = `
 Example:

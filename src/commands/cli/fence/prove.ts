@@ -4,10 +4,18 @@ import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { describeFence } from '../../../enforcement/fence/api.ts';
 import type { ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { isExpectedResult, proveFence, type Proof, type Trial } from '../../inspect/fence/prove.ts';
+import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
+import {
+  isExpectedResult,
+  proveFence,
+  type Proof,
+  type ProofScope,
+  type Trial,
+} from '../../inspect/fence/prove.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
 import { widthOf } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
+import { defaultOwnNamespace } from '../command.ts';
 import { processIo, type Io } from '../io.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { fencesOf } from './files.ts';
@@ -27,9 +35,11 @@ export async function fenceProve(options: FenceProveOptions, io: Io = processIo(
   const admin = createKubeClient(loadKubeconfig(source));
   try {
     const servers = options.server.length === 0 ? [admin.server] : options.server;
+    const configFor: ProofScope['configFor'] = (server) => loadKubeconfig({ ...source, server });
+    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultOwnNamespace;
+    const scope = { admin, servers, configFor, ownNamespace, clock: io.clock, sleep: io.sleep };
     const proofs: Proof[] = [];
-    for (const fence of fences)
-      proofs.push(await proveFence(fence, admin, servers, (server) => loadKubeconfig({ ...source, server })));
+    for (const fence of fences) proofs.push(await proveFence(fence, scope));
     const trials = proofs.flatMap((proof) => proof.trials);
     const table = tableOf(fences.length > 1, servers.length > 1, widthOf(io.stdout));
     const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
@@ -51,10 +61,38 @@ function linesOf({ fence, isProven, notes, trials }: Proof): readonly string[] {
 function nextStep(proofs: readonly Proof[]): string {
   const open = proofs.filter(({ isProven }) => !isProven);
   if (open.length === 0) return 'Next: nothing. Prove it again after a change of the fence or its workload.';
-  const isUnapplied = open.some(({ trials }) => trials.every(({ result }) => result === 'passes'));
+  if (open.some(({ staleServers }) => staleServers.length > 0)) return frozenView;
+  const [first] = open;
+  if (first !== undefined && open.every(onlyWarns)) return beforeDeny(first);
+  const isUnapplied = open.some(
+    ({ gaps, trials }) =>
+      gaps.every(({ kind }) => kind !== 'LockRunOut') && trials.every(({ result }) => result === 'passes'),
+  );
   return isUnapplied
     ? 'Next: no write was refused. Apply the fence (`lockwarden fence FILE | kubectl apply -f -`), and check `lockwarden status` for a suspension.'
     : 'Next: correct what is listed above, and prove it again.';
+}
+
+const frozenView = [
+  'Next: unless `lockwarden status` shows a suspension, that API server’s view of Leases lags or is frozen. It freezes when the anchor is deleted.',
+  'Add the anchor if it is missing, and then restart the API server. On a managed cluster, ask the provider.',
+  'Until then, set `enforcement: Warn`, because the fence can refuse the next leader.',
+].join('\n');
+
+function onlyWarns({ gaps, trials }: Proof): boolean {
+  return (
+    !gaps.some(({ isFault }) => isFault) &&
+    trials.every(({ holds, result }) => result === (holds ? 'passes' : 'warned'))
+  );
+}
+
+function beforeDeny({ fence, trials }: Proof): string {
+  const pod = trials.find(({ holds }) => holds)?.pod ?? 'POD';
+  return [
+    'Next: see whom it would refuse. Go through a rollout, and search the log of each pod for the warnings:',
+    `  kubectl logs -n ${fence.namespace} ${pod} | grep NotTheHolder`,
+    'Not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
+  ].join('\n');
 }
 
 function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<Trial> {

@@ -2,12 +2,11 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { nullIf } from '../../../api-server/errors.ts';
 import { requesterOf } from '../../../api-server/holder-requester.ts';
-import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
 import { resolvePod } from '../../../core/holder-pod.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import { recordOf } from '../../../core/stamps.ts';
 import { describeFence, lockFence } from '../../../enforcement/fence/api.ts';
-import { fenceHolderOf, gapsOf } from '../../../enforcement/fence/gaps.ts';
+import { describeGap, gapsOf } from '../../../enforcement/fence/gaps.ts';
 import { installedFences } from '../../../enforcement/fence/installed.ts';
 import { policyPrefix } from '../../../enforcement/fence/objects.ts';
 import { readServed } from '../../../enforcement/fence/served.ts';
@@ -23,10 +22,12 @@ import type { Effective } from '../../../policy/effective.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../../policy/status.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
+import { readAdmissionPolicies, readLeaseFacts } from '../cluster/fences.ts';
 import { readObject } from '../cluster/installation.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 interface Known {
+  readonly found: FoundLock;
   readonly holding: Holding | null;
   readonly store: PolicyStore;
   readonly hasFences: boolean;
@@ -37,7 +38,7 @@ interface Known {
 export async function faultsOf(
   client: KubeClient,
   lock: LockRef,
-  { holding, store, hasFences, isSuspended }: Known,
+  { found, holding, store, hasFences, isSuspended }: Known,
 ): Promise<readonly string[]> {
   const effective = store.effectiveFor(lock);
   const isRestricted = effective !== null && mayLockOut(effective.settings);
@@ -49,7 +50,7 @@ export async function faultsOf(
     ...(hasFences && isSuspended
       ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
       : []),
-    ...(hasFences ? await fenceFaults(client, lock, holding) : []),
+    ...(hasFences ? await fenceFaults(client, lock, found) : []),
     ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
   ];
 }
@@ -113,29 +114,23 @@ async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef)
     .slice(0, policiesMax);
 }
 
-async function fenceFaults(
-  client: KubeClient,
-  lock: LockRef,
-  holding: Holding | null,
-): Promise<readonly string[]> {
-  const list = async (kind: string): Promise<readonly unknown[] | null> => {
-    const read = await readObject(client, collectionOf({ kind }));
-    return read.kind === 'found' ? listAt(read.object, 'items') : null;
-  };
-  const [policies, allBindings] = await Promise.all([
-    list('ValidatingAdmissionPolicy'),
-    list('ValidatingAdmissionPolicyBinding'),
-  ]);
-  if (policies === null || allBindings === null)
+async function fenceFaults(client: KubeClient, lock: LockRef, found: FoundLock): Promise<readonly string[]> {
+  const admission = await readAdmissionPolicies(client);
+  if (admission === null)
     return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];
-  const bindings = allBindings.filter(
+  const { policies } = admission;
+  const ofNamespace = admission.bindings.filter(
     (binding) =>
       textAt(binding, 'spec', 'policyName').startsWith(policyPrefix) &&
-      textAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace &&
-      textAt(binding, 'spec', 'paramRef', 'name') === lock.name,
+      textAt(binding, 'spec', 'paramRef', 'namespace') === lock.namespace,
   );
+  const bindings = ofNamespace.filter((binding) => textAt(binding, 'spec', 'paramRef', 'name') === lock.name);
   const fences = installedFences(policies, bindings);
-  const facts = { served: await readServed(client, fences), holder: holding && fenceHolderOf(holding) };
+  const [served, leases] = await Promise.all([
+    readServed(client, fences),
+    readLeaseFacts(client, lock, found),
+  ]);
+  const facts = { ...leases, served, fences: installedFences(policies, ofNamespace) };
   const unbacked = bindings.filter((binding) => installedFences(policies, [binding]).length === 0);
   return [
     ...new Set(
@@ -145,7 +140,8 @@ async function fenceFaults(
       ),
     ),
     ...fences.flatMap((fence) =>
-      gapsOf(fence, facts).map(({ why, suggestion }) => `${describeFence(fence)}: ${why} (${suggestion})`),
+      gapsOf(fence, facts).map((gap) => `${describeFence(fence)}: ${describeGap(gap)}`),
     ),
+    ...leases.unread,
   ];
 }

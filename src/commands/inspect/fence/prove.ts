@@ -4,57 +4,104 @@ import { createKubeClient, type KubeClient } from '../../../api-server/client.ts
 import { KubeError } from '../../../api-server/errors.ts';
 import { pathOfLock } from '../../../api-server/lock-resources.ts';
 import { quote } from '../../../core/message.ts';
+import type { Clock } from '../../../runtime/clock.ts';
 import { usageError } from '../../../runtime/errors.ts';
+import { hasAnchor } from '../../../enforcement/cel/anchors.ts';
 import { describeFence, workloadOf, type LockFence } from '../../../enforcement/fence/api.ts';
 import { refusalMark } from '../../../enforcement/fence/expressions.ts';
-import { gapsOf, type FenceGap } from '../../../enforcement/fence/gaps.ts';
+import { describeGap, gapsOf, type FenceGap } from '../../../enforcement/fence/gaps.ts';
+import { installedFences } from '../../../enforcement/fence/installed.ts';
 import { policyNameOf } from '../../../enforcement/fence/objects.ts';
 import { isIdentityOf, podPattern, siblingOf } from '../../../enforcement/fence/pods.ts';
-import { readServed } from '../../../enforcement/fence/served.ts';
+import { readServed, type Served } from '../../../enforcement/fence/served.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
+import { readAdmissionPolicies, readLeaseFacts } from '../cluster/fences.ts';
+import { findLock } from '../cluster/one-lock.ts';
 import { protectedObjects, type Target } from './protected-object.ts';
+import {
+  answersFor,
+  isSilent,
+  quotesOlderLease,
+  storedLease,
+  type Outcome,
+  type StoredLease,
+} from './stale-view.ts';
 
 /** One write that was tried. */
-export interface Trial {
+export interface Trial extends Outcome {
   readonly fence: LockFence;
   readonly server: string;
   readonly resource: string;
   readonly pod: string;
-  readonly holds: boolean;
-  /** `forbidden`: RBAC does not let the candidates patch the object. */
-  readonly result: 'passes' | 'warned' | 'refused' | 'failed' | 'forbidden';
-  readonly why: string;
+}
+
+export interface ProofScope {
+  readonly admin: KubeClient;
+  readonly servers: readonly string[];
+  /** The kubeconfig that reaches one API server. */
+  readonly configFor: (server: string) => KubeConfig;
+  /** Where replicas keep what they have seen of the holder. */
+  readonly ownNamespace: string;
+  readonly clock: Clock;
+  readonly sleep: (ms: number) => Promise<unknown>;
+}
+
+/** What can be read about a fence without a write. */
+interface Survey {
+  readonly gaps: readonly FenceGap[];
+  readonly notes: readonly string[];
+  /** Whether the cluster has this very fence, so that an API server must refuse the other candidates or warn them. */
+  readonly mustAnswer: boolean;
 }
 
 /** The trial of one fence. */
-interface Plan {
-  readonly holder: string;
+interface Plan extends Survey {
+  readonly lease: StoredLease;
   readonly pods: readonly string[];
   readonly targets: readonly Target[];
-  readonly gaps: readonly FenceGap[];
-  readonly notes: readonly string[];
 }
 
-/**
- * Tries a fence at each API server. `configFor` gives the kubeconfig that reaches one.
- *
- * @throws KubeError, or LockwardenError if there is nothing to try
- */
-export async function proveFence(
-  fence: LockFence,
-  admin: KubeClient,
-  servers: readonly string[],
-  configFor: (server: string) => KubeConfig,
-): Promise<Proof> {
-  const plan = await prepare(fence, admin);
-  const all: Trial[] = [];
-  for (const server of servers) all.push(...(await tryAll(fence, plan, configFor(server), server)));
-  return proofOf(fence, plan, all, withoutForbidden(all));
+/** LIMIT: an API server learns of a new policy within about a second, and of a Lease within milliseconds. */
+const catchUpMs = 2_000;
+
+/** Tries a fence at each API server. @throws KubeError, or LockwardenError if there is nothing to try */
+export async function proveFence(fence: LockFence, scope: ProofScope): Promise<Proof> {
+  const plan = await prepare(fence, scope);
+  const [all, staleServers]: [Trial[], string[]] = [[], []];
+  for (const server of scope.servers) {
+    const { trials, isStale } = await tryServer(fence, plan, scope, server);
+    all.push(...trials);
+    if (isStale) staleServers.push(server);
+  }
+  return proofOf(fence, plan, all, staleServers);
 }
+
+/** An API server that seems to be behind gets time to catch up, and a second trial. */
+async function tryServer(
+  fence: LockFence,
+  plan: Plan,
+  { admin, configFor, sleep }: ProofScope,
+  server: string,
+): Promise<{ readonly trials: readonly Trial[]; readonly isStale: boolean }> {
+  const { lease, mustAnswer, gaps } = plan;
+  const refusesSome = gaps.every(({ kind }) => !openingGaps.includes(kind));
+  const seemsStale = (trials: readonly Trial[], { isLive }: StoredLease): boolean =>
+    mustAnswer && (quotesOlderLease(trials, lease) || (refusesSome && isLive && isSilent(trials)));
+  const first = await tryAll(fence, plan, configFor(server), server);
+  if (!seemsStale(first, lease)) return { trials: first, isStale: false };
+  await sleep(catchUpMs);
+  const trials = await tryAll(fence, plan, configFor(server), server);
+  // The lock may have changed hands, or run out, during the trials.
+  const after = await readLease(fence, admin);
+  return { trials, isStale: after.holder === lease.holder && seemsStale(trials, after) };
+}
+
+/** The gaps with which every dry run passes. */
+const openingGaps: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
   fence: LockFence,
-  { holder, pods, targets }: Plan,
+  { lease, pods, targets }: Plan,
   config: KubeConfig,
   server: string,
 ): Promise<readonly Trial[]> {
@@ -62,7 +109,7 @@ async function tryAll(
   for (const { resource, path } of targets)
     for (const pod of path === null ? [] : pods) {
       const outcome = await tryWrite(config, fence, pod, path ?? '');
-      trials.push({ fence, server, resource, pod, holds: isIdentityOf(pod, holder), ...outcome });
+      trials.push({ fence, server, resource, pod, holds: isIdentityOf(pod, lease.holder), ...outcome });
     }
   return trials;
 }
@@ -80,40 +127,54 @@ export interface Proof {
   readonly trials: readonly Trial[];
   /** Its gaps, and what could not be tried. */
   readonly notes: readonly string[];
+  readonly gaps: readonly FenceGap[];
+  /** The API servers that judge by an outdated Lease. */
+  readonly staleServers: readonly string[];
 }
 
-function proofOf(fence: LockFence, plan: Plan, all: readonly Trial[], tried: readonly Trial[]): Proof {
+function proofOf(
+  fence: LockFence,
+  plan: Plan,
+  all: readonly Trial[],
+  staleServers: readonly string[],
+): Proof {
+  const tried = withoutForbidden(all);
   const hasRefused = (server: string): boolean =>
     tried.some((each) => each.server === server && each.result === 'refused');
-  const hasHole = plan.gaps.some(({ extent }) => extent !== 'subresource');
-  const isProven = !hasHole && tried.every(isExpectedResult) && all.every(({ server }) => hasRefused(server));
+  const hasFault = plan.gaps.some(({ isFault }) => isFault);
+  const isProven =
+    !hasFault &&
+    staleServers.length === 0 &&
+    tried.every(isExpectedResult) &&
+    all.every(({ server }) => hasRefused(server));
   const resourcesOf = (some: readonly { readonly resource: string }[]): string =>
     [...new Set(some.map(({ resource }) => resource))].join(', ');
   const missing = resourcesOf(plan.targets.filter(({ path }) => path === null));
   const forbidden = resourcesOf(all.filter((trial) => !tried.includes(trial)));
   const notes = [
+    ...staleServers.map(
+      (server) =>
+        `the fence is applied, but the API server at ${server} does not judge by the present lease/${fence.lock}`,
+    ),
     ...plan.notes,
-    ...plan.gaps.map(({ why, suggestion }) => `${why} (${suggestion})`),
+    ...plan.gaps.map(describeGap),
     ...(missing === '' ? [] : [`not tried, because no object was found: ${missing}`]),
     ...(forbidden === '' ? [] : [`not tried, because the candidates may not patch them: ${forbidden}`]),
     ...(tried.some(({ result }) => result === 'warned')
       ? ['it only warns; `enforcement: Deny` refuses']
       : []),
   ];
-  return { fence, isProven, trials: tried, notes };
+  return { fence, isProven, trials: tried, notes, gaps: plan.gaps, staleServers };
 }
 
 /** Finds the lock's holder, the candidates, and the objects to write. */
-async function prepare(fence: LockFence, admin: KubeClient): Promise<Plan> {
-  const { namespace, lock } = fence;
-  const lease = await admin.request({
-    method: 'GET',
-    path: pathOfLock({ kind: 'Lease', namespace, name: lock }),
-  });
-  const holder = textAt(lease.body, 'spec', 'holderIdentity');
+async function prepare(fence: LockFence, scope: ProofScope): Promise<Plan> {
+  const [{ admin }, { lock }] = [scope, fence];
+  const lease = await readLease(fence, admin);
+  const { holder } = lease;
   const served = await readServed(admin, [fence]);
-  const gaps = gapsOf(fence, { served, holder: holder === '' ? null : { identity: holder, username: null } });
-  const clauses = gaps.map(({ why, suggestion }) => `; ${why} (${suggestion})`).join('');
+  const known = await survey(fence, served, scope);
+  const clauses = known.gaps.map((gap) => `; ${describeGap(gap)}`).join('');
   const pods = await podsOf(fence, admin);
   const holderPod = pods.find((pod) => isIdentityOf(pod, holder));
   if (holderPod === undefined) {
@@ -126,14 +187,53 @@ async function prepare(fence: LockFence, admin: KubeClient): Promise<Plan> {
   const targets = await protectedObjects(admin, fence, served);
   if (targets.every(({ path }) => path === null))
     throw unproven(fence, `there is no object yet that it protects${clauses}`);
-  if (pods.length > 1) return { holder, pods, targets, gaps, notes: [] };
+  if (pods.length > 1) return { ...known, lease, pods, targets };
   // Impersonation needs only a name, and the next rollout has a second pod too.
   const standby = siblingOf(holderPod);
   const notes = [
+    ...known.notes,
     `the workload has one pod, so the other write was tried as ${standby}, which does not exist`,
   ];
-  return { holder, pods: [holderPod, standby], targets, gaps, notes };
+  return { ...known, lease, pods: [holderPod, standby], targets, notes };
 }
+
+async function readLease({ namespace, lock: name }: LockFence, admin: KubeClient): Promise<StoredLease> {
+  return storedLease(
+    await admin.request({ method: 'GET', path: pathOfLock({ kind: 'Lease', namespace, name }) }),
+  );
+}
+
+async function survey(
+  fence: LockFence,
+  served: Served,
+  { admin: client, clock, ownNamespace }: ProofScope,
+): Promise<Survey> {
+  const { namespace, name } = fence;
+  const lock = { kind: 'Lease', namespace, name: fence.lock } as const;
+  const leases = await readLeaseFacts(
+    client,
+    lock,
+    await findLock({ client, clock, namespace, ownNamespace }, lock),
+  );
+  const admission = await readAdmissionPolicies(client);
+  const { policies = [], bindings = [] } = admission ?? {};
+  const fences = installedFences(policies, bindings).filter((each) => each.namespace === namespace);
+  const installed = fences.find((each) => each.name === name && each.lock === fence.lock);
+  const mustAnswer = installed !== undefined && answersFor(installed, fence);
+  const identities = mustAnswer ? installed.identities : undefined;
+  const enforced = { ...fence, identities, runOutRenewal: installed?.runOutRenewal };
+  const notes = [
+    ...leases.unread,
+    ...(admission === null ? [unreadPolicies] : []),
+    ...(installed === undefined || hasAnchor(policies, bindings) ? [] : [missingAnchor]),
+  ];
+  return { gaps: gapsOf(enforced, { ...leases, served, fences }), notes, mustAnswer };
+}
+
+const unreadPolicies =
+  'whether API servers see the present Lease is not known, because you may not list ValidatingAdmissionPolicies';
+const missingAnchor =
+  'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
 
 function unproven(fence: LockFence, why: string): Error {
   return usageError(`${describeFence(fence)} cannot be proven: ${why}`);

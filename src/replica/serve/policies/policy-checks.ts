@@ -1,8 +1,6 @@
 /** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
 import type { Pacer } from '../../../api-server/pacer.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import type { LockFence } from '../../../enforcement/fence/api.ts';
-import { fenceHolderOf, type FenceHolder } from '../../../enforcement/fence/gaps.ts';
 import { PolicyReviewer } from '../../../enforcement/judge/policy-review.ts';
 import { combinationsInStore } from '../../../policy/lint/combinations.ts';
 import { reelectionOf, mayLockOut, missingAccounts, type Reelection } from '../../../policy/lint/lock-out.ts';
@@ -52,7 +50,7 @@ export class PolicyChecks {
       store,
       ownNamespace: context.config.namespace,
       monotonicMs: () => context.clock.monotonicMs(),
-      locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.#locksIn(namespace)),
+      locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.locksIn(namespace)),
       holdingOf: (lock) => this.#holders.holdingOf(lock),
       hasAccount: (account) => this.#accounts.has(account),
     });
@@ -114,13 +112,8 @@ export class PolicyChecks {
     };
   }
 
-  /** Null if nobody holds the fence's lock. */
-  holderOf({ namespace, lock }: LockFence): FenceHolder | null {
-    const holding = this.#holders.holdingOf({ kind: 'Lease', namespace, name: lock });
-    return holding && fenceHolderOf(holding);
-  }
-
-  #locksIn(namespace: string): readonly LockRef[] {
+  /** In a large cluster, the list may be ten seconds old. */
+  locksIn(namespace: string): readonly LockRef[] {
     const { memories, clock } = this.#context;
     const at = clock.monotonicMs();
     if (this.#sorted === null || memories.size <= sortedAnewMax || at - this.#sorted.at > sortedForMs)

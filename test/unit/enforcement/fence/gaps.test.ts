@@ -10,6 +10,8 @@ import { fence } from './support/fence.ts';
 
 const pod = 'operator-7d4b9c8f6d-x2x4z';
 const holder = { identity: `${pod}_1`, username: 'system:serviceaccount:team:operator' };
+const own = { name: 'operator', identity: holder.identity };
+const backup = { name: 'backup', identity: 'operator-7d4b9c8f6d-b5n6m_1' };
 const served = new Map(alwaysServed).set('gone.example.com', new Map());
 const writing = (entry: FenceEntry): LockFence => ({ ...fence, writes: [entry] });
 const named = (length: number): LockFence => ({
@@ -34,6 +36,48 @@ it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
     { holder: { ...holder, username: 'system:serviceaccount:team:other' } },
     'False HolderNotRecognised',
     'candidates.serviceAccount',
+  ],
+  [
+    'a token without a pod',
+    fence,
+    { holder: { ...holder, lacksPodToken: true } },
+    'False TokenWithoutPod',
+    'refuses nobody',
+  ],
+  ['a second lock', fence, { liveLeases: [own, backup] }, 'False OtherLock', 'holds lease/backup too'],
+  [
+    'a second lock with a fence for the same resources',
+    fence,
+    { liveLeases: [backup], fences: [{ ...fence, lock: 'backup' }] },
+    'False OtherLock',
+    'can refuse a rightful leader',
+  ],
+  [
+    'a heartbeat, and the lock of another workload',
+    fence,
+    {
+      liveLeases: [
+        own,
+        { name: `member-${pod}`, identity: holder.identity },
+        { name: 'db', identity: 'db-0' },
+      ],
+    },
+    'True InForce',
+    'enforces',
+  ],
+  [
+    'a lock that was released and renamed',
+    fence,
+    { holder: null, liveLeases: [backup] },
+    'False OtherLock',
+    'correct `lock`',
+  ],
+  [
+    'a lock that has run out',
+    fence,
+    { holder: { ...holder, runOutRenewal: '2026-01-01T00:00:10.500000Z' } },
+    'True LockRunOut',
+    'lockwarden release lease/operator -n team',
   ],
   ['a workload name of 55 characters', named(55), {}, 'False LongWorkloadName', 'more than 54 characters'],
   [

@@ -1,10 +1,13 @@
 /** The leader's work on LockFences, on an API server in memory. */
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { systemClock } from '../../../../src/runtime/clock.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { untilAborted } from '../../../../src/api-server/ports.ts';
+import { objectAt } from '../../../../src/core/locks/json.ts';
+import { monotonicMs } from '../../../../src/core/time.ts';
 import { pathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import type { LockFence } from '../../../../src/enforcement/fence/api.ts';
+import { runOutRenewalIn } from '../../../../src/enforcement/fence/expressions.ts';
 import { FenceKeeper } from '../../../../src/enforcement/fence/keeper.ts';
+import type { LeaseFacts } from '../../../../src/enforcement/fence/lease-facts.ts';
 import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
@@ -20,23 +23,33 @@ let logger: RecordingLogger;
 let ending: AbortController;
 let running: Promise<void>;
 let unlimited: string[];
-let identity: string;
+let leases: LeaseFacts;
+/** The keeper's pause between two passes, which only `pass` ends. */
+let pause: { readonly begun: PromiseWithResolvers<void>; end?: () => void };
 
 beforeEach(async () => {
   cluster = await startCluster();
   logger = new RecordingLogger();
   ending = new AbortController();
   unlimited = [];
-  identity = 'operator-0';
+  leases = heldBy('operator-0');
+  pause = { begun: Promise.withResolvers() };
+  let nowMs = 0;
   const { client } = cluster.server;
   const keeper = new FenceKeeper({
     client,
-    clock: systemClock(),
-    nowMs: () => Date.now(),
+    clock: { monotonicMs: () => monotonicMs(nowMs) },
+    nowMs: () => nowMs,
     logger,
-    sleep: () => sleep(5),
+    sleep: (ms) =>
+      new Promise((resolve) => {
+        nowMs += ms;
+        pause.end = resolve;
+        pause.begun.resolve();
+        void untilAborted(ending.signal).then(() => resolve());
+      }),
     isUnlimited: (namespace) => unlimited.includes(namespace),
-    holderOf: () => ({ identity, username: null }),
+    leaseFactsOf: () => Promise.resolve(leases),
   });
   put(fence);
   const term = {
@@ -47,7 +60,7 @@ beforeEach(async () => {
     remainingMs: () => 5_000,
   };
   running = keeper.run(term);
-  await until(() => conditionsOf(cluster.objects.get(path)).length > 0);
+  await pause.begun.promise;
 });
 
 afterEach(async () => {
@@ -61,11 +74,20 @@ function put({ name, namespace, ...spec }: LockFence, generation = 1): void {
   cluster.objects.set(path.replace('operator', name), { metadata, spec });
 }
 
-const until = (condition: () => boolean): Promise<void> =>
-  vi.waitFor(() => expect(condition()).toBe(true), { timeout: 10_000 });
+function heldBy(identity: string, runOutRenewal?: string): LeaseFacts {
+  return { holder: { identity, username: null, runOutRenewal } };
+}
+
+/** Lets the keeper make one more pass. */
+async function pass(): Promise<void> {
+  const { end } = pause;
+  pause = { begun: Promise.withResolvers() };
+  end?.();
+  await pause.begun.promise;
+}
 
 it('writes the policy before its bindings, once, and says so in the status', async () => {
-  await sleep(50);
+  await pass();
   expect(cluster.writes.map((write) => write.split('/').at(-1))).toEqual([
     'validatingadmissionpolicies',
     'validatingadmissionpolicybindings',
@@ -78,13 +100,18 @@ it('writes the policy before its bindings, once, and says so in the status', asy
 it('repairs a changed binding', async () => {
   const [, binding = ''] = paths;
   const stored = cluster.objects.get(binding);
-  cluster.objects.set(binding, { ...stored, spec: { validationActions: ['Audit'] } });
-  await until(() => JSON.stringify(cluster.objects.get(binding)).includes('"Deny"'));
+  cluster.objects.set(binding, {
+    ...stored,
+    spec: { ...objectAt(stored, 'spec'), validationActions: ['Audit'] },
+  });
+  await pass();
+  expect(JSON.stringify(cluster.objects.get(binding))).toContain('"Deny"');
 });
 
 it('keeps the last good state of an invalid fence, and says what is wrong', async () => {
   put({ ...fence, lock: 'Not a name' }, 2);
-  await until(() => JSON.stringify(conditionsOf(cluster.objects.get(path))).includes('spec.lock'));
+  await pass();
+  expect(JSON.stringify(conditionsOf(cluster.objects.get(path)))).toContain('spec.lock');
   expect(conditionsOf(cluster.objects.get(path))).toMatchObject([{ status: 'False', reason: 'Invalid' }]);
   expect(paths.every((each) => cluster.objects.has(each))).toBe(true);
 });
@@ -92,7 +119,8 @@ it('keeps the last good state of an invalid fence, and says what is wrong', asyn
 it('truncates a message that the API server would refuse', async () => {
   const objects = Object.fromEntries(Array.from({ length: 1_000 }, (_, index) => [`!${index}`, 'x']));
   put({ ...fence, writes: [{ resources: ['configmaps'], objects }] }, 2);
-  await until(() => JSON.stringify(conditionsOf(cluster.objects.get(path))).includes('"Invalid"'));
+  await pass();
+  expect(JSON.stringify(conditionsOf(cluster.objects.get(path)))).toContain('"Invalid"');
   const [condition] = conditionsOf(cluster.objects.get(path)) as readonly { readonly message: string }[];
   expect(condition?.message).toContain('spec.writes.0.objects.!0');
   expect(condition?.message.length).toBeLessThan(32_768);
@@ -106,7 +134,8 @@ it('says which fence the API server refuses, and writes the others', async () =>
   for (const name of ['a-refused', 'z-accepted']) put({ ...fence, name });
   const readyOf = (name: string): string =>
     JSON.stringify(conditionsOf(cluster.objects.get(path.replace('operator', name))));
-  await until(() => readyOf('z-accepted').includes('InForce'));
+  await pass();
+  expect(readyOf('z-accepted')).toContain('InForce');
   expect(readyOf('a-refused')).toContain('"status":"False","reason":"Refused"');
   expect(logger.lines).toContain('warn fence not written');
 });
@@ -115,7 +144,8 @@ it('removes the bindings before the policy, and nothing that users have applied'
   const byHand = fenceObjects({ ...fence, name: 'by-hand' });
   for (const each of byHand) cluster.objects.set(pathOf(each), each);
   cluster.objects.delete(path);
-  await until(() => paths.every((each) => !cluster.objects.has(each)));
+  await pass();
+  expect(paths.every((each) => !cluster.objects.has(each))).toBe(true);
   const deleted = cluster.writes.filter((write) => write.startsWith('DELETE')).map((write) => write.slice(7));
   expect(deleted.at(-1)).toBe(paths[0]);
   expect(byHand.every((each) => cluster.objects.has(pathOf(each)))).toBe(true);
@@ -130,18 +160,22 @@ it('neither changes nor deletes a fence of the same name that was applied by han
   const byHand = fenceObjects({ ...fence, name: 'by-hand' });
   for (const each of byHand) cluster.objects.set(pathOf(each), each);
   put({ ...fence, name: 'by-hand', enforcement: 'Audit' });
-  await until(() => hasReason('by-hand', 'AppliedByHand'));
+  await pass();
+  expect(hasReason('by-hand', 'AppliedByHand')).toBe(true);
   for (const name of ['by-hand', 'operator']) cluster.objects.delete(path.replace('operator', name));
-  await until(() => !isStored(fence));
+  await pass();
+  expect(isStored(fence)).toBe(false);
   expect(byHand.map((each) => cluster.objects.get(pathOf(each)))).toEqual(byHand);
 });
 
 it('reports a holder that it cannot recognise, and a resource that the API server does not serve', async () => {
-  identity = 'node-1';
-  await until(() => hasReason('operator', 'HolderNotRecognised'));
-  identity = 'operator-1';
+  leases = heldBy('node-1');
+  await pass();
+  expect(hasReason('operator', 'HolderNotRecognised')).toBe(true);
+  leases = heldBy('operator-1');
   cluster.objects.set('/api/v1', { resources: [{ name: 'configmaps', namespaced: true }] });
-  await until(() => hasReason('operator', 'UnknownResource'));
+  await pass();
+  expect(hasReason('operator', 'UnknownResource')).toBe(true);
   expect(isStored(fence)).toBe(true);
 });
 
@@ -149,14 +183,59 @@ it('writes a fence that is costly for other namespaces only while an administrat
   const entry = { resources: ['secrets'], namespaces: ['other'] };
   const costly = { ...fence, name: 'costly', writes: Array.from({ length: 6 }, () => entry) };
   put(costly);
-  await until(() => hasReason('costly', 'OverLimit'));
+  await pass();
+  expect(hasReason('costly', 'OverLimit')).toBe(true);
   expect([isStored(costly), isStored(fence)]).toEqual([false, true]);
   unlimited = ['team'];
-  await until(() => hasReason('costly', 'InForce'));
+  await pass();
+  expect(hasReason('costly', 'InForce')).toBe(true);
   // An invalid edit keeps the previous policy, but is no way around the limit.
   put({ ...costly, lock: 'Not a name' }, 2);
-  await until(() => hasReason('costly', 'Invalid'));
+  await pass();
+  expect(hasReason('costly', 'Invalid')).toBe(true);
   expect(isStored(costly)).toBe(true);
   unlimited = [];
-  await until(() => !isStored(costly));
+  await pass();
+  expect(isStored(costly)).toBe(false);
+});
+
+describe('when the lock has run out', () => {
+  const [renewal, later] = ['2026-01-01T00:00:10.500000Z', '2026-01-01T00:05:00.000000Z'];
+  const openedFor = (): string | undefined => runOutRenewalIn(cluster.objects.get(paths[0] ?? ''));
+
+  it('opens the fence for that renewal in its next pass, and says so', async () => {
+    for (const each of [renewal, later]) {
+      leases = heldBy('operator-0', each);
+      await pass();
+      expect(openedFor()).toBe(each);
+    }
+    const message = expect.stringContaining(
+      'it refuses nobody, because lease/operator has run out',
+    ) as string;
+    expect(conditionsOf(cluster.objects.get(path))).toMatchObject([
+      { status: 'True', reason: 'LockRunOut', message },
+    ]);
+  });
+
+  it('keeps it open while the age of the lease is in doubt, and writes no policy for a takeover', async () => {
+    leases = heldBy('operator-0', renewal);
+    await pass();
+    const written = cluster.writes.length;
+    for (const identity of ['operator-0', 'operator-1']) {
+      leases = heldBy(identity);
+      await pass();
+    }
+    expect(openedFor()).toBe(renewal);
+    expect(cluster.writes.slice(written)).toEqual([`PATCH ${path}/status`]);
+    expect(hasReason('operator', 'InForce')).toBe(true);
+  });
+});
+
+it('reports a second lock of the workload, until it has a fence for other resources', async () => {
+  leases = { ...leases, liveLeases: [{ name: 'backup', identity: 'operator-1' }] };
+  await pass();
+  expect(hasReason('operator', 'OtherLock')).toBe(true);
+  put({ ...fence, name: 'backup', lock: 'backup', writes: [{ resources: ['pods'] }] });
+  await pass();
+  expect(hasReason('operator', 'InForce')).toBe(true);
 });

@@ -1,7 +1,8 @@
 /** The generated expressions, evaluated: who is refused, and that nobody else is. */
 import { describe, expect, it } from 'vitest';
 import type { LockFence } from '../../../../src/enforcement/fence/api.ts';
-import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
+import { renewalInRefusal } from '../../../../src/enforcement/fence/expressions.ts';
+import { openedObjects } from '../../../../src/enforcement/fence/objects.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { refusalBy } from '../../../../src/commands/policy-tests/model/admission-policy.ts';
 import { fence } from './support/fence.ts';
@@ -30,6 +31,7 @@ interface Write {
   readonly object?: JsonObject | null;
   readonly oldObject?: JsonObject | null;
   readonly of?: LockFence;
+  readonly runOutRenewal?: string;
 }
 
 /** Why a write is refused; by default that of another pod, two seconds after a renewal. */
@@ -38,18 +40,24 @@ function refusal({
   username = 'operator',
   lock = lease(),
   of = fence,
+  runOutRenewal,
   ...objects
 }: Write): string | null {
   const extra = pod === null ? {} : { 'authentication.kubernetes.io/pod-name': [pod] };
   const { object = written(1, 12), oldObject = written(1) } = objects;
   const userInfo = { username: `system:serviceaccount:team:${username}`, extra };
-  return refusalBy(fenceObjects(of)[0] ?? {}, { request: { userInfo }, object, oldObject, params: lock });
+  return refusalBy(openedObjects(of, runOutRenewal)[0] ?? {}, {
+    request: { userInfo },
+    object,
+    oldObject,
+    params: lock,
+  });
 }
 
 describe('a fence', () => {
   it('refuses another pod of the workload while the lock is live, and says why', () =>
     expect(refusal({})).toBe(
-      `lease/team/operator: ${other} does not hold this lock and may not write what it protects; held by ${leader}; [lockwarden F1 NotTheHolder]`,
+      `lease/team/operator: ${other} does not hold this lock and may not write what it protects; held by ${leader}; last renewed at ${time(10)}.500000Z; if that lease has run out: lockwarden release lease/operator -n team --reason TEXT; [lockwarden F1 NotTheHolder]`,
     ));
 
   it.each([
@@ -84,6 +92,25 @@ describe('a fence', () => {
   it('lets a deletion pass only if the object was written after the lease had run out', () => {
     expect(refusal({ object: null })).not.toBeNull();
     expect(refusal({ object: null, oldObject: written(1, 25) })).toBeNull();
+  });
+
+  it('shows in its refusal which renewal it has seen, whatever the holder calls itself', () => {
+    const lock = lease({ holderIdentity: `${leader}_; last renewed at 1999; if x` });
+    expect(renewalInRefusal(refusal({ lock }) ?? '')).toBe(`${time(10)}.500000Z`);
+  });
+
+  it.each<[string, Write]>([
+    ['a deletion', { object: null }],
+    ['`scale`', { object: { spec: { replicas: 2 } }, oldObject: { spec: { replicas: 1 } } }],
+    ['an eviction', { object: { metadata: { name: 'x' } }, oldObject: null }],
+    ['the removal of a field', { object: { ...written(1), data: {} } }],
+  ])('lets %s pass for the renewal that was seen to run out, and for no other', (_, write) => {
+    const runOutRenewal = `${time(10)}.500000Z`;
+    expect(refusal(write)).not.toBeNull();
+    expect(refusal({ ...write, runOutRenewal })).toBeNull();
+    // The clock of the next holder may be behind.
+    for (const renewTime of [`${time(10)}.500001Z`, `${time(9)}.000000Z`])
+      expect(refusal({ ...write, runOutRenewal, lock: lease({ renewTime }) })).not.toBeNull();
   });
 
   it('lets a write pass that changes nothing, since it gets no time', () =>

@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { anchorObjects } from '../../../../../src/enforcement/cel/anchors.ts';
+import { collectionOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { anchorName, anchorObjects, printedAnchorName } from '../../../../../src/enforcement/cel/anchors.ts';
 import { fence } from '../../../../../src/commands/cli/fence/fence.ts';
 import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
 import { fence as operator, manifestWith } from '../../../enforcement/fence/support/fence.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
 
 const file = (lock: string): string => `apiVersion: v1
@@ -27,10 +29,16 @@ async function run(standardInput: string, output = 'yaml'): Promise<string> {
 
 describe('lockwarden fence', () => {
   it('prints the objects for kubectl, the anchor first', async () => {
-    const expected = [...anchorObjects('Validating'), ...fenceObjects(operator)];
+    const expected = [...anchorObjects('Validating', printedAnchorName), ...fenceObjects(operator)];
     const documents = parseAllDocuments(await run(file('operator')));
     expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
     expect(JSON.parse(await run(file('operator'), 'json'))).toMatchObject({ kind: 'List', items: expected });
+  });
+
+  it('says on standard error what only a replica can do', async () => {
+    const io = testIo({ input: file('operator') });
+    await fence({ files: ['-'], output: 'yaml' }, io);
+    expect(io.errors).toMatch(/has run out.*still refuses deletions.*`lockwarden release`/);
   });
 
   it('finds fences in a List, such as kubectl prints', async () => {
@@ -42,5 +50,46 @@ describe('lockwarden fence', () => {
     await expect(run(file('No_Lock'))).rejects.toThrow(/^<standard input>:9: `spec\.lock`: /);
     await expect(run('kind: ConfigMap\n')).rejects.toThrow('there is no LockFence');
     await expect(run('a: [')).rejects.toThrow(/^<standard input>:\d+: /);
+  });
+});
+
+describe('the anchor', () => {
+  let cluster: Cluster;
+  const { kubeconfig } = clusterPerTest((started) => (cluster = started));
+  afterEach(() => vi.unstubAllEnvs());
+
+  function install(name: string, objects = 2): void {
+    for (const object of anchorObjects('Validating', name).slice(0, objects))
+      cluster.lists.set(collectionOf(object), [object]);
+  }
+
+  async function isPrinted(isPiped: boolean, flags: object = { kubeconfig }): Promise<boolean> {
+    const io = testIo({ input: file('operator') });
+    expect(await fence({ files: ['-'], output: 'yaml', ...flags }, io, isPiped)).toBe(0);
+    expect(io.text).toContain('lockwarden-fence-team.operator');
+    return io.text.includes(anchorName);
+  }
+
+  it.each([anchorName, printedAnchorName])('is left out of a pipe if the cluster has %s', async (name) => {
+    install(name);
+    expect(await isPrinted(true)).toBe(false);
+  });
+
+  it('is printed into a pipe if the cluster has none, or only its policy', async () => {
+    expect(await isPrinted(true)).toBe(true);
+    install(anchorName, 1);
+    expect(await isPrinted(true)).toBe(true);
+  });
+
+  it('is printed into a file, whatever the cluster has', async () => {
+    install(anchorName);
+    expect(await isPrinted(false)).toBe(true);
+  });
+
+  it('is printed without a cluster, unless the user has named one', async () => {
+    const missing = `${kubeconfig}.missing`;
+    vi.stubEnv('KUBECONFIG', missing);
+    expect(await isPrinted(true, {})).toBe(true);
+    await expect(isPrinted(true, { kubeconfig: missing })).rejects.toThrow('does not exist');
   });
 });

@@ -1,0 +1,69 @@
+/** Reads the admission policies of a cluster, and the facts from which `explain` and `fence prove` find the gaps of a fence. */
+import type { KubeClient } from '../../../api-server/client.ts';
+import { nullIf } from '../../../api-server/errors.ts';
+import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
+import { readPodNamed } from '../../../api-server/pod-reports.ts';
+import type { LockRef } from '../../../core/lock.ts';
+import { listAt, textAt } from '../../../core/locks/json.ts';
+import { readLock } from '../../../core/locks/registry.ts';
+import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
+import {
+  accountOf,
+  comparedLeasesMax,
+  fenceHolderOf,
+  holderPodIn,
+  liveLease,
+  type LeaseFacts,
+} from '../../../enforcement/fence/lease-facts.ts';
+import type { FoundLock } from './one-lock.ts';
+
+export interface AdmissionPolicies {
+  readonly policies: readonly unknown[];
+  readonly bindings: readonly unknown[];
+}
+
+/** The validating ones. Null if the user may not list them. @throws KubeError */
+export async function readAdmissionPolicies(
+  client: KubeClient,
+  limits: { readonly timeoutMs?: number } = {},
+): Promise<AdmissionPolicies | null> {
+  const list = (kind: string): Promise<readonly unknown[] | null> =>
+    client
+      .request({ method: 'GET', path: collectionOf({ kind }), ...limits })
+      .then(({ body }) => listAt(body, 'items'), nullIf('forbidden'));
+  const [policies, bindings] = await Promise.all([
+    list('ValidatingAdmissionPolicy'),
+    list('ValidatingAdmissionPolicyBinding'),
+  ]);
+  return policies && bindings && { policies, bindings };
+}
+
+/** `unread` has a clause for each gap that the user's rights may hide. @throws KubeError */
+export async function readLeaseFacts(
+  client: KubeClient,
+  lock: LockRef,
+  { memory, now }: Pick<FoundLock, 'memory' | 'now'>,
+): Promise<LeaseFacts & { readonly unread: readonly string[] }> {
+  const [path, pod] = [collectionOfLocks('Lease', lock.namespace), holderPodIn(lock, memory)];
+  const [leases, account] = await Promise.all([
+    client
+      .request({ method: 'GET', path, query: { limit: String(comparedLeasesMax) } })
+      .catch(nullIf('forbidden')),
+    pod === null ? accountOf(null) : readPodNamed(client, pod).then(accountOf, nullIf('forbidden')),
+  ]);
+  const age = { observation: null, now };
+  return {
+    holder: fenceHolderOf(memory, account ?? accountOf(null), age),
+    liveLeases: listAt(leases?.body, 'items').flatMap((lease) =>
+      liveLease(textAt(lease, 'metadata', 'name'), readLock('Lease', lease), age),
+    ),
+    unread: [
+      ...(leases === null
+        ? ['whether the candidates hold other locks is not known, because you may not list Leases']
+        : []),
+      ...(account === null
+        ? ['whether the holder’s token fits the fence is not known, because you may not read its pod']
+        : []),
+    ],
+  };
+}

@@ -1,0 +1,54 @@
+/** Tells from the trials of a fence whether an API server judges by an outdated Lease (docs/fences.md#a-frozen-view). Pure. */
+import type { KubeResponse } from '../../../api-server/client.ts';
+import { at, textAt } from '../../../core/locks/json.ts';
+import { stampResolutionMs } from '../../../core/time.ts';
+import type { LockFence } from '../../../enforcement/fence/api.ts';
+import { marginSeconds, renewalInRefusal } from '../../../enforcement/fence/expressions.ts';
+import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+
+/** One write, and what the API server answered. */
+export interface Outcome {
+  /** Whether the writer holds the lock. */
+  readonly holds: boolean;
+  /** `forbidden`: RBAC does not let the candidates patch the object. */
+  readonly result: 'passes' | 'warned' | 'refused' | 'failed' | 'forbidden';
+  readonly why: string;
+}
+
+/** The Lease as it is stored, which the admission policies of an API server should see within milliseconds. */
+export interface StoredLease {
+  readonly holder: string;
+  readonly renewTime: string;
+  /** Whether the rule of a fence takes it for live. It does not if the holder's clock is far behind. */
+  readonly isLive: boolean;
+}
+
+export function storedLease({ body, dateMs }: KubeResponse): StoredLease {
+  const renewTime = textAt(body, 'spec', 'renewTime');
+  const liveMs = (Number(at(body, 'spec', 'leaseDurationSeconds')) - marginSeconds) * 1_000;
+  const isLive = dateMs !== null && dateMs + stampResolutionMs < Date.parse(renewTime) + liveMs;
+  return { holder: textAt(body, 'spec', 'holderIdentity'), renewTime, isLive };
+}
+
+/** Whether the fence in the cluster answers each write that is tried for `fence`, with a refusal or a warning. */
+export function answersFor(installed: LockFence, fence: LockFence): boolean {
+  const entriesOf = (of: LockFence): readonly string[] =>
+    of.writes.map((entry) => JSON.stringify(fenceObjects({ ...of, enforcement: 'Deny', writes: [entry] })));
+  const entries = entriesOf(installed);
+  return installed.enforcement !== 'Audit' && entriesOf(fence).every((entry) => entries.includes(entry));
+}
+
+/** Whether the fence has judged by an earlier holder or renewal than the Lease had before the writes. */
+export function quotesOlderLease(outcomes: readonly Outcome[], before: StoredLease): boolean {
+  return outcomes
+    .filter(({ result }) => result === 'refused' || result === 'warned')
+    .some(
+      ({ holds, why }) => holds || Date.parse(renewalInRefusal(why) ?? '') < Date.parse(before.renewTime),
+    );
+}
+
+/** A fence says nothing if the Lease that it sees is missing, free or has run out. */
+export function isSilent(outcomes: readonly Outcome[]): boolean {
+  const results = outcomes.filter(({ holds, result }) => !holds && result !== 'forbidden');
+  return results.length > 0 && results.every(({ result }) => result === 'passes');
+}

@@ -1,0 +1,99 @@
+/** What the gaps of a fence depend on in its namespace: its holder, and the other Leases. Replicas and commands derive both here. Pure. */
+import { expiryOf, isTimed } from '../../core/expiry.ts';
+import type { Observation, PodRef } from '../../core/facts.ts';
+import { resolvePod } from '../../core/holder-pod.ts';
+import type { LockMemory } from '../../core/lock-memory.ts';
+import type { LockRef, LockState } from '../../core/lock.ts';
+import { at, listAt, textAt } from '../../core/locks/json.ts';
+import { recordOf } from '../../core/stamps.ts';
+import { authorsOf, holderPodOf } from '../../core/stored.ts';
+import type { Interval } from '../../core/time.ts';
+import { isIdentityOf } from './pods.ts';
+
+export interface LeaseFacts {
+  /** Null: nobody holds the fence's lock, or that is not known. */
+  readonly holder: FenceHolder | null;
+  /** The Leases of the namespace that are held and have not run out. */
+  readonly liveLeases?: readonly LiveLease[];
+}
+
+export interface FenceHolder {
+  readonly identity: string;
+  /** The user name of the pod that holds the lock; null: not known. */
+  readonly username: string | null;
+  /** Whether it is known to write with credentials that name no pod. */
+  readonly lacksPodToken?: boolean;
+  /** Its last renew time, if its lease has certainly run out. */
+  readonly runOutRenewal?: string | undefined;
+}
+
+export interface LiveLease {
+  readonly name: string;
+  readonly identity: string;
+}
+
+/** The evidence for the age of a lease. `now` bounds the API server's time. */
+export interface LeaseAge {
+  readonly observation: Observation | null;
+  readonly now: Interval | null;
+}
+
+/** LIMIT: each fence compares its workload with this many Leases. An ordinary namespace has a handful. */
+export const comparedLeasesMax = 500;
+
+/** The Lease as a list of one, if it is live. */
+export function liveLease(name: string, state: LockState, { observation, now }: LeaseAge): LiveLease[] {
+  const expiry = expiryOf(state, observation, now, 0);
+  return isTimed(expiry) && expiry.verdict !== 'expired' ? [{ name, identity: expiry.holder }] : [];
+}
+
+/** The pod to read for `accountOf`. Null if the holder names none. */
+export function holderPodIn(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
+  if (stored?.holder == null) return null;
+  const pod = resolvePod(lock, stored.holder, holderPodOf(stored, known.asserted));
+  // A pod that appoints a holder is not the holder.
+  return pod !== null && isIdentityOf(pod.name, stored.holder) ? pod : null;
+}
+
+export type PodAccount = Required<Pick<FenceHolder, 'username' | 'lacksPodToken'>>;
+
+/** As whom a Pod object writes. `pod` is null if it could not be read. */
+export function accountOf(pod: unknown): PodAccount {
+  const [namespace, account] = [
+    textAt(pod, 'metadata', 'namespace'),
+    textAt(pod, 'spec', 'serviceAccountName'),
+  ];
+  const volumes = listAt(pod, 'spec', 'volumes');
+  const hasToken = volumes
+    .flatMap((volume) => listAt(volume, 'projected', 'sources'))
+    .some((source) => at(source, 'serviceAccountToken') !== undefined);
+  // Control planes for tests mount no token at all, so its absence alone is no proof.
+  const bringsItsOwn =
+    at(pod, 'spec', 'automountServiceAccountToken') === false ||
+    volumes.some((volume) => at(volume, 'secret') !== undefined);
+  return {
+    username: account === '' ? null : `system:serviceaccount:${namespace}:${account}`,
+    lacksPodToken: !hasToken && bringsItsOwn,
+  };
+}
+
+/** Null if nobody holds the lock. */
+export function fenceHolderOf(memory: LockMemory, account: PodAccount, age: LeaseAge): FenceHolder | null {
+  const { stored, known } = memory;
+  if (stored?.holder == null) return null;
+  const { state, holder: identity } = stored;
+  const hasRunOut = expiryOf(state, age.observation, age.now, 0).verdict === 'expired';
+  const author = authorsOf(stored, known.asserted).at(-1);
+  // If another manager renews, the author has only appointed the holder, as coordinated leader election does.
+  const renewsItself = state.stamps.entries.some(
+    ({ ownsHolder, ownsRenewTime }) => ownsHolder && ownsRenewTime,
+  );
+  // What a replica has seen counts more than the pod's volumes: a program can load other credentials than those.
+  const isSeen = author === null ? renewsItself : author !== undefined && author.isFound !== true;
+  return {
+    identity,
+    username: account.username,
+    lacksPodToken: isSeen ? author === null : account.lacksPodToken,
+    runOutRenewal: hasRunOut ? recordOf(state)?.renewTime?.raw : undefined,
+  };
+}

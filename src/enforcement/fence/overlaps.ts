@@ -1,0 +1,38 @@
+/** Finds fences that cover the same writes. Pure. */
+import { selects } from '../../policy/selector.ts';
+import { workloadOf, type FenceEntry, type LockFence } from './api.ts';
+
+/** Whether the fences have entries for the same resources, for which `counts` is true. */
+export function overlaps(
+  one: LockFence,
+  other: LockFence,
+  counts: (a: FenceEntry, b: FenceEntry) => boolean,
+): boolean {
+  return one.writes.some((a) => other.writes.some((b) => overlap(a, b) && counts(a, b)));
+}
+
+/** Whether two locks guard the same writes of the same pods. If two pods lead, both are then refused. */
+export function areRivals(one: LockFence, other: LockFence): boolean {
+  return (
+    candidatesOf(one) === candidatesOf(other) &&
+    one.lock !== other.lock &&
+    overlaps(one, other, (a, b) => selectsAllOf(a, b) || selectsAllOf(b, a))
+  );
+}
+
+const candidatesOf = (fence: LockFence): string =>
+  `${fence.namespace}/${fence.candidates.serviceAccount}/${workloadOf(fence)}`;
+
+const selectsAllOf = (wide: FenceEntry, narrow: FenceEntry): boolean =>
+  selects({ matchLabels: wide.objects }, narrow.objects ?? {});
+
+/** Whether both entries cover some of the same resources, whatever their labels. */
+function overlap(a: FenceEntry, b: FenceEntry): boolean {
+  const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
+    some === undefined || others === undefined || some.some((each) => others.includes(each));
+  return (
+    intersect(a.apiGroups ?? [''], b.apiGroups ?? ['']) &&
+    ([...a.resources, ...b.resources].includes('*') || intersect(a.resources, b.resources)) &&
+    intersect(a.namespaces, b.namespaces)
+  );
+}
