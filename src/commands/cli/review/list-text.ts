@@ -34,8 +34,13 @@ export function listText(list: RejectionList, layout: TableLayout): string {
 export function headLines(list: RejectionList): readonly string[] {
   const missing =
     list.missingNamespace === null ? '' : ` The namespace ${list.missingNamespace} does not exist.`;
-  return [verdict(list) + missing, ...coverageLines(list.reading.coverage)];
+  const unseen = list.matches.length === 0 ? [fencesUnseen] : [];
+  return [verdict(list) + missing, ...coverageLines(list.reading.coverage), ...unseen];
 }
+
+/** API servers enforce fences without asking lockwarden, so no log of a replica has their refusals and warnings. */
+export const fencesUnseen =
+  'Not included: the refusals and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 
 function verdict({ matches, reading }: RejectionList): string {
   if (matches.length > 0) {

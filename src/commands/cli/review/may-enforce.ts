@@ -15,6 +15,7 @@ import { painter } from '../../../text/print/terminal.ts';
 import { counted, instant, listed } from '../../../text/print/words.ts';
 import { coverageLines, isComplete, lengthOf } from '../../../reports/records/coverage.ts';
 import { paragraphs } from '../shared/report-text.ts';
+import { fencesUnseen } from './list-text.ts';
 
 export interface AnswerLayout {
   readonly colour: boolean;
@@ -54,6 +55,7 @@ export function answerText(answer: EnforcementAnswer, { colour, width, ownNamesp
       painter(colour)(styles[answer.answer], verdict(answer)),
       ...coverageLines(coverage),
       `Judged: ${judged} of holder.`,
+      ...(answer.answer === 'yes' ? [fencesUnseen] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
     policiesOf(answer).trimEnd(),
