@@ -3,6 +3,7 @@ import { parse } from 'yaml';
 import { onePodPolicy } from '../../../../src/commands/history/one-pod-policy.ts';
 import { at, textAt } from '../../../../src/core/locks/json.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
+import { find } from '../../policy/lint/support.ts';
 import { orders } from './support/leases.ts';
 
 it('the policy covers one lock, and is not proposed again once it is in force', () => {
@@ -14,6 +15,12 @@ it('the policy covers one lock, and is not proposed again once it is in force', 
   expect(store.effectiveFor(orders)?.renewals).toBe('inspect');
   expect(store.effectiveFor({ ...orders, name: 'other' })?.renewals).toBe('skip');
   expect(onePodPolicy(orders, store)).toBeNull();
+});
+
+it('lints clean', () => {
+  const text = onePodPolicy(orders, new PolicyStore('own'));
+  expect(text).toContain('DuplicateIdentity');
+  expect(find(text ?? '')).toEqual([]);
 });
 
 it('is proposed for a lock whose renewals are only inspected', () => {

@@ -15,6 +15,7 @@ export function policy(spec: string, metadata = 'name: p, namespace: team', kind
   return `${head}\nspec:\n${spec.replaceAll(/^/gm, '  ')}\n`;
 }
 
-export const clusterPolicy = (spec: string, name = 'c') => policy(spec, `name: ${name}`, 'ClusterLockPolicy');
-export const many = (length: number, textOf: (index: number) => string) =>
+export const clusterPolicy = (spec: string, name = 'c'): string =>
+  policy(spec, `name: ${name}`, 'ClusterLockPolicy');
+export const many = (length: number, textOf: (index: number) => string): string =>
   Array.from({ length }, (_, index) => textOf(index)).join('---\n');

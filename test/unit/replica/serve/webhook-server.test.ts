@@ -1,26 +1,28 @@
 import { connect } from 'node:tls';
 
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 
 import { createWebhookServer } from '../../../../src/replica/serve/webhook-server.ts';
-import type { WebhookListener } from '../../../../src/replica/serve/platform.ts';
 import { leaseReviewBody } from '../../../support/admission-review.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
+import { startFakeApiServer } from '../../api-server/support/fake-api-server.ts';
+import { ManualTime } from '../../api-server/support/manual-time.ts';
+import { RecordingLogger } from '../../api-server/support/recorder.ts';
 import { converse, parseAnswers } from '../webhook/support.ts';
-import { context, logger } from './fixture.ts';
+import { testContext } from './context.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 
-let listener: WebhookListener | undefined;
-
-afterEach(async () => {
-  await listener?.drain({ settleMs: 0, graceMs: 0 });
-});
-
 /** Sends one review. `report` is called for its decision, with the number of answers so far. */
-async function review(report: (answersSoFar: number) => void) {
+async function review(report: (answersSoFar: number) => void, logger = new RecordingLogger()) {
+  const server = await startFakeApiServer();
+  onTestFinished(() => server.close());
+  const context = testContext(server.client, {}, new ManualTime(), logger);
   const answered = vi.spyOn(context.metrics.webhook.durationSeconds, 'observe');
   const reporter = { report: () => report(answered.mock.calls.length) };
-  listener = createWebhookServer(context, new PolicyStore('own'), reporter);
+  const listener = createWebhookServer(context, new PolicyStore('own'), reporter);
+  onTestFinished(async () => {
+    await listener.drain({ settleMs: 0, graceMs: 0 });
+  });
   const { caPem, ...certificate } = await issueServingCertificate({
     hosts: ['127.0.0.1'],
     nowMs: Date.now(),
@@ -44,9 +46,10 @@ describe('the webhook server', () => {
   });
 
   it('answers even if the report fails', async () => {
+    const logger = new RecordingLogger();
     const answers = await review(() => {
       throw new Error('the disk is full');
-    });
+    }, logger);
     expect(answers.map(({ review }) => review.response.allowed)).toEqual([true]);
     expect(logger.lines).toEqual(['error a decision could not be told of']);
     expect(logger.fields).toEqual([{ err: new Error('the disk is full') }]);
