@@ -110,7 +110,5 @@ function podIn(username: string, extra: unknown): TokenPod | null {
 }
 
 function resultOf(code: number): PodRequest['result'] {
-  if (Number.isNaN(code)) return 'unfinished';
-  if (code === 409) return 'conflict';
-  return code < 300 ? 'succeeded' : code < 500 ? 'refused' : 'failed';
+  return code < 300 ? 'succeeded' : code === 409 ? 'conflict' : 'failed';
 }

@@ -21,13 +21,14 @@ interface Asked {
 }
 
 export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
-  const { incidents, abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
+  const { abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
+  const incidents = report.incidents.filter((each) => !isShownAsWork(each, report));
   const { isWide = false } = asked;
   const isAnswered = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const paragraphs = [
-    verdictOf(report, asked),
+    verdictOf({ ...report, incidents }, asked),
     ...incidentParagraphs(incidents, colour, stepped),
     ...workParagraphs(work, colour),
     listOf(
@@ -54,6 +55,13 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
     .map((each) => each.trim())
     .filter((each) => each !== '')
     .join('\n\n')}\n`;
+}
+
+/** The case of pods that worked under one identity names their renewals too, so the incident would only repeat it. */
+function isShownAsWork({ cause, lock, pod }: Incident, { work }: DiagnosisReport): boolean {
+  return (work?.concurrent ?? []).some(
+    (each) => each.cause === cause && each.locks.includes(lock) && each.pods.includes(pod ?? ''),
+  );
 }
 
 /** For each lock, the incident whose remedy outlasts most, and of those the last. */

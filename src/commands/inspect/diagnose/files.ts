@@ -28,11 +28,20 @@ export interface FileReading {
   readonly caveats: string[];
   /** Null without an audit log. */
   overlaps: Overlaps | null;
+  /** Whether the audit log has requests for locks, but none for a lock that was asked about. */
+  hasOnlyOtherLocks: boolean;
 }
 
 /** @throws LockwardenError if a file cannot be read, or no audit log can be used */
 export async function readFiles(question: FileQuestion, evidence: Evidence): Promise<FileReading> {
-  const reading: FileReading = { sources: [], seen: [], writers: [], caveats: [], overlaps: null };
+  const reading: FileReading = {
+    sources: [],
+    seen: [],
+    writers: [],
+    caveats: [],
+    overlaps: null,
+    hasOnlyOtherLocks: false,
+  };
   for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
   if (question.audit.files.length > 0) await readAudit(question, evidence, reading);
   return reading;
@@ -107,10 +116,10 @@ async function readAudit(question: FileQuestion, evidence: Evidence, reading: Fi
   const incomplete = [...audit.incomplete].filter(isWanted);
   if (counts.span != null)
     reading.seen.push(...(incomplete.length === 0 ? [counts.span] : endsOf(counts.span)));
-  const missing = locks.length === 0 ? 'a lock: check its policy' : 'such a lock: check the name, and -n';
+  reading.hasOnlyOtherLocks = locks.length > 0 && !locks.some(isWanted);
   const caveats = [
     ...caveatsOfInput(counts),
-    !locks.some(isWanted) && `the audit log has no request for ${missing}`,
+    locks.length === 0 && 'the audit log has no request for a lock: check its policy',
     incomplete.length > 0 &&
       `the audit log lacks writes to ${counted(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
     reading.writers.length > 0 && withoutContent,

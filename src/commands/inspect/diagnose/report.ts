@@ -102,7 +102,12 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   const work =
     files.overlaps && workReport(files.overlaps, { scope, isWanted, ownNamespace, sinceMs: sinceMs ?? 0 });
   const hasLock = cluster && hasLockIn(cluster, scope);
-  const absent = hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : [];
+  const doubts = [
+    ...(files.hasOnlyOtherLocks ? [noRequest] : []),
+    ...(hasLock === 'no' ? [isPartial(scope.name) ? noLock : noSuchLock] : []),
+  ];
+  // Pods that worked at once show that the name and the namespace are right.
+  const absent = (work?.concurrent.length ?? 0) > 0 ? [] : doubts;
   return {
     sinceMs,
     incidents: incidents.filter(isShown),
@@ -160,6 +165,7 @@ function withStuck(
   ].sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
 }
 
+const noRequest = 'the audit log has no request for such a lock: check the name, and -n';
 const noLock = 'there is no lock there now; check the name of the namespace if you expected one';
 const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one';

@@ -23,12 +23,8 @@ export interface ConcurrentWork {
 
 /** `hasLeases`: the log has a write to any Lease. */
 export function concurrentWorkOf(overlap: Overlap, hasLeases: boolean): ConcurrentWork {
-  const { sign, user, pods, objects, fromMs, toMs, count } = overlap;
-  const writes =
-    sign.cause === 'FormerLeader'
-      ? `After that, ${nameOf(sign.terms[0])} still wrote ${listed(objects)}. The log has ${counted(count, 'late write')}.`
-      : `The pods ${listed(pods)} took ${count} turns in writing objects such as ${listed(objects)}.`;
-  const locks = lockEvidence(sign, hasLeases);
+  const { sign, user, pods, objects, fromMs, toMs } = overlap;
+  const [locks, writes] = [lockEvidence(sign, hasLeases), writeEvidence(overlap)];
   return {
     cause: sign.cause,
     isTwoLeaders: sign.isTwoLeaders,
@@ -38,9 +34,20 @@ export function concurrentWorkOf(overlap: Overlap, hasLeases: boolean): Concurre
     objects,
     first: new Date(fromMs).toISOString(),
     last: new Date(toMs).toISOString(),
-    evidence: sign.cause === 'FormerLeader' ? [locks, writes] : [writes, locks],
+    evidence: sign.cause === 'FormerLeader' ? [locks, ...writes] : [...writes, locks],
     advice: adviceOf(sign),
   };
+}
+
+function writeEvidence({ sign, pods, objects, turns, lateWrites }: Overlap): readonly string[] {
+  const late = `The log has ${counted(lateWrites, 'late write')}.`;
+  if (sign.cause === 'FormerLeader')
+    return [`After that, ${nameOf(sign.terms[0])} still wrote ${listed(objects)}. ${late}`];
+  return [
+    turns > 0 &&
+      `The pods ${listed(pods)} took ${counted(turns, 'turn')} in writing objects such as ${listed(objects)}.`,
+    lateWrites > 0 && `One pod went on writing after its renewals had stopped, or were refused. ${late}`,
+  ].filter((each) => each !== false);
 }
 
 function lockEvidence({ cause, terms }: Sign, hasLeases: boolean): string {
@@ -72,7 +79,7 @@ function adviceOf({ cause, terms, isTwoLeaders }: Sign): string {
   const flag = 'Turn the election on in every pod; the flag is often --leader-elect.';
   switch (cause) {
     case 'FormerLeader':
-      return `${unless('its container had restarted, and standbys write these objects too')}Make the program stop its work before it gives up the lock, and exit when it loses it.${fenceFor(terms[0])}`;
+      return `${unless('its container had restarted, and standbys write these objects too')}Make the program stop its work before it gives up the lock, and exit when it loses it.${haveOneIdentity(...terms) ? ` ${ownIdentity}` : fenceFor(terms[0])}`;
     case 'SharedIdentity':
       return `${ownIdentity} Until then, the policy policies/one-pod-per-identity lets only the first pod keep the lock.`;
     case 'TwoLocks':
@@ -82,6 +89,11 @@ function adviceOf({ cause, terms, isTwoLeaders }: Sign): string {
     case 'NoElection':
       return `${unless(onPurpose)}${flag} If the program has none, run one replica with the strategy Recreate.`;
   }
+}
+
+/** A fence cannot tell such pods apart. */
+function haveOneIdentity(a: Term, b: Term): boolean {
+  return a.record !== null && a.record.holder === b.record?.holder;
 }
 
 function fenceFor({ lock }: Term): string {

@@ -27,8 +27,9 @@ export interface Overlap {
   objects: readonly string[];
   readonly fromMs: number;
   toMs: number;
-  /** The number of turns, or of late writes. */
-  count: number;
+  turns: number;
+  /** The writes of pods after their terms. */
+  lateWrites: number;
   isReported: boolean;
 }
 
@@ -135,9 +136,16 @@ export class Overlaps {
       const isLeadersWork = !resource.standby && (request.verb === 'create' ? resource : object).holder;
       const isTwoLeaders = isLeadersWork && (other !== null || write.atMs - lost.term.endedMs < pauseMaxMs);
       const terms = [lost.term, lost.successor] as const;
+      // If the pods held the lock together, neither took it from the other. One has stopped renewing, as when a policy refuses it.
+      const cause = areSimultaneous(...terms) ? 'SharedIdentity' : 'FormerLeader';
+      if (cause === 'SharedIdentity' && !isTwoLeaders) return;
       const pods = terms.map((term) => term.pod);
-      const sign = { cause: 'FormerLeader', terms, isTwoLeaders } as const;
-      this.#report(this.#note(writer, sign, pods, objectName, [write.atMs, write.atMs]));
+      const overlap = this.#note(writer, { cause, terms, isTwoLeaders }, pods, objectName, [
+        write.atMs,
+        write.atMs,
+      ]);
+      overlap.lateWrites += 1;
+      this.#report(overlap);
       return;
     }
     for (const each of [resource, object]) {
@@ -149,7 +157,8 @@ export class Overlaps {
     if (other === null || sign === null) return;
     object.turns += 1;
     const overlap = this.#note(writer, sign, [other.pod, write.pod], objectName, [other.atMs, write.atMs]);
-    if ((sign.isTwoLeaders ? overlap.count : object.turns) >= turnsMin) this.#report(overlap);
+    overlap.turns += 1;
+    if ((sign.isTwoLeaders ? overlap : object).turns >= turnsMin) this.#report(overlap);
   }
 
   #objectOf(key: string, atMs: number): WrittenObject {
@@ -175,7 +184,7 @@ export class Overlaps {
       last !== undefined && (fromMs - last.toMs < pauseMaxMs || (last.isReported && locks.length === 0));
     const overlap = goesOn
       ? last
-      : { user, sign, pods: [], objects: [], fromMs, toMs, count: 0, isReported: false };
+      : { user, sign, pods: [], objects: [], fromMs, toMs, turns: 0, lateWrites: 0, isReported: false };
     setNewest(this.#latest, key, overlap, writersMax);
     const pods = writers.map(({ namespace, name }) => `${namespace}/${name}`);
     if (sign.isTwoLeaders && !overlap.sign.isTwoLeaders)
@@ -183,7 +192,6 @@ export class Overlaps {
     overlap.pods = withItems(overlap.pods, pods, podsMax);
     overlap.objects = withItems(overlap.objects, [object], objectsNamed);
     overlap.toMs = Math.max(overlap.toMs, toMs);
-    overlap.count += 1;
     return overlap;
   }
 

@@ -24,8 +24,8 @@ export interface PodRequest {
   readonly program: string;
   readonly verb: string;
   readonly target: Readonly<Record<'apiGroup' | 'resource' | 'subresource' | 'namespace' | 'name', string>>;
-  /** `conflict` is 409, which includes AlreadyExists. `refused` is any other 4xx, as from a fence. */
-  readonly result: 'succeeded' | 'conflict' | 'refused' | 'failed' | 'unfinished';
+  /** `conflict` is 409, which includes AlreadyExists. */
+  readonly result: 'succeeded' | 'conflict' | 'failed';
   readonly isWrite: boolean;
   readonly isDryRun: boolean;
   /** Set if the target is known to be a lock. */

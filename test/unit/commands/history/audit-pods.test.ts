@@ -32,7 +32,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
     expect(seen).toEqual([
       `${a} succeeded as holder`,
       `${b} conflict as standby`,
-      `${a} refused as former holder`,
+      `${a} failed as former holder`,
       `${b} failed as holder`,
       `${c} succeeded as alone`,
     ]);

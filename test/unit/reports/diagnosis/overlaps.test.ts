@@ -34,5 +34,5 @@ it('reports once what may be on purpose, with a few of its pods and objects', ()
   for (let day = 0; day < 20; day += 1)
     for (let turn = 0; turn < 6; turn += 1)
       wrote(overlaps, `pod-${day}-${turn % 2}`, String(day), day * 86_400_000 + turn);
-  expect(overlaps.found).toMatchObject([{ count: 80, pods: { length: 16 }, objects: { length: 3 } }]);
+  expect(overlaps.found).toMatchObject([{ turns: 80, pods: { length: 16 }, objects: { length: 3 } }]);
 });

@@ -187,6 +187,27 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
     expect(text).not.toMatch(/two (leaders|pods|led)|at once|SharedIdentity/i);
   });
 
+  it.each([
+    ['first', a, b],
+    ['second', b, a],
+  ])(
+    'has one case if a policy refuses the %s pod of one identity, which works on',
+    async (_, refused, keeper) => {
+      const [from, shared] = [(pod: string): number => (pod === a ? 0 : 13.5), { identity: 'x' }];
+      const { work, text } = await played((s) =>
+        s
+          .runs(keeper, [from(keeper), 100], shared)
+          .leads(refused, [from(refused), 24], shared)
+          .leads(refused, [26.3, 100], { ...shared, code: 403 })
+          .works(refused, [from(refused), 35]),
+      );
+      expect(work.concurrent).toMatchObject([{ cause: 'SharedIdentity', isTwoLeaders: true }]);
+      expect(text).toMatch(/^Two pods worked at once: 1 case of two leaders\./);
+      expect(text).toMatch(/took \d+ turns.*\n.*went on writing.*The log has \d+ late writes/);
+      expect(text).not.toMatch(/FormerLeader|fence|took it at/);
+    },
+  );
+
   it('names the period and the objects', async () => {
     const { work, text } = await played((s) => frozen(s).works(a, [40, 50]));
     expect(work.concurrent).toMatchObject([
@@ -266,6 +287,33 @@ describe('diagnose with an audit log', () => {
     const { incidents, text } = await diagnosed(shared);
     expect(incidents).toMatchObject([{ cause: 'SharedIdentity' }]);
     for (const pod of [a, b]) expect(text).toContain(pod);
+  });
+
+  it('prints a shared identity once, with the renewals and the writes', async () => {
+    const shared = scene().runs(a, [0, 60], { identity: 'x' }).runs(b, [13.5, 60], { identity: 'x' });
+    const { incidents, work, text } = await diagnosed(shared);
+    for (const cases of [incidents, work.concurrent])
+      expect(cases).toMatchObject([{ cause: 'SharedIdentity' }]);
+    expect(text.match(/SharedIdentity/g)).toHaveLength(1);
+    expect(text).toMatch(/^Two pods worked at once: 1 case of two leaders\. Times/);
+    expect(text).toMatch(/turns in writing .*\n.* both renewed lease\/team\/app as x\./);
+  });
+
+  it('advises no fence against a former leader that has the identity of the next one', async () => {
+    const passed = scene().runs(a, [0, 20], { identity: 'x' }).runs(b, [37, 100], { identity: 'x' });
+    const { work, text } = await diagnosed(passed.works(a, [40, 50]));
+    expect(work.concurrent).toMatchObject([{ cause: 'FormerLeader' }]);
+    expect(work.concurrent[0]?.advice).toContain('an identity of its own');
+    expect(text).not.toContain('fence');
+  });
+
+  it('doubts the namespace only if no pods worked at once there', async () => {
+    const elsewhere = scene().leads(c, [0, 9], { account: 'far:app' }).log.replaceAll('"team"', '"far"');
+    const log = scene().works(a, [0, 9]).works(b, [0.5, 9]).log + elsewhere;
+    const { work, limits } = await diagnosed({ log }, { namespace: 'team' });
+    expect(work.concurrent).toMatchObject([{ cause: 'NoElection' }]);
+    expect(limits).toEqual([]);
+    expect((await diagnosed({ log }, { namespace: 'taem' })).text).toContain('check the name, and -n');
   });
 
   it('sees no shared identity if each new writer counts a transition', async () => {
