@@ -17,7 +17,13 @@ export const findingCodes = [
   'untimed',
   'unreadable',
   'own-namespace',
+  'abandoned',
   'unguarded',
 ] as const;
 
 export type FindingCode = (typeof findingCodes)[number];
+
+/** Nothing is wrong with a lock that nobody needs, and every cluster has unguarded locks. */
+export function isProblem(code: string): boolean {
+  return code !== 'abandoned' && code !== 'unguarded';
+}

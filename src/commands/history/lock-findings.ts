@@ -67,6 +67,8 @@ interface FindingInputs {
   /** Makes the policy that would leave one leader, if its identity is shared. */
   readonly onePodPolicy?: () => string | null;
   readonly diagnosed?: Diagnosed | undefined;
+  /** Why nobody needs the lock any more. */
+  readonly abandoned?: string | undefined;
   readonly hazards?: Hazards | undefined;
 }
 
@@ -75,11 +77,9 @@ export interface Diagnosed {
   /** The incidents after which nobody has led. */
   readonly open: readonly Incident[];
   readonly restarts: string | null;
-  /** Why nobody needs the lock any more. */
-  readonly abandoned?: string;
 }
 
-/** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is not abandoned. */
+/** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is no finding. */
 const candidateRetryMs = 5_000;
 /** LIMIT: upgrades are hours apart. A lock that changes hands every ten minutes on average does so for another reason. */
 const changeEveryMs = 600_000;
@@ -91,14 +91,21 @@ const nearMissShownMs = 3_600_000;
 const nameMax = 253;
 
 export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
-  const { view, history, settings, unguardedWhy, leaseless, policy } = inputs;
+  const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
+  const unguarded = unguardedWhy && `it is not judged: ${unguardedWhy}`;
+  // The other findings are about an election, and this lock no longer has one. A watch may have shown a new holder meanwhile.
+  if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
+    return findingsOf({
+      abandoned: `${printable(abandoned)}. This is no outage, and the lock may be deleted`,
+      unguarded,
+    });
   const held = history.record?.holder == null ? null : history.record;
   const foreseen = foreseenMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
   const findings = findingsOf({
     ...foreseen,
     expired: expired(inputs),
     'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
-    'pod-gone': leaseless === null ? podGone(inputs) : abandoned(leaseless),
+    'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
     'needs-policy': policy && `${camelHabit}, and lockwarden refuses that while the lease is live`,
     restarts: inputs.diagnosed?.restarts ?? null,
     flapping: flapping(inputs),
@@ -108,7 +115,7 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
     untimed: settings !== null && leaseless === null && view.lease === 'untimed' ? untimedRemark(held) : null,
     unreadable: unreadableRemark(history),
     'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
-    unguarded: unguardedWhy && `it is not judged: ${unguardedWhy}`,
+    unguarded,
   });
   return findings.map((each) => withPolicy(each, inputs));
 }
@@ -121,11 +128,11 @@ function withPolicy(finding: LockFinding, { policy, onePodPolicy }: FindingInput
 
 /** The findings of a ConfigMap that has no election record. */
 export function leaselessFindings(leaseless: LeaselessLock): readonly LockFinding[] {
-  return findingsOf({ 'pod-gone': abandoned(leaseless) });
+  return findingsOf({ 'pod-gone': holdersGone(leaseless) });
 }
 
 /** Each program has its own remedy, so it is part of the message. */
-function abandoned(leaseless: LeaselessLock): string | null {
+function holdersGone(leaseless: LeaselessLock): string | null {
   const all = abandonmentsOf(leaseless);
   const remedies = new Set(all.map(({ remedy }) => remedy));
   return all.length === 0
@@ -176,8 +183,6 @@ function expired({ view, diagnosed }: FindingInputs): string | null {
   if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
   const overMs = renewedAgoMs.min - leaseDurationMs;
   if (overMs < candidateRetryMs) return null;
-  if (diagnosed?.abandoned !== undefined)
-    return `it is abandoned, because ${printable(diagnosed.abandoned)}. This is no outage, and the lock may be deleted`;
   const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
   const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
   return `its lease of ${seconds(leaseDurationMs)} ran out ${span(overMs)} ago, and nobody has taken it${why}`;
@@ -190,8 +195,8 @@ function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | nu
 }
 
 /** An identity may name something other than a pod, so a pod guessed from it is reported only if the lease is not live. */
-function podGone({ pod, view: { lease }, diagnosed }: FindingInputs): string | null {
-  if (pod?.state !== 'gone' || lease === 'free' || diagnosed?.abandoned !== undefined) return null;
+function podGone({ pod, view: { lease } }: FindingInputs): string | null {
+  if (pod?.state !== 'gone' || lease === 'free') return null;
   const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
   if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
   if (lease === 'live') return null;

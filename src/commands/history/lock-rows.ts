@@ -10,6 +10,7 @@ import { whyUnguarded } from '../../policy/built-in.ts';
 import { waiting } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { neededPolicy } from './exception.ts';
+import { isProblem } from './finding-codes.ts';
 import { holderOf } from './holder.ts';
 import {
   findingsAbout,
@@ -55,6 +56,8 @@ export interface RowSources {
   readonly fences: ReadonlyMap<string, readonly string[]> | null;
   /** By lock; absent unless a diagnosis was made. */
   readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
+  /** Why nobody needs a lock any more, by lock; absent unless that was looked for. */
+  readonly abandoned?: ReadonlyMap<string, string>;
   /** By lock; absent unless they were looked for. */
   readonly hazards?: ReadonlyMap<string, Hazards>;
   /** The evidence that replicas have reported, by lock; absent unless it was read. */
@@ -151,6 +154,7 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
       unguardedWhy,
       ownNamespace,
       diagnosed,
+      abandoned: sources.abandoned?.get(key),
       hazards: { ...sources.hazards?.get(key), 'shared-identity': sources.sharedIdentities?.get(key) },
       onePodPolicy: () => onePodPolicy(lock, store),
       leaseless,
@@ -178,7 +182,11 @@ export function byName(a: LockRef, b: LockRef): number {
   return `${a.namespace}/${a.name}/${a.kind}` < `${b.namespace}/${b.name}/${b.kind}` ? -1 : 1;
 }
 
-/** The findings except `unguarded`, because every cluster has unguarded locks. */
 export function problemsOf({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => isProblem(code));
+}
+
+/** The findings that a list prints. It shows `unguarded` as the lock's protection. */
+export function shownFindings({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }

@@ -49,8 +49,9 @@ export class SharedIdentityDetector {
     // Each leader renews within its lease. A longer period is that of a process that restarts again and again.
     if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
     const last = this.#series.gapsMs.slice(-2 * series.count).map(seconds);
-    const evidence = `its renewals form ${series.count} series, each with a period of ${seconds(series.periodMs)} (last gaps: ${last.join(', ')})`;
-    return signOf(record, evidence, false);
+    const claim = `${series.count} processes seem to renew it as ${identityOf(record)}, so ${series.count === 2 ? 'both' : 'all'} lead`;
+    const evidence = `each renews every ${seconds(series.periodMs)}; last gaps: ${last.join(', ')}`;
+    return { message: `${claim} (${evidence})`, isProven: false };
   }
 
   /** Takes a write whose pod is known. A pod that replaces another is no sign. The return of the first one within its lease is. */
@@ -63,7 +64,8 @@ export class SharedIdentityDetector {
     const previous = turns.at(-1);
     if (previous === undefined || previous.uid === pod.uid || others.length === turns.length) return null;
     const names = [pod, previous].map(({ name }) => printableName(name)).sort();
-    return signOf(record, `the pods ${names.join(' and ')} take turns`, true);
+    const message = `the pods ${names.join(' and ')} take turns in renewing it as ${identityOf(record)}, so both lead`;
+    return { message, isProven: true };
   }
 }
 
@@ -78,7 +80,6 @@ function renewedRecord(before: LockState, after: LockState): LockRecord | null {
   return goesOn && isElectionRecord(now) ? now : null;
 }
 
-function signOf({ holder }: LockRecord, evidence: string, isProven: boolean): SharingSign {
-  const claim = `several processes renew it as \`${printableName(holder ?? '')}\`${isProven ? '' : ', it seems'}`;
-  return { message: `${claim}, so all of them lead: ${evidence}`, isProven };
+function identityOf({ holder }: LockRecord): string {
+  return `\`${printableName(holder ?? '')}\``;
 }

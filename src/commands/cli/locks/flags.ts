@@ -27,11 +27,12 @@ Findings:
   untimed          it is held without an expiry time
   unreadable       its record cannot be read
   own-namespace    another program’s lock in lockwarden’s namespace, where nothing is judged
+  abandoned        its workload holds another lock instead, or is gone; this is no problem
   unguarded        lockwarden does not judge it
 
 Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
-the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but unguarded), 1 if no
-lock can be listed, 2 for wrong usage.`;
+the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but abandoned and unguarded),
+1 if no lock can be listed, 2 for wrong usage.`;
 
 export function addLocks(program: CliCommand): void {
   program

@@ -1,7 +1,7 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
 import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
-import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
+import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockRow } from '../../history/lock-rows.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
@@ -30,8 +30,7 @@ const tickMs = 1_000;
  * @throws KubeError if no kind of lock can be listed
  */
 export async function locks(options: LocksOptions, io: Io = processIo()): Promise<number> {
-  // `any` excludes `unguarded`, because every cluster has unguarded locks.
-  const any = findingCodes.filter((code) => code !== 'unguarded');
+  const any = findingCodes.filter(isProblem);
   const failOn = choicesOf('--fail-on', options.failOn, ['any', ...findingCodes], any);
   const ownNamespace = namespaceOf(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
@@ -55,7 +54,7 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
       ownNamespace,
       needWatch,
       addOnPolicy: listing.addOnPolicy(rows),
-      blindSpots: view.blindSpots,
+      blindSpots: listing.blindSpots,
       caveats: [...missing, ...view.caveats, ...listing.caveats],
     });
     if (hasFinding(rows, failOn)) return exitFound;

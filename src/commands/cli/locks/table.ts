@@ -3,7 +3,7 @@ import { describeLock } from '../../../core/lock.ts';
 import { releaseCommand } from '../../../core/message.ts';
 import { followsFromOutage } from '../../history/lock-findings.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { problemsOf, type LockRow } from '../../history/lock-rows.ts';
+import { problemsOf, shownFindings, type LockRow } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
 import { printData, printItem } from '../../../text/print/data.ts';
@@ -129,7 +129,7 @@ export class LocksPrinter {
     if (output === 'json' || output === 'yaml') return printItem(change, output);
     if (output === 'name') return `${shortName(change)}\n`;
     const known = codesOf(this.#printedRows.get(describeLock(change)));
-    const sentences = ('deleted' in change ? [] : problemsOf(change))
+    const sentences = ('deleted' in change ? [] : shownFindings(change))
       .filter(({ code }) => !known.includes(code))
       .flatMap((each) => [
         `  ${this.#paint(styleOf(each.code), each.code)}: ${each.message}`,
@@ -143,11 +143,12 @@ export class LocksPrinter {
     const { installation, namespace, needWatch, blindSpots, addOnPolicy = null } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : shortName;
-    const isQuiet = (row: ListedLock): boolean => isUnguardedOnPurpose(row) && problemsOf(row).length === 0;
+    const isQuiet = (row: ListedLock): boolean =>
+      isUnguardedOnPurpose(row) && shownFindings(row).length === 0;
     // Somebody who asks for kube-system wants to see its locks.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
-    const named = rows.map((row) => ({ name: nameOf(row), findings: problemsOf(row) }));
+    const named = rows.map((row) => ({ name: nameOf(row), findings: shownFindings(row) }));
     // A candidate has to wait until the lease has expired. A person can free the lock at once.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))

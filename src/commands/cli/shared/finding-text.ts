@@ -1,5 +1,5 @@
 /** Prints the findings of locks for people. Locks with the same evidence share a line, and each remedy is given once. Pure. */
-import { findingCodes, type FindingCode } from '../../history/finding-codes.ts';
+import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockFinding } from '../../history/lock-findings.ts';
 import type { Paint, Style } from '../../../text/print/terminal.ts';
 import { counted } from '../../../text/print/words.ts';
@@ -43,6 +43,7 @@ export function policyLines(findings: readonly LockFinding[]): readonly string[]
 
 /** Red means that nobody leads, or several do. */
 export function styleOf(code: FindingCode): Style {
+  if (!isProblem(code)) return 'gray';
   return ['expired', 'no-candidate', 'shared-identity', 'pod-gone'].includes(code) ? 'red' : 'yellow';
 }
 

@@ -76,6 +76,7 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ['Locks', lockLines(status)],
     ['Exposed', exposureLines(status), 'yellow'],
     ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
+    ['Abandoned', firstOf(status.locks.abandoned.map(({ lock, message }) => `${lock}: ${message}`))],
     ['Policies', firstOf(policyLines(status)), 'red'],
     ['Webhook', webhookLines(status)],
     ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],

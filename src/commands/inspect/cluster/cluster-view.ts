@@ -5,8 +5,9 @@ import { configurationPath } from '../../../enforcement/cel/webhook-configuratio
 import { resolvePod } from '../../../core/holder-pod.ts';
 import { describeLock, type LockRef, type Requester } from '../../../core/lock.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
+import { mayElect } from '../../../reports/diagnosis/elections.ts';
 import { isCamel } from '../../history/client-form.ts';
-import { holdersIn, type Holder } from '../../history/holder.ts';
+import { holderOf, holdersIn, type Holder } from '../../history/holder.ts';
 import type { Diagnosed, Hazards } from '../../history/lock-findings.ts';
 import { briefOf } from './brief-diagnosis.ts';
 import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
@@ -43,6 +44,7 @@ export class ClusterView implements RowSources {
   riskyPolicies: readonly RiskyPolicy[] = [];
   fences: RowSources['fences'] = null;
   diagnosed = new Map<string, Diagnosed>();
+  abandoned: ReadonlyMap<string, string> = new Map();
   hazards: ReadonlyMap<string, Hazards> = new Map();
   sharedIdentities: ReadonlyMap<string, string> = new Map();
   /** Sentences about what no request can show. */
@@ -132,7 +134,7 @@ export class ClusterView implements RowSources {
         { open: all.filter(({ ongoing }) => ongoing), restarts: restarts.get(lock) ?? null },
       ],
     );
-    for (const [lock, why] of abandoned) entries.push([lock, { open: [], restarts: null, abandoned: why }]);
+    this.abandoned = abandoned;
     this.diagnosed = new Map(entries);
     ({
       byLock: this.hazards,
@@ -140,6 +142,16 @@ export class ClusterView implements RowSources {
       blindSpots: this.blindSpots,
     } = await readHazards(this));
     await this.reloadSharedIdentities();
+  }
+
+  /** The part of `diagnose` that tells an abandoned lock from an outage. It makes no request while all locks have leaders. */
+  async findAbandoned(): Promise<void> {
+    const { scope, locks, holderPods } = this;
+    const now = locks.serverTimeAt(scope.clock.monotonicMs());
+    const hasVacant = [...locks.all()].some(
+      (each) => mayElect(each.lock, scope.ownNamespace) && holderOf(each, now)?.isLive !== true,
+    );
+    if (hasVacant) this.abandoned = (await briefOf(scope, locks, holderPods)).abandoned;
   }
 
   /** Reads which identities the replicas report as shared. A read that fails becomes a caveat. */

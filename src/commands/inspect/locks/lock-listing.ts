@@ -34,6 +34,9 @@ export type InstallationState =
 /** LIMIT: as often as replicas prove that they are called. */
 const rereadMs = 10_000;
 
+const secondPods =
+  'whether a policy refuses a second pod with the holder’s identity; `lockwarden review --cluster` shows refusals';
+
 export class LockListing {
   readonly #view: ClusterView;
   #reading: GuardReading | null = null;
@@ -77,6 +80,15 @@ export class LockListing {
   /** The findings that only a watch can make. Replicas watch too, and report what they see. */
   get needWatch(): readonly FindingCode[] {
     return ['Running', 'Suspended'].includes(this.installation) ? [] : ['shared-identity', 'near-miss'];
+  }
+
+  /** Clauses about what the locks cannot show. A refused pod leaves no trace in its lock. */
+  get blindSpots(): readonly string[] {
+    const { locks, store, blindSpots } = this.#view;
+    const refusesSecondPods =
+      this.installation === 'Running' &&
+      [...locks.all()].some(({ lock }) => store.effectiveFor(lock)?.settings.onePodPerIdentity === true);
+    return refusesSecondPods ? [...blindSpots, secondPods] : blindSpots;
   }
 
   /** The policy for the uncovered add-ons among `rows`. Null if there are none, or if the policies that exist are not known. */

@@ -42,7 +42,7 @@ export async function watchCluster(
   const { kinds, caveats } = await watchLocks(scope, history, watching(history));
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
   const pods = await podsAfter(scope, history);
-  const { incidents } = await briefOf(scope, history.locks, pods, watchedMs);
+  const { incidents, abandoned } = await briefOf(scope, history.locks, pods, watchedMs);
   const hazards = await readHazards({
     scope,
     locks: history.locks,
@@ -68,6 +68,7 @@ export async function watchCluster(
     const seen = history.locks.get(lock);
     // The report is about the watched period, so the Events of earlier near misses do not count.
     const found = { ...hazards.byLock.get(describeLock(lock)), 'near-miss': undefined };
+    if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
     return seen === null ? lock : { ...lock, findings: foreseenFindings(seen, ownNamespace, found) };
   });
   const { kind } = await readObject(client, configurationPath);

@@ -21,6 +21,7 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
   const view = new ClusterView(scope);
   const unlisted = await caveatIfDenied('locks are left out', view.load());
   if (unlisted.length > 0) await view.reloadContext();
+  await view.findAbandoned();
   await view.reloadSharedIdentities();
   const asked = await askServers(client, ownNamespace, scope.clock);
   // Read last, because a proof is out of date after ten seconds.

@@ -74,6 +74,8 @@ export interface ClusterStatus {
       readonly code: FindingCode;
       readonly message: string;
     }[];
+    /** The locks that nobody needs any more. They are no problems. */
+    readonly abandoned: readonly { readonly lock: string; readonly message: string }[];
   };
   /** Messages about data that could not be read. */
   readonly limits: readonly string[];
@@ -160,6 +162,11 @@ export function clusterStatus({
       count: rows.length,
       isComplete,
       problems: rows.flatMap((row) => problemsOf(row).map((each) => ({ lock: describeLock(row), ...each }))),
+      abandoned: rows.flatMap((row) =>
+        row.findings
+          .filter(({ code }) => code === 'abandoned')
+          .map(({ message }) => ({ lock: describeLock(row), message })),
+      ),
     },
   };
 }

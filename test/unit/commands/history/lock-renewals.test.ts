@@ -82,15 +82,19 @@ describe('a shared identity', () => {
   const by = (pod: string): Renewal => ({ gapMs: 2_001, pod });
 
   it.each<[string, readonly (number | Renewal)[], string]>([
-    ['two series', times(8, 601, 1_402), '2 series, each with a period of 2 s (last gaps: 0.6 s, 1.4 s,'],
-    ['two that started together', times(8, 12, 1_991), '2 series'],
-    ['three series', times(6, 301, 501, 1_201), '3 series'],
-    ['two clocks that disagree', times(9, { gapMs: 1_001, skewMs: 300 }, { gapMs: 1_002 }), '2 series'],
-    ['even gaps that have halved', [...steady, ...times(40, 1_001)], '2 series'],
+    [
+      'two series',
+      times(8, 601, 1_402),
+      '2 processes seem to renew it as `a`, so both lead (each renews every 2 s; last gaps: 0.6 s, 1.4 s,',
+    ],
+    ['two that started together', times(8, 12, 1_991), '2 processes'],
+    ['three series', times(6, 301, 501, 1_201), '3 processes seem to renew it as `a`, so all lead'],
+    ['two clocks that disagree', times(9, { gapMs: 1_001, skewMs: 300 }, { gapMs: 1_002 }), '2 processes'],
+    ['even gaps that have halved', [...steady, ...times(40, 1_001)], '2 processes'],
     ['pods that take turns in an audit log', ['a', 'b', 'a'].map(by), 'the pods a and b take turns'],
   ])('shows in %s', (_, renewals, evidence) => {
     const findings = findingsAfter(renewals);
-    expect(findings).toEqual([expect.stringMatching(/^shared-identity: several processes renew it as `a`/)]);
+    expect(findings).toEqual([expect.stringMatching(/^shared-identity: .* it as `a`, so (both|all) lead/)]);
     expect(findings[0]).toContain(evidence);
   });
 

@@ -12,7 +12,10 @@ import { configure, logger, metric, time } from './fixture.ts';
 class Replica {
   readonly events: EventContent[] = [];
   readonly #context: Context = configure({});
-  readonly #sharing = new SharedIdentities(this.#context, { record: (event) => this.events.push(event) });
+  readonly #sharing = new SharedIdentities({
+    ...this.#context,
+    events: { record: (event) => this.events.push(event) },
+  });
   readonly #locks: readonly LockRef[];
   #atMs = 137;
 
@@ -57,7 +60,9 @@ test('a shared identity gets one log line and one Event, which is repeated while
   expect([...new Set(events)]).toMatchObject([
     { reason: 'SharedIdentity', type: 'Warning', regarding: { name: 'orders', uid: 'uid-orders' } },
   ]);
-  expect(events[0]?.note).toMatch(/it seems.*its own identity.*`lockwarden locks -n team`/);
+  expect(events[0]?.note).toMatch(
+    /^2 processes seem to renew .*its own identity.*`lockwarden locks -n team`/,
+  );
 });
 
 test('replicas that have seen different renewals name the same Event', () => {
@@ -71,7 +76,9 @@ test('the tokens of pods turn the suspicion into a proof', () => {
   const replica = new Replica().twins(10);
   for (const pod of ['a', 'b', 'a']) replica.renew(1_001, pod);
   expect(logged()).toMatchObject([{ isProven: false }, { isProven: true }]);
-  expect(replica.events.at(-1)?.note).toContain('as `a`, so all of them lead: the pods a and b take turns');
+  expect(replica.events.at(-1)?.note).toContain(
+    'the pods a and b take turns in renewing it as `a`, so both lead',
+  );
   expect(replica.events.at(-1)?.id).not.toBe(replica.events[0]?.id);
 });
 

@@ -137,7 +137,7 @@ describe('the tokens of pods', () => {
 
   it('prove it when a pod comes back', () =>
     expect(lastSign('b a b', 2_000)).toEqual({
-      message: 'several processes renew it as `node-0`, so all of them lead: the pods a and b take turns',
+      message: 'the pods a and b take turns in renewing it as `node-0`, so both lead',
       isProven: true,
     }));
 

@@ -4,7 +4,7 @@
  * INVARIANT: every text goes through `escape`: names and identities are untrusted.
  */
 import { span } from '../../../../core/span.ts';
-import { findingCodes } from '../../../history/finding-codes.ts';
+import { findingCodes, isProblem } from '../../../history/finding-codes.ts';
 import { problemsOf as seriousFindings } from '../../../history/lock-rows.ts';
 import { counted, instant } from '../../../../text/print/words.ts';
 import { drawCoverage, drawFigure, drawLegend, drawStrip, escape, spanTable } from '../drawing/html.ts';
@@ -72,8 +72,6 @@ function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Que
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
   row === null ? 0 : seriousFindings(row).length;
 
-const isNoteworthy = (problem: string): boolean => problem !== 'unguarded';
-
 interface LockWithProblems {
   readonly lock: ShownLock;
   readonly problems: readonly string[];
@@ -90,7 +88,7 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
     .sort(
       (a, b) =>
         countProblems(b) - countProblems(a) ||
-        b.problems.filter(isNoteworthy).length - a.problems.filter(isNoteworthy).length,
+        b.problems.filter(isProblem).length - a.problems.filter(isProblem).length,
     );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);

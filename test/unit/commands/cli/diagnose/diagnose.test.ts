@@ -419,7 +419,7 @@ describe('lockwarden locks', () => {
     setUp({ ...silent, holder: 'app-7d4b9c8f6d-bbbbb_1' }, null);
     const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
     const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
-    expect(text).toContain('it is abandoned, because the workload team/app is gone');
+    expect(text).toMatch(/"code": "abandoned",\s+"message": "the workload team\/app is gone/);
     expect(text).not.toContain('pod-gone');
   });
 });

@@ -19,7 +19,7 @@ const { kubeconfig } = clusterPerTest((started) => {
   cluster.leases('team', { orders: { holder: 'node-0' } });
 });
 
-const evidence = 'several processes renew it as `node-0`, it seems';
+const evidence = '2 processes seem to renew it as `node-0`, so both lead';
 
 function report({ seenAgoMs = 20_000, namespace = 'team', text = evidence } = {}): void {
   const annotations = { 'lockwarden.dev/evidence': text };
@@ -87,7 +87,19 @@ it.each([
 ])('an Event %s does not count', async (_, event) => {
   report(event);
   expect((await runLocks()).exitCode).toBe(0);
-  expect((await runStatus()).text).not.toMatch(/several processes/i);
+  expect((await runStatus()).text).not.toMatch(/processes seem/);
+});
+
+it('`locks` says where the refusals of a second pod are, if a policy can cause them', async () => {
+  const remark = /Not checked: whether a policy refuses a second pod.*`lockwarden review --cluster`/;
+  expect((await runLocks()).text).not.toMatch(remark);
+  const spec = { inspectRenewals: true, rules: [{ reason: 'DuplicateIdentity', enforcement: 'Deny' }] };
+  cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies', [
+    { metadata: { ...metadataOf('one-pod'), namespace: 'team' }, spec },
+  ]);
+  const { exitCode, text } = await runLocks();
+  expect(exitCode).toBe(0);
+  expect(text).toMatch(remark);
 });
 
 it('the text of an Event is escaped', async () => {

@@ -1,0 +1,103 @@
+/** What `locks`, `status` and the page make of a lock that was left behind by a renaming. */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
+import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
+import { lockPage, locksPage } from '../../../../../src/commands/cli/shared/ui/page.ts';
+import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { instant } from '../../../../../src/text/print/words.ts';
+import { t0, type Written } from '../../history/support/leases.ts';
+import { a, b, c } from '../../inspect/diagnose/support/scene.ts';
+import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { install, metadataOf, ownNamespace } from '../../inspect/support/installed.ts';
+import { resultOf, type Result } from '../support/io.ts';
+
+let cluster: Cluster;
+const { kubeconfig } = clusterPerTest((started) => {
+  cluster = started;
+  install(cluster);
+});
+
+const uuid = '07e4c0d1-d4a9-4433-9e15-5e82215ab04b';
+const expired = { holder: `${a}_${uuid}`, renewedAgoMs: 120_000, acquiredAgoMs: 600_000 };
+const released = { holder: null, durationS: 1, renewedAgoMs: 120_000, acquiredAgoMs: 120_000 };
+const why = 'the workload team/app now holds lease/team/new instead. This is no outage';
+
+/** The pod `a` held the lock `old`. Only `pod` runs now, and holds the lock `new`. */
+function setUp(old: Written, pod: string): void {
+  const held = { holder: `${pod}_${uuid}`, createdAgoMs: 130_000, acquiredAgoMs: 130_000 };
+  cluster.leases('team', { old, new: held });
+  cluster.lists.set('/api/v1/namespaces/team/pods', [
+    { metadata: { ...metadataOf(pod), namespace: 'team' } },
+  ]);
+  const event = {
+    metadata: { ...metadataOf('old.1'), namespace: 'team' },
+    involvedObject: { kind: 'Lease', namespace: 'team', name: 'old' },
+    reason: 'LeaderElection',
+    message: `${expired.holder} became leader`,
+    lastTimestamp: instant(t0 - 600_000),
+  };
+  for (const path of ['/api/v1/namespaces/team/events', '/api/v1/events']) cluster.lists.set(path, [event]);
+}
+
+const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => t0 };
+const connection = { kubeconfig, lockwardenNamespace: ownNamespace };
+
+function runLocks(failOn: string): Promise<Result> {
+  const listing = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
+  return resultOf((io) => locks({ ...listing, ...connection, failOn }, io), { clock });
+}
+
+function runStatus(output: 'table' | 'json'): Promise<Result> {
+  const options = { kubeconfig, namespace: ownNamespace, output, wait: false, timeout: '1s' };
+  return resultOf((io) => status(options, io), { clock });
+}
+
+describe.each([
+  ['has run out', expired],
+  ['was released', released],
+])('an abandoned lock that %s', (_, old) => {
+  it('is no problem in `locks`', async () => {
+    setUp(old, c);
+    const { exitCode, text } = await runLocks('any');
+    expect(exitCode).toBe(0);
+    expect(text).toMatch(/^No problem was found in 2 locks of team\./);
+    expect(text).toMatch(/^lease\/old .* abandoned$/m);
+    expect(text).toContain(`lease/old abandoned: ${why}`);
+    expect(text).not.toContain('diagnose');
+    expect((await runLocks('abandoned')).exitCode).toBe(3);
+  });
+
+  it('is no problem in `status`', async () => {
+    setUp(old, c);
+    const { text } = await runStatus('table');
+    expect(text).toMatch(/^Abandoned +lease\/team\/old: the workload/m);
+    expect(text).not.toMatch(/problems/i);
+    expect(JSON.parse((await runStatus('json')).text)).toMatchObject({
+      locks: { problems: [], abandoned: [{ lock: 'lease/team/old' }] },
+    });
+  });
+
+  it('is no problem on the page', async () => {
+    setUp(old, c);
+    const options = { ...connection, files: [], sinceMs: 0, cluster: false, previous: false };
+    const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
+    onTestFinished(() => live.stop());
+    const [snapshot, query] = [await live.snapshot(), new URLSearchParams({ lock: 'team/' })];
+    expect(locksPage(snapshot, query)).toContain('<h1>2 locks, no problems</h1>');
+    expect(lockPage(snapshot, '/lease/team/old', query)).toContain(`abandoned</i> ${why}`);
+  });
+});
+
+it('the vacant lock of a shard stays a problem', async () => {
+  setUp(expired, b);
+  expect((await runLocks('expired')).exitCode).toBe(3);
+  expect((await runStatus('table')).text).toMatch(/^Problems +lease\/team\/old: its lease/m);
+});
+
+it('`status` reads no more while all locks have leaders', async () => {
+  setUp({ ...expired, renewedAgoMs: 1_000 }, c);
+  await runStatus('table');
+  expect(cluster.asked.filter((each) => each.endsWith('/events'))).toHaveLength(1);
+});
