@@ -55,7 +55,10 @@ export function keptEnforcement({ floor, cluster }: UnderFloor, reason: Reason):
   return milder(cluster.rules[reason], levelOf(floor, reason));
 }
 
-/** Caps the enforcement of the cluster's values. A team that enforces its own values more strictly has not asked for that of the cluster's. */
+/**
+ * The strictest enforcement for a write that breaks only the cluster's values. If the cluster warns of long leases and a team refuses short
+ * ones, the team's `Deny` is meant for its own bounds, so a long lease still only gets a warning.
+ */
 function capOf(under: UnderFloor, reason: Reason): Enforcement {
   const isStricter = severity[under.team.rules[reason]] > severity[under.cluster.rules[reason]];
   return isStricter ? keptEnforcement(under, reason) : levelOf(under.floor, reason);
@@ -66,8 +69,8 @@ function holdsFully(under: UnderFloor, ...reasons: readonly Reason[]): boolean {
 }
 
 /**
- * For each field, the value that the floor leaves; undefined if the team's value stands without restriction. A result that equals the team's
- * value means that the `FloorCheck` applies the cluster's value beside it. A new field does not compile until it is listed here.
+ * For each field, the value that holds under the floor; undefined if the floor does not restrict the team's value. If the result is the team's
+ * value, writes are checked against the cluster's value too (`FloorCheck`). A new field does not compile until it is listed here.
  */
 export const limits: { readonly [F in LimitedField]: (under: UnderFloor) => Values[F] | undefined } = {
   tolerance(under) {
@@ -110,7 +113,7 @@ export const limits: { readonly [F in LimitedField]: (under: UnderFloor) => Valu
 
 const rankOf = (action: DeadHolder['action']): number => deadHolderActions.indexOf(action);
 
-/** An early release lets the next candidate in before the lease has run out. So does the name of a container that ends before the elector. */
+/** An early release lets the next candidate in before the lease has run out. A team could also cause one by naming a container that ends early. */
 function limitDeadHolder(under: UnderFloor): DeadHolder | undefined {
   const [inherited, own] = [under.cluster.deadHolder, under.team.deadHolder];
   if (rankOf(own.action) < rankOf('Release') || keptEnforcement(under, 'PrematureTakeover') !== 'Deny')
@@ -125,7 +128,7 @@ function limitDeadHolder(under: UnderFloor): DeadHolder | undefined {
 const seenIfInspected: readonly Reason[] = ['TransitionsOdd', 'AcquireTimeChanged'];
 const aboutRenewals: readonly Reason[] = ['RenewTimeSkewed', 'RenewTimeBackward', ...seenIfInspected];
 
-/** Whether a floor may keep a namespace's renewals inspected against a team's wish. That concerns all its locks, also those outside the floor. */
+/** Whether a floor may overrule a team's `inspectRenewals: false`. All locks of the namespace are then inspected, also those outside the floor. */
 export function keepsInspection(ofNamespace: readonly Policy[]): boolean {
   const sets = (kind: Policy['ref']['kind'], value: boolean): boolean =>
     ofNamespace.some(({ ref, layer }) => ref.kind === kind && layer.inspectRenewals === value);
@@ -154,7 +157,7 @@ export function sparedRules(
 
 const checkedFields = ['tolerance', 'leaseDuration', 'candidates', 'deletion'] as const;
 
-/** Null if the team has replaced none of the values that rules read. `toleranceMs` is the one that all floors have left. */
+/** Null if the team has replaced none of the values that rules read. `toleranceMs` is the tolerance after all floors. */
 export function floorCheckOf(
   under: UnderFloor,
   toleranceMs: number,

@@ -11,7 +11,7 @@ interface Options {
   readonly clock: MonotonicClock;
 }
 
-interface Wishes {
+interface AttemptOptions {
   /** Whether the attempt should also show that lockwarden is not suspended. */
   readonly asksSuspension: boolean;
   /** Whether a wrong verdict is a reason to renew the Lease. */
@@ -34,10 +34,10 @@ export class KeptCanary {
     this.#options = options;
   }
 
-  attempt(wishes: Wishes): Attempt {
+  attempt(options: AttemptOptions): Attempt {
     return (lease, signal) => {
       const once = () =>
-        this.#attempt(lease, wishes, signal).catch((error: unknown) => {
+        this.#attempt(lease, options, signal).catch((error: unknown) => {
           if (isRaced(error)) this.#known = null;
           throw error;
         });
@@ -47,7 +47,7 @@ export class KeptCanary {
 
   async #attempt(
     lease: CanaryLease,
-    { asksSuspension, mayRenew }: Wishes,
+    { asksSuspension, mayRenew }: AttemptOptions,
     signal: AbortSignal,
   ): Promise<Attempted> {
     const { config, clock } = this.#options;

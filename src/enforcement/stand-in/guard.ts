@@ -16,13 +16,13 @@ export interface GuardFacts {
   /** The webhook configuration; null if it does not exist. If it may not be read, it is taken to follow the policies. */
   readonly configuration: JsonObject | 'unread' | null;
   readonly heartbeat: LeaseRecord | null;
-  /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat must tell. */
+  /** Whether a canary attempt was refused just now. Null: none was made, so the heartbeat decides. */
   readonly isProven: boolean | null;
   /** Whether attempts on many new connections have all failed just now. That outweighs the heartbeat, which is older. */
   readonly isUncalledEverywhere?: boolean;
   /** Whether a replica has noted in the heartbeat that calls fail on and off. One proof means nothing then. */
   readonly isIntermittent?: boolean;
-  /** The findings about single API servers. The worst of them decides, because a thief can choose. */
+  /** The findings about single API servers. The worst of them decides, because a thief can choose its API server. */
   readonly servers?: ServerReport | null;
   /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
   readonly notedSkewMs?: number;

@@ -161,7 +161,7 @@ export class Heartbeat {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
     if (controls?.isTurnedOff === true) this.#failedCalls = null;
-    // While one API server fails, a proof from another is no recovery, and the next failure no relapse.
+    // While one API server fails, a proof from another does not mean that calls work again.
     else if (!this.#surveyed?.uncalled.length) this.#failedCalls = afterProof(this.#failedCalls);
     if (sentAt < proofsCountFrom(this.#failedCalls)) return;
     // Rounding down to whole seconds would lose up to one of the ten. The finer estimate is trusted only if it lies in the same second.

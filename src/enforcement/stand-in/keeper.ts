@@ -54,7 +54,7 @@ export class StandInKeeper implements LeaderTask {
   readonly #kept = new Map<string, KeptObject>();
   #built: { readonly scope: StandInScope; readonly objects: readonly JsonObject[] } | null = null;
   #loop: Loop | null = null;
-  /** Chains the terms, so that they never overlap. */
+  /** Each term as leader waits for the previous one to end. */
   #running = Promise.resolve();
   #isEnabled = false;
   /** The last warning that was logged, so that it is not repeated. */

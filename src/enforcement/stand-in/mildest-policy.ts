@@ -1,4 +1,4 @@
-/** The part of a policy that the stand-in reads, and a bound on that of many policies. Pure. */
+/** The fields of a policy that the stand-in reads, and their mildest values among many policies. Pure. */
 import type { Layer, Policy } from '../../policy/policy.ts';
 import { Scope } from '../../policy/scope.ts';
 import { allExempt } from './scope.ts';
@@ -24,7 +24,7 @@ export function mergedToMildest(policies: readonly Policy[]): readonly Policy[] 
     .map((first) => ({ ...first, spec: {}, scope: new Scope(first.ref, {}), layer }));
 }
 
-/** `Warn` stands for all that does not refuse. */
+/** The stand-in can only refuse, so `Warn` also stands for `Audit`. */
 function mildestLayer(policies: readonly Policy[]): Layer {
   const valuesOf = <F extends keyof Layer>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);

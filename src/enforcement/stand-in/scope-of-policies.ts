@@ -1,6 +1,6 @@
 /**
  * Derives the stand-in's scope from the policies, by namespace and name pattern, because the API server has nothing else to tell locks apart.
- * If policies disagree about a name, the milder settings apply: the stand-in must not refuse a takeover that lockwarden itself would allow.
+ * Where patterns cannot express the settings of each lock, milder ones apply: the stand-in must not refuse a takeover that lockwarden itself would allow.
  */
 import {
   isSystemNamespace,
@@ -90,8 +90,8 @@ function coverageWithFloors(
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
     };
   };
-  const bounds = [[], mergedToMildest(policies)].map(settingsAmong);
-  const exact = keyed(coverageOf(regionsOf(policies, settingsAmong(policies)), bounds), namespace);
+  const extremes = [[], mergedToMildest(policies)].map(settingsAmong);
+  const exact = keyed(coverageOf(regionsOf(policies, settingsAmong(policies)), extremes), namespace);
   const atFloor = keyed(coverageAtFloor(policies, settingsAmong), namespace);
   if (atFloor.coverage === null) return exact;
   return fallsBelow(exact.coverage, atFloor.coverage, policies) ? atFloor : { ...exact, atFloor };

@@ -14,7 +14,7 @@ export const clockSkewPattern = '^[0-9]{1,9}s$';
 
 /** The keys are stored, so they must keep their names. */
 const reportSchema = z.object({
-  /** The API servers that were met or are listed, and those of them that have just called the webhook. */
+  /** The API servers that a replica has reached or found listed, and those of them that have just called the webhook. */
   count: z.number(),
   proven: z.number(),
   /** Those that do not call the webhook, while another does. `cause` is that of the canary's failure. */
