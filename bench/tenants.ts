@@ -74,6 +74,15 @@ const policyCases: Readonly<Record<string, (id: number) => object>> = {
     ...scalars(id),
     match: id < 44 ? { excludeNames: [id % 2 === 0 ? `${id}x*` : `*y${id}`] } : {},
   }),
+  // No lock has the options, so that the search for one tries every overlap.
+  'match.excludeNames, options off': (id) =>
+    id === 0
+      ? excluding(['app-*'])
+      : { ...scalars(2 * id + 1), match: id < 100 ? { excludeNames: [id < 4 ? `*y${id}` : `${id}`] } : {} },
+  'match.names, interleaving': (id) => ({
+    ...scalars(id),
+    match: { names: [`*a${id}*b${id}*c${id}*d${id}*`] },
+  }),
   'match.excludeNames and rules': (id) => ({
     ...scalars(id),
     rules: rules(id),

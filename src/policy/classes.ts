@@ -5,7 +5,8 @@
 import { lockKinds, type LockKind } from '../core/lock.ts';
 import { isSystemNamespace, isUnguardedNamespace, notLocks, unguardedNamespaces } from './built-in.ts';
 import type { Effective } from './effective.ts';
-import { intersectPatterns, typicalName } from './pattern.ts';
+import { withOverlaps } from './overlaps.ts';
+import { typicalName } from './pattern.ts';
 import type { Policy } from './policy.ts';
 import type { PolicyStore } from './store.ts';
 
@@ -68,33 +69,39 @@ function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace:
   };
 }
 
-/** An option is on if it is in effect for some lock: one that a policy with the option names, or one that another policy leaves out. */
 function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind[]): string {
-  const policies = store.policiesFor(namespace);
-  const isOn = (setters: readonly Policy[], hasOption: (effective: Effective | null) => boolean): boolean => {
-    if (setters.length === 0) return false;
-    const named = setters.flatMap(({ spec }) => spec.match?.names ?? ['*']);
-    const excluded = policies.flatMap(({ spec }) => spec.match?.excludeNames ?? []);
-    // A floor may keep the option on for only some of these names.
-    const floored = policies
-      .flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
-      .flatMap((pattern) =>
-        [...ofCluster(setters), ...ofCluster(policies, 'excludeNames')].flatMap(
-          (other) => intersectPatterns(pattern, other) ?? [],
-        ),
-      );
-    const names = [...new Set([...named, ...excluded, ...floored])].map(typicalName);
-    return names.some((name) => kinds.some((kind) => hasOption(store.resolve({ kind, namespace, name }))));
-  };
-  const inspecting = policies.filter(({ spec }) => spec.inspectRenewals === true);
-  const failing = policies.filter(({ spec }) => spec.failurePolicy === 'Fail');
-  const inspects = isOn(inspecting, (effective) => effective?.renewals === 'inspect');
-  const fails = isOn(failing, (effective) => effective?.failurePolicy === 'Fail');
+  const policies = store
+    .policiesFor(namespace)
+    .filter(({ scope }) => scope.kinds.some((kind) => kinds.includes(kind)));
+  const has = (pattern: string, field: 'renewals' | 'failurePolicy', value: string): boolean =>
+    kinds.some((kind) => store.resolve({ kind, namespace, name: typicalName(pattern) })?.[field] === value);
+  const inspects = isOn(policies, 'inspectRenewals', (pattern) => has(pattern, 'renewals', 'inspect'));
+  const fails = isOn(policies, 'failurePolicy', (pattern) => has(pattern, 'failurePolicy', 'Fail'));
   return `${inspects ? 'inspect' : 'skip'} ${fails ? 'Fail' : 'Ignore'}`;
 }
 
-function ofCluster(policies: readonly Policy[], list: 'names' | 'excludeNames' = 'names'): readonly string[] {
-  return policies.flatMap(({ ref, spec }) => (ref.kind === 'LockPolicy' ? [] : (spec.match?.[list] ?? '*')));
+/**
+ * Whether some lock has an option. A policy must turn it on for that lock, and each policy that would override this must exclude the lock or
+ * be stopped by a floor. If these patterns have too many overlaps, the option is on, so that no team escapes a floor by adding patterns.
+ */
+function isOn(
+  policies: readonly Policy[],
+  option: 'inspectRenewals' | 'failurePolicy',
+  isOnFor: (pattern: string) => boolean,
+): boolean {
+  const turningOn = policies.filter(({ spec }) => spec[option] === true || spec[option] === 'Fail');
+  const turningOff = policies.filter(({ spec }) => spec[option] === false || spec[option] === 'Ignore');
+  const named = new Set(turningOn.flatMap(({ spec }) => spec.match?.names ?? '*'));
+  if (named.size === 0) return false;
+  if ([...named].some(isOnFor)) return true;
+  const ofFloors = turningOff.some(({ ref }) => ref.kind === 'LockPolicy')
+    ? policies.flatMap(({ spec }) => (spec.floor && spec.match?.names) ?? [])
+    : [];
+  const lists = [[...named], ofFloors, ...turningOff.map(({ spec }) => spec.match?.excludeNames ?? [])];
+  // LIMIT: each overlap is resolved with all policies. This adds a sixteenth to the work that limits.ts allows.
+  const limits = { overlaps: Math.min(256, 2_048 / policies.length), steps: 50_000 };
+  const { patterns, leftOut } = withOverlaps(lists, limits);
+  return leftOut.length > 0 || patterns.some((pattern) => !named.has(pattern) && isOnFor(pattern));
 }
 
 /** Whether a ClusterLockPolicy for Leases gives the exact name of this namespace, which is unguarded by default. */

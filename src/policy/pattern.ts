@@ -54,18 +54,11 @@ export function narrownessOf(pattern: string): number {
 /** LIMIT: above the longest pattern, of 253 characters. */
 const nameNarrowness = 1_000;
 
-/** A pattern whose names match both `a` and `b`; null if there are no such names. It may cover only part of the intersection. */
-export function intersectPatterns(a: string, b: string): string | null {
-  if (!a.includes('*')) return matchesPattern(b, a) ? a : null;
-  if (!b.includes('*')) return matchesPattern(a, b) ? b : null;
-  if (!endsAgree(a, b)) return null;
-  const [headA = '', ...restA] = a.split('*');
-  const [headB = '', ...restB] = b.split('*');
-  const tail = longer(restA.pop() ?? '', restB.pop() ?? '');
-  return [longer(headA, headB), ...restA, ...restB, tail].join('*');
+/** Whether some name matches both patterns. */
+export function shareNames(a: string, b: string): boolean {
+  if (!a.includes('*')) return matchesPattern(b, a);
+  return b.includes('*') ? endsAgree(a, b) : matchesPattern(a, b);
 }
-
-const longer = (a: string, b: string): string => (a.length >= b.length ? a : b);
 
 /**
  * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of

@@ -3,17 +3,17 @@ import type { Settings } from '../../core/settings.ts';
 import { withOverlaps } from '../../policy/overlaps.ts';
 import { isAnything } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { convert, settingsByName, type PatternSettings } from './overrides.ts';
+import { toStandInSettings, settingsByName, type PatternSettings } from './overrides.ts';
 import { mildestOf, union, type NamespaceSettings } from './scope.ts';
 
 /** The settings that some policies give to the typical name of a pattern; undefined if they do not refuse its takeover. */
 export type RefusingSettings = (pattern: string) => Settings | undefined;
 
-/** The names of a namespace, divided by the policies that they meet. */
+/** The lock names of a namespace, grouped by the policies that cover them. */
 export interface Regions {
   /** The patterns of the policies for which takeovers are refused. */
   readonly guarded: readonly string[];
-  /** The settings of these, and of their overlaps. */
+  /** The settings of the guarded patterns and of their overlaps. */
   readonly refusing: readonly PatternSettings[];
   /** The names that the stand-in must leave alone. */
   readonly excluded: readonly string[];
@@ -32,7 +32,8 @@ export function regionsOf(policies: readonly Policy[], settingsFor: RefusingSett
   // The other patterns are excluded as a whole, so their overlaps do not matter.
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
-  const { patterns, leftOut } = withOverlaps(guardedLists, Math.min(overlapsMax, mergesMax / wide.length));
+  const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
+  const { patterns, leftOut } = withOverlaps(guardedLists, limits);
   const refusing = ['*', ...patterns].flatMap((pattern) => {
     const settings = given.get(pattern) ?? settingsFor(pattern);
     return settings === undefined ? [] : { pattern, settings };
@@ -51,20 +52,21 @@ export function regionsOf(policies: readonly Policy[], settingsFor: RefusingSett
 /**
  * Null if the stand-in covers no lock.
  *
- * @param bounds no combination of the policies is milder than all of these. If they refuse takeovers, they stand for the unresolved patterns
+ * @param extremes the settings without any policy, and with the mildest value of every policy. Unresolved patterns get the mildest of
+ * these settings, or are left out if one of them lets takeovers pass
  */
 export function coverageOf(
   regions: Regions,
-  bounds: readonly RefusingSettings[] = [],
+  extremes: readonly RefusingSettings[] = [],
 ): NamespaceSettings | null {
   const { guarded, refusing, excluded, unresolved } = regions;
   if (guarded.length === 0) return null;
   const names = guarded.includes('*') ? null : guarded;
   const settings = settingsByName(guarded, refusing);
-  const mildest = unresolved.length === 0 ? [] : bounds.flatMap((settingsFor) => settingsFor('*') ?? []);
-  if (mildest.length === 0 || mildest.length < bounds.length)
+  const mildest = unresolved.length === 0 ? [] : extremes.flatMap((settingsFor) => settingsFor('*') ?? []);
+  if (mildest.length === 0 || mildest.length < extremes.length)
     return { names, excludeNames: union([excluded, unresolved]), ...settings };
-  const first = { names: union([unresolved]), settings: mildestOf(mildest.map(convert)) };
+  const first = { names: union([unresolved]), settings: mildestOf(mildest.map(toStandInSettings)) };
   return {
     names,
     excludeNames: union([excluded]),

@@ -1,15 +1,15 @@
 /**
- * Keeps LockPolicies from weakening the stand-in below a floor. The stand-in takes the milder settings where patterns overlap, and leaves out
- * a namespace whose patterns are too long. A team could cause both. In those cases its patterns are ignored, and each of its policies counts
+ * Keeps LockPolicies from weakening the stand-in below a floor. A team could do so with patterns that overlap, which can get milder settings,
+ * or with patterns that are too long, which leave its namespace out. In those cases its patterns are ignored, and each of its policies counts
  * for all of its locks, as far as the floor allows. That is less exact, but refuses nothing that lockwarden would allow. Pure.
  */
 import { levelOf } from '../../policy/floor.ts';
-import { widest } from '../../policy/overlaps.ts';
-import { intersectPatterns, isWithin, typicalName } from '../../policy/pattern.ts';
+import { widest, withOverlaps } from '../../policy/overlaps.ts';
+import { isWithin, typicalName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import { coverageOf, regionsOf, type RefusingSettings } from './coverage.ts';
 import { mergedToMildest } from './mildest-policy.ts';
-import { convert, settingsByName } from './overrides.ts';
+import { toStandInSettings, settingsByName } from './overrides.ts';
 import { settingsForName, union, type NamespaceSettings, type StandInSettings } from './scope.ts';
 
 export const isOfCluster = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
@@ -38,10 +38,10 @@ export function coverageAtFloor(
   }));
   const isIntact = outside.every(({ pattern, settings }) => {
     const least = relaxedFor(pattern);
-    return least !== undefined && !isMilder(convert(least), convert(settings));
+    return least !== undefined && !isMilder(toStandInSettings(least), toStandInSettings(settings));
   });
   if (isIntact) return coverageOf({ ...inherited, refusing: [...inherited.refusing, ...relaxed] });
-  // The team has relaxed locks outside the floors, and without its patterns nobody knows which.
+  // The team has relaxed locks outside the floors, and only its patterns could tell which. So all of those locks are left out.
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lost = outside
     .map(({ pattern }) => pattern)
@@ -63,14 +63,15 @@ export function fallsBelow(
   atFloor: NamespaceSettings,
   policies: readonly Policy[],
 ): boolean {
+  if (coverage === null) return true;
   const floors = policies.filter(hasRefusingFloor);
-  const ofCluster = union([patternsOf(policies.filter(isOfCluster)), atFloor.names ?? []]);
-  const patterns = intersections(
-    ofCluster,
-    union([patternsOf(policies), coverage?.excludeNames ?? []]),
-  ).filter((pattern) => isUnder(floors, pattern));
-  if (coverage === null || patterns.length > namesMax) return true;
-  return patterns.map(typicalName).some((name) => {
+  const exceptions = [...coverage.excludeNames, ...overriddenIn(coverage)];
+  const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
+  const lists = [named, atFloor.names ?? [], overriddenIn(atFloor), exceptions];
+  const { patterns, leftOut } = withOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
+  const held = patterns.filter((pattern) => isUnder(floors, pattern));
+  if (leftOut.length > 0 || held.length > namesMax) return true;
+  return held.map(typicalName).some((name) => {
     const [least, actual] = [settingsForName(atFloor, name), settingsForName(coverage, name)];
     return least !== null && (actual === null || isMilder(actual, least));
   });
@@ -80,15 +81,8 @@ function isUnder(floors: readonly Policy[], pattern: string): boolean {
   return floors.some(({ scope }) => scope.nameRank(typicalName(pattern)) !== null);
 }
 
-function patternsOf(policies: readonly Policy[]): readonly string[] {
-  return union([
-    ['*'],
-    ...policies.flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []]),
-  ]);
-}
-
-function intersections(a: readonly string[], b: readonly string[]): readonly string[] {
-  return union(a.map((one) => b.flatMap((other) => intersectPatterns(one, other) ?? [])));
+function overriddenIn({ overrides = [] }: NamespaceSettings): readonly string[] {
+  return overrides.flatMap(({ names }) => names);
 }
 
 /** Whether `a` allows something that `b` refuses. */

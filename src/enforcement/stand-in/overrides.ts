@@ -1,7 +1,7 @@
 /** Works out which of the stand-in's settings apply to which lock names of one namespace. Pure. */
 import type { Reason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
-import { intersectPatterns, narrownessOf, patternOf } from '../../policy/pattern.ts';
+import { narrownessOf, patternOf, shareNames } from '../../policy/pattern.ts';
 import { mildestOf, type Override, type StandInSettings } from './scope.ts';
 
 /** The settings that the policies give to the names of one pattern. */
@@ -26,14 +26,13 @@ export function settingsByName(
   regions: readonly PatternSettings[],
 ): StandInSettings & { readonly overrides?: readonly Override[] } {
   const entries = narrowestFirst(patterns, regions);
-  const usual = entries.at(-1)?.settings ?? convert(builtInDefaults);
+  const usual = entries.at(-1)?.settings ?? toStandInSettings(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
   const kept: StandInPattern[] = [];
   for (const entry of entries.toReversed()) {
-    // An entry with the usual settings is needed only to hide a wider one.
-    const hides = ({ pattern }: StandInPattern): boolean =>
-      intersectPatterns(entry.pattern, pattern) !== null;
-    if (entry.settings !== usual || kept.some(hides)) kept.unshift(entry);
+    // A pattern with the usual settings is listed only if the override of a wider pattern would otherwise apply to its names.
+    if (entry.settings !== usual || kept.some(({ pattern }) => shareNames(entry.pattern, pattern)))
+      kept.unshift(entry);
   }
   for (const { pattern, settings } of kept) {
     const last = overrides.at(-1);
@@ -52,7 +51,7 @@ function narrowestFirst(
     .toSorted((a, b) => narrownessOf(b) - narrownessOf(a) || starsOf(a) - starsOf(b) || (a < b ? -1 : 1))
     .map((pattern) => ({ pattern, contains: patternOf(pattern), found: new Set<StandInSettings>() }));
   for (const [settings, alike] of Map.groupBy(regions, (each) => each.settings)) {
-    const converted = intern(convert(settings));
+    const converted = intern(toStandInSettings(settings));
     for (const { pattern } of alike) entries.find(({ contains }) => contains(pattern))?.found.add(converted);
   }
   return entries.flatMap(({ pattern, found: [first, ...others] }) => {
@@ -64,7 +63,7 @@ function narrowestFirst(
 /** `db*` lies within `*db*`, although both are equally specific. */
 const starsOf = (pattern: string): number => pattern.split('*').length;
 
-export function convert({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
+export function toStandInSettings({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
   const denies = (...rules: readonly Reason[]): boolean =>
     rules.every((rule) => enforcement[rule] === 'Deny');
   const stamps = denies('StrippedTiming', 'EvidenceTampered');

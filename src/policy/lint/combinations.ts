@@ -45,6 +45,8 @@ export function* combinationRemarks(
       yield remarks;
       if (reported.size >= remarksMax) return;
     }
+    // The search takes time even if it finds no example.
+    yield [];
   }
 }
 

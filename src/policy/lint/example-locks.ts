@@ -1,6 +1,8 @@
 /** Example locks that two policies cover. Resolving the settings of an example shows how the policies affect each other. */
 import type { LockRef } from '../../core/lock.ts';
 import type { Effective } from '../effective.ts';
+import { withOverlaps } from '../overlaps.ts';
+import { isWithin, shareNames } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import { resolve } from '../resolve.ts';
 import {
@@ -11,8 +13,7 @@ import {
   type LabelSelector,
   type Requirement,
 } from '../selector.ts';
-import { intersectPatterns } from '../pattern.ts';
-import { haveSamePrefix, nameFor, type NameKind } from './names.ts';
+import { nameFor, type NameKind } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
@@ -24,6 +25,8 @@ type Example = Effective & { readonly lock: LockRef };
 
 /** LIMIT: two policies may each have 64 patterns for names and for namespaces. Only this many combinations are checked. */
 const examplesMax = 256;
+/** LIMIT: a few milliseconds, because every pair of policies is checked. */
+const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
 /** Resolves one lock for each pair of overlapping patterns, and yields those that both policies cover. */
 export function* resolveSharedLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
@@ -43,12 +46,9 @@ export function* sharedLocks(
     policies.every(({ scope }) => scope.kinds.includes(each)),
   );
   if (kind === undefined) return;
-  const names = sharedNames(
-    'lock',
-    policies.map(({ spec }) => spec.match?.names),
-  );
+  const names = exampleNames('lock', policies.map(namesOf));
   let count = 0;
-  for (const namespace of sharedNames('namespace', policies.map(namespacesOf))) {
+  for (const namespace of exampleNames('namespace', policies.map(namespacesOf))) {
     const namespaceLabels = labelsOf(namespace, policies, context);
     if (namespaceLabels === null) continue;
     for (const name of names) {
@@ -62,14 +62,14 @@ export function* sharedLocks(
 /** A cheap pre-check: thousands of policies make millions of pairs, and most have nothing in common. */
 export function mayShareLocks(a: Policy, b: Policy): boolean {
   return (
-    mayOverlap(a.spec.match?.names, b.spec.match?.names) &&
+    mayOverlap(namesOf(a), namesOf(b)) &&
     !disagree(a.spec.match?.namespaceSelector?.matchLabels, b.spec.match?.namespaceSelector?.matchLabels) &&
     mayOverlap(namespacesOf(a), namespacesOf(b))
   );
 }
 
-function mayOverlap(a?: readonly string[], b?: readonly string[]): boolean {
-  return a === undefined || b === undefined || a.some((one) => b.some((other) => haveSamePrefix(one, other)));
+function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((one) => b.some((other) => shareNames(one, other)));
 }
 
 /** Whether both have a key with different values. */
@@ -78,23 +78,31 @@ export function disagree(a: Labels = {}, b: Labels = {}): boolean {
   return false;
 }
 
-function sharedNames(kind: NameKind, lists: readonly (readonly string[] | undefined)[]): ReadonlySet<string> {
-  let shared = ['*'];
-  for (const list of lists.filter((each) => each !== undefined)) {
-    const patterns = shared.flatMap((one) => list.flatMap((other) => intersectPatterns(one, other) ?? []));
-    shared = [...new Set(patterns)].slice(0, examplesMax);
-  }
+function exampleNames(kind: NameKind, lists: readonly (readonly string[])[]): ReadonlySet<string> {
+  const shared = lists.reduce(sharedPatterns, ['*']);
   // The shortest name of `orders*` is `orders`, which a policy may exclude or name by itself.
   const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
   return new Set([...shared, ...longer].flatMap((pattern) => nameFor(pattern, kind) ?? []));
 }
 
+function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
+  // A pattern of the second list keeps all of its overlaps or none, so the shorter list goes first.
+  const lists = a.length <= b.length ? [a, b] : [b, a];
+  const given = new Set(lists.flat());
+  const isShared = (pattern: string): boolean =>
+    !given.has(pattern) || lists.every((list) => list.some((wider) => isWithin(pattern, wider)));
+  return withOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
+}
+
+const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
+
 /** The namespace patterns of a policy. Names that its selector asks for take precedence. */
-function namespacesOf({ ref, spec: { match } }: Policy): string[] | undefined {
+function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] {
   if (ref.kind === 'LockPolicy') return [ref.namespace];
-  if (match?.namespaceSelector === undefined) return match?.namespaces;
-  const names = listedValues(requirementsOf(match.namespaceSelector).filter(({ key }) => key === nameLabel));
-  return names.length === 0 ? match.namespaces : names;
+  const { namespaces = ['*'], namespaceSelector } = match;
+  if (namespaceSelector === undefined) return namespaces;
+  const names = listedValues(requirementsOf(namespaceSelector).filter(({ key }) => key === nameLabel));
+  return names.length === 0 ? namespaces : names;
 }
 
 /** The known labels of a namespace. For an unknown namespace and two ClusterLockPolicies, labels that satisfy both selectors. */

@@ -1,4 +1,4 @@
-/** Valid Kubernetes names, and operations on name patterns. */
+/** Valid Kubernetes names, and an example of one for a pattern. */
 
 /** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
 export type NameKind = 'lock' | 'namespace';
@@ -28,13 +28,4 @@ export function nameFor(pattern: string, kind: NameKind): string | null {
 /** An empty string means the start or end of the name. */
 function mayBeAdjacent(before: string, after: string): boolean {
   return before === '' || after === '' ? /[a-z0-9]/.test(before + after) : !/[-.]\.|\.-/.test(before + after);
-}
-
-/** Whether two patterns are equal up to the first star or the end of either. Called for millions of pairs. */
-export function haveSamePrefix(a: string, b: string): boolean {
-  for (let at = 0; at < a.length && at < b.length; at += 1) {
-    if (a[at] === '*' || b[at] === '*') return true;
-    if (a[at] !== b[at]) return false;
-  }
-  return true;
 }

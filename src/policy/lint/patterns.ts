@@ -1,7 +1,7 @@
 /** Patterns that match nothing, exclude everything, or exclude nothing. */
 import type { Path } from '../../text/input/yaml.ts';
 import { openShiftPrefix, takesByPriority, unguardedNamespaces } from '../built-in.ts';
-import { intersectPatterns, isAnything, isWithin, matchesPattern } from '../pattern.ts';
+import { isAnything, isWithin, matchesPattern, shareNames } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import { labelsFor } from './example-locks.ts';
 import { quotedList, type Remark } from './finding.ts';
@@ -54,7 +54,7 @@ function* exclusions({ spec: { match = {} } }: Policy, kind: NameKind): Generato
     if (included === undefined && isAnything(pattern)) {
       const message = `\`${pattern}\` leaves out every ${kind}`;
       yield matchesNothing([excludeField, index], message, 'narrow the pattern, or remove the policy');
-    } else if (included?.every((each) => intersectPatterns(each, pattern) === null) === true) {
+    } else if (included?.some((each) => shareNames(each, pattern)) === false) {
       yield {
         rule: 'ExcludesNothing',
         path: ['spec', 'match', excludeField, index],

@@ -29,6 +29,25 @@ it('takes the cluster’s tolerance for a name that a stricter team excludes', (
   expect(['app-db', 'web-db'].map((name) => standIn(name)?.toleranceMs)).toEqual([5_000, 0]);
 });
 
+it('gives all names of the narrower pattern the mildest values that any of them has', () => {
+  const standIn = standInOf(
+    team({ match: { names: ['db-*'] }, tolerance: '5s', exempt: { users: ['oncall'] } }, 'db'),
+    team({ match: { names: ['*-lock'] }, tolerance: '2s' }, 'lock'),
+  );
+  for (const name of ['db-lock', 'web-lock'])
+    expect(standIn(name)).toMatchObject({ toleranceMs: 2_000, exempt: { usernames: ['oncall'] } });
+});
+
+it('keeps a floor where the patterns of the floor, another cluster policy and a team all overlap', () => {
+  const standIn = standInOf(
+    cluster('floor', { floor, match: { names: ['app-*'] } }),
+    cluster('usual', { tolerance: '5s' }),
+    cluster('databases', { match: { names: ['*-database'] }, tolerance: '0s' }),
+    team({ match: { names: ['*-experiment-*'] }, tolerance: '5s' }),
+  );
+  expect(standIn('app-experiment-database')?.toleranceMs).toBe(0);
+});
+
 describe('patterns with too many overlaps', () => {
   const crossing = (spec: LockPolicySpec) =>
     Array.from('abcdefgh', (name) => team({ ...spec, match: { names: [`*${name}*`] } }, name));

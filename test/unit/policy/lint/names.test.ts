@@ -1,8 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { haveSamePrefix, isName, nameFor } from '../../../../src/policy/lint/names.ts';
+import { isName, nameFor } from '../../../../src/policy/lint/names.ts';
 import { labelsFor } from '../../../../src/policy/lint/example-locks.ts';
-import { intersectPatterns, isWithin, matchesPattern } from '../../../../src/policy/pattern.ts';
+import { withOverlaps } from '../../../../src/policy/overlaps.ts';
+import { isWithin, matchesPattern, shareNames } from '../../../../src/policy/pattern.ts';
 import { selects, type LabelSelector, type Requirement } from '../../../../src/policy/selector.ts';
 
 const long = 'a'.repeat(63);
@@ -48,13 +49,15 @@ describe('nameFor', () => {
       }),
     ));
 
-  it('intersectPatterns: finds common names, and only those', () =>
+  it('withOverlaps and shareNames: find all common names, and only those', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (a, b, some) => {
-        const both = intersectPatterns(a, b);
-        const bothMatch = matchesPattern(a, some) && matchesPattern(b, some);
-        if (both === null) expect(bothMatch).toBe(false);
-        else if (matchesPattern(both, some)) expect(bothMatch).toBe(true);
+        const { patterns } = withOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
+        const shared = patterns.filter((each) => isWithin(each, a) && isWithin(each, b));
+        expect(shareNames(a, b)).toBe(shared.length > 0);
+        expect(shared.some((each) => matchesPattern(each, some))).toBe(
+          matchesPattern(a, some) && matchesPattern(b, some),
+        );
       }),
       { numRuns: 2_000 },
     ));
@@ -104,9 +107,4 @@ describe('labelsFor', () => {
     ['presence and absence', [{ matchLabels: { a: '1' }, ...a('DoesNotExist') }]],
     ['another name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'other' } }]],
   ])('gives up on %s', (_, selectors) => expect(labelsFor([isTeam, ...selectors])).toBeNull());
-});
-
-it('compares the beginnings of patterns only up to a star', () => {
-  expect(haveSamePrefix('*-lock', '*lock')).toBe(true);
-  expect(haveSamePrefix('a*', 'b*')).toBe(false);
 });
