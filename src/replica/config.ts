@@ -115,7 +115,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     bindAddress: addressOf(options.bindAddress),
     clientCaFile: options.clientCaFile ?? null,
     webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
-    enforcement: enforcementOf(options.enforcement ?? 'Deny'),
+    enforcement: oneOf('--enforcement', options.enforcement ?? 'Deny', enforcements),
     inspectRenewals: options.inspectRenewals,
     standIn: options.standIn ?? true,
     generatePolicies: options.generatePolicies ?? true,
@@ -125,7 +125,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     replicaName: replicaNameOf(options.replicaName ?? hostname()),
     certificates: certificatesOf(options),
     shutdownGraceMs: durationOf('--shutdown-grace-period', options.shutdownGracePeriod, graceMs),
-    logLevel: logLevelOf(options.logLevel),
+    logLevel: oneOf('--log-level', options.logLevel, logLevels),
   };
 }
 
@@ -137,6 +137,10 @@ const standaloneGraceMs = 2_500;
 /** LIMIT: a third of the leader's renewal window, which is the last third of the leaf's lifetime. */
 const breakGlassPart = 1 / 9;
 
+const leaseFlag = '--leader-elect-lease-duration';
+const renewFlag = '--leader-elect-renew-deadline';
+const retryFlag = '--leader-elect-retry-period';
+
 /** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
 function electionOf(options: ServeOptions): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
@@ -146,40 +150,24 @@ function electionOf(options: ServeOptions): ElectionConfig | null {
     leaderElectRetryPeriod: retry,
   } = options;
   // LIMIT: client-go's defaults, which Kubernetes' own components also use.
-  const leaseDurationMs = durationOf('--leader-elect-lease-duration', lease, 15_000);
-  const renewDeadlineMs = durationOf('--leader-elect-renew-deadline', deadline, 10_000);
-  const retryPeriodMs = durationOf('--leader-elect-retry-period', retry, 2_000);
+  const leaseDurationMs = durationOf(leaseFlag, lease, 15_000);
+  const renewDeadlineMs = durationOf(renewFlag, deadline, 10_000);
+  const retryPeriodMs = durationOf(retryFlag, retry, 2_000);
 
   // Report common mistakes as usage errors. The elector checks the rest, but its errors are reported as defects.
   if (leaseDurationMs < 1_000 || leaseDurationMs % 1_000 !== 0)
-    throw invalid('--leader-elect-lease-duration', lease ?? '', 'give whole seconds');
+    throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
   // Each message names a flag that was given, because the other one may have its default.
   if (leaseDurationMs <= renewDeadlineMs) {
-    throw lease === undefined
-      ? invalid(
-          '--leader-elect-renew-deadline',
-          deadline ?? '',
-          `give less than the lease duration of ${span(leaseDurationMs)}`,
-        )
-      : invalid(
-          '--leader-elect-lease-duration',
-          lease,
-          `give more than the renew deadline of ${span(renewDeadlineMs)}`,
-        );
+    const less = `give less than the lease duration of ${span(leaseDurationMs)}`;
+    const more = `give more than the renew deadline of ${span(renewDeadlineMs)}`;
+    throw lease === undefined ? invalid(renewFlag, deadline ?? '', less) : invalid(leaseFlag, lease, more);
   }
-  if (retryPeriodMs < 1) throw invalid('--leader-elect-retry-period', retry ?? '', 'give at least 1ms');
+  if (retryPeriodMs < 1) throw invalid(retryFlag, retry ?? '', 'give at least 1ms');
   if (renewDeadlineMs <= jitterFactor * retryPeriodMs) {
-    throw deadline === undefined
-      ? invalid(
-          '--leader-elect-retry-period',
-          retry ?? '',
-          `give less than the renew deadline of ${span(renewDeadlineMs)}, divided by ${jitterFactor}`,
-        )
-      : invalid(
-          '--leader-elect-renew-deadline',
-          deadline,
-          `give more than ${jitterFactor} times the retry period of ${span(retryPeriodMs)}`,
-        );
+    const less = `give less than the renew deadline of ${span(renewDeadlineMs)}, divided by ${jitterFactor}`;
+    const more = `give more than ${jitterFactor} times the retry period of ${span(retryPeriodMs)}`;
+    throw deadline === undefined ? invalid(retryFlag, retry ?? '', less) : invalid(renewFlag, deadline, more);
   }
   return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
 }
@@ -260,16 +248,10 @@ function webhookUrlOf(value: string): URL {
   return url;
 }
 
-function enforcementOf(value: string): Enforcement {
-  const enforcement = enforcements.find((each) => each === value);
-  if (enforcement !== undefined) return enforcement;
-  throw invalid('--enforcement', value, `give one of ${enforcements.join(', ')}`);
-}
-
-function logLevelOf(value: string): LogLevel {
-  const level = logLevels.find((each) => each === value);
-  if (level !== undefined) return level;
-  throw invalid('--log-level', value, `give one of ${logLevels.join(', ')}`);
+function oneOf<Choice extends string>(flag: string, value: string, choices: readonly Choice[]): Choice {
+  const choice = choices.find((each) => each === value);
+  if (choice !== undefined) return choice;
+  throw invalid(flag, value, `give one of ${choices.join(', ')}`);
 }
 
 function invalid(flag: string, value: string, advice: string): LockwardenError {
