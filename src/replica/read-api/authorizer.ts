@@ -41,24 +41,26 @@ const answerBytesMax = 1024 * 1024;
 /** LIMIT: other log lines already report an unreachable API server. */
 const warnEveryMs = 60_000;
 
+type Options = Pick<ReadContext, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
+
 export class Authorizer {
-  readonly #context: ReadContext;
+  readonly #options: Options;
   readonly #keys: ClusterKeys;
   readonly #users: AnswerCache<User | null>;
   readonly #permissions: AnswerCache<boolean>;
   #reviewsInFlight = 0;
   #warnedAt = -Infinity;
 
-  constructor(context: ReadContext) {
-    this.#context = context;
-    this.#keys = new ClusterKeys(context);
-    this.#users = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
-    this.#permissions = new AnswerCache(context.limits.cacheEntriesMax, context.clock);
+  constructor(options: Options) {
+    this.#options = options;
+    this.#keys = new ClusterKeys(options);
+    this.#users = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
+    this.#permissions = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
   }
 
   /** Authenticates the caller by the `Authorization` header. @throws Refusal */
   async authenticate(authorization = ''): Promise<Caller> {
-    const { authentications } = this.#context.metrics;
+    const { authentications } = this.#options.metrics;
     const result = await this.#identify(authorization).catch((error: unknown) => {
       authentications.inc({ outcome: error === overloaded ? 'overload' : 'unavailable' });
       return this.#failClosed(error);
@@ -71,7 +73,7 @@ export class Authorizer {
   /** @throws Refusal if the access is denied or cannot be checked */
   async authorize({ user, key }: Caller, access: Access): Promise<void> {
     const { resource, verb, namespace } = access;
-    const { allowedTtlMs, deniedTtlMs } = this.#context.limits;
+    const { allowedTtlMs, deniedTtlMs } = this.#options.limits;
     const isAllowed = await this.#permissions.get(
       JSON.stringify([key, resource, verb, namespace]),
       () => this.#reviewAccess(user, access).catch((error: unknown) => this.#failClosed(error)),
@@ -85,7 +87,7 @@ export class Authorizer {
   }
 
   async #identify(authorization: string): Promise<Authentication> {
-    const { limits, nowMs } = this.#context;
+    const { limits, nowMs } = this.#options;
     // SOURCE: https://www.rfc-editor.org/rfc/rfc6750#section-2.1; the scheme's name is case-insensitive
     const token = /^bearer +(\S+)$/i.exec(authorization)?.[1];
     if (token === undefined) return { outcome: 'missing' };
@@ -104,7 +106,7 @@ export class Authorizer {
   }
 
   async #verify(token: string): Promise<number | TokenFault> {
-    const { limits, nowMs } = this.#context;
+    const { limits, nowMs } = this.#options;
     if (!hasTokenShape(token, limits.tokenLengthMax)) return 'malformed';
     const keys = await this.#keys.current();
     const result = await verifyToken(token, keys, nowMs());
@@ -135,7 +137,7 @@ export class Authorizer {
   }
 
   async #review(group: string, kind: string, spec: object): Promise<JsonObject> {
-    const { client, limits } = this.#context;
+    const { client, limits } = this.#options;
     if (this.#reviewsInFlight >= limits.reviewsInFlightMax) throw overloaded;
     this.#reviewsInFlight += 1;
     try {
@@ -154,10 +156,10 @@ export class Authorizer {
 
   #failClosed(error: unknown): never {
     if (error === overloaded) throw overloaded;
-    const now = this.#context.clock.monotonicMs();
+    const now = this.#options.clock.monotonicMs();
     if (now - this.#warnedAt >= warnEveryMs) {
       this.#warnedAt = now;
-      this.#context.log.warn({ reason: messageOf(error) }, 'read API cannot let anybody in');
+      this.#options.log.warn({ reason: messageOf(error) }, 'read API cannot let anybody in');
     }
     throw unavailable;
   }

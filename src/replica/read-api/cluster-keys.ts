@@ -13,22 +13,24 @@ const keysMax = 32;
 /** LIMIT: a failed fetch is retried soon, but not for every request. */
 const failedMs = 1_000;
 
+type Options = Pick<ReadContext, 'client' | 'clock' | 'limits'>;
+
 export class ClusterKeys {
-  readonly #context: ReadContext;
+  readonly #options: Options;
   #keys: IssuerKeys | null = null;
   #fetching: Promise<IssuerKeys> | null = null;
   #failure: { readonly error: unknown; readonly at: number } | null = null;
   #fetchedAt = -Infinity;
   #refreshedAt = -Infinity;
 
-  constructor(context: ReadContext) {
-    this.#context = context;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** INVARIANT: never returns keys older than `keysTtlMs`. Without keys, nobody is authenticated. @throws if they cannot be fetched */
   async current(): Promise<IssuerKeys> {
-    const now = this.#context.clock.monotonicMs();
-    if (this.#keys !== null && now - this.#fetchedAt < this.#context.limits.keysTtlMs) return this.#keys;
+    const now = this.#options.clock.monotonicMs();
+    if (this.#keys !== null && now - this.#fetchedAt < this.#options.limits.keysTtlMs) return this.#keys;
     return this.#sharedFetch(now);
   }
 
@@ -36,8 +38,8 @@ export class ClusterKeys {
   async newerThan(known: IssuerKeys): Promise<IssuerKeys | null> {
     if (this.#keys !== known) return this.#keys;
     if (this.#fetching !== null) return this.#fetching;
-    const now = this.#context.clock.monotonicMs();
-    if (now - this.#refreshedAt < this.#context.limits.keysCooldownMs) return null;
+    const now = this.#options.clock.monotonicMs();
+    if (now - this.#refreshedAt < this.#options.limits.keysCooldownMs) return null;
     this.#refreshedAt = now;
     return this.#sharedFetch(now);
   }
@@ -60,7 +62,7 @@ export class ClusterKeys {
       this.#fetchedAt = now;
       return this.#keys;
     } catch (error) {
-      this.#failure = { error, at: this.#context.clock.monotonicMs() };
+      this.#failure = { error, at: this.#options.clock.monotonicMs() };
       throw error;
     } finally {
       this.#fetching = null;
@@ -68,7 +70,7 @@ export class ClusterKeys {
   }
 
   async #get(path: string): Promise<unknown> {
-    const { client, limits } = this.#context;
+    const { client, limits } = this.#options;
     const { body } = await client.request({
       method: 'GET',
       path,

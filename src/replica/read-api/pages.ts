@@ -5,6 +5,8 @@ import type { ContinueTokens } from './continue-tokens.ts';
 import { reviewVersion, type ReadQuery } from './query.ts';
 import { Refusal } from './refusal.ts';
 
+type Sources = Pick<ReadContext, 'recent' | 'sources'>;
+
 interface Page {
   readonly kind: string;
   readonly items: readonly object[];
@@ -20,7 +22,7 @@ const expired = new Refusal(
 );
 
 /** INVARIANT: the caller is authorized for `query.namespace`, and no other namespace is returned. @throws Refusal */
-export function listOf(context: ReadContext, query: ReadQuery, tokens: ContinueTokens): object {
+export function listOf(context: Sources, query: ReadQuery, tokens: ContinueTokens): object {
   // A token is not bound to `limit`, because that may change between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);
@@ -31,13 +33,13 @@ export function listOf(context: ReadContext, query: ReadQuery, tokens: ContinueT
   return { kind, apiVersion: reviewVersion, metadata, replica: context.sources.replica, items };
 }
 
-function rejectionPage({ recent }: ReadContext, query: ReadQuery, position: string): Page {
+function rejectionPage({ recent }: Sources, query: ReadQuery, position: string): Page {
   const { rejections, next } = recent.list({ ...query, before: position === '' ? null : Number(position) });
   return { kind: 'RejectionList', items: rejections.map(({ record }) => record), next: next?.toString() };
 }
 
 /** Keeps only the first `limit` locks while it scans, which avoids sorting all locks of a 5,000-node cluster. */
-function lockPage({ sources }: ReadContext, { namespace, limit }: ReadQuery, position: string): Page {
+function lockPage({ sources }: Sources, { namespace, limit }: ReadQuery, position: string): Page {
   const first: { readonly key: string; readonly lock: LockRef }[] = [];
   // The last key of the page so far, once a lock is known to come after it.
   let next: string | undefined;

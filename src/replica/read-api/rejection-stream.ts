@@ -24,8 +24,10 @@ interface Line {
 /** LIMIT: heartbeats and deadlines only need a precision of seconds. */
 const tickMs = 1_000;
 
+type Options = Pick<ReadContext, 'clock' | 'limits' | 'nowMs' | 'recent' | 'sources'>;
+
 export class RejectionStream {
-  readonly #context: ReadContext;
+  readonly #options: Options;
   readonly #output: Writable;
   readonly #subscription: Subscription;
   /** By sequence number, so that a group takes one slot however often it changes. */
@@ -38,19 +40,19 @@ export class RejectionStream {
   #wroteAt: number;
   #authorizedAt: number;
 
-  constructor(context: ReadContext, output: Writable, subscription: Subscription) {
-    const now = context.clock.monotonicMs();
-    this.#context = context;
+  constructor(options: Options, output: Writable, subscription: Subscription) {
+    const now = options.clock.monotonicMs();
+    this.#options = options;
     this.#output = output;
     this.#subscription = subscription;
-    this.#endsAt = now + Math.min(context.limits.streamMs, subscription.expiresMs - context.nowMs());
+    this.#endsAt = now + Math.min(options.limits.streamMs, subscription.expiresMs - options.nowMs());
     this.#wroteAt = now;
     this.#authorizedAt = now;
   }
 
   /** Resolves when the stream has ended. */
   async run(): Promise<void> {
-    const { recent } = this.#context;
+    const { recent } = this.#options;
     const { namespace, sinceMs } = this.#subscription;
     const { rejections } = recent.list({ namespace, sinceMs, before: null, limit: Infinity });
     for (const { sequence, record } of rejections.toReversed())
@@ -86,14 +88,14 @@ export class RejectionStream {
     if (this.#queue.size === 0) setImmediate(() => this.#flush());
     const type = this.#queue.get(sequence)?.type ?? (kind === 'added' ? 'ADDED' : 'MODIFIED');
     this.#queue.set(sequence, { type, object: record });
-    if (this.#queue.size > this.#context.limits.queuedMax) {
+    if (this.#queue.size > this.#options.limits.queuedMax) {
       this.#output.destroy();
       this.#finish();
     }
   }
 
   #tick(): void {
-    const { clock, limits } = this.#context;
+    const { clock, limits } = this.#options;
     const now = clock.monotonicMs();
     const isStalled = this.#state === 'blocked' && now - this.#wroteAt >= limits.stalledMs;
     if (isStalled || now >= this.#endsAt) this.close();
@@ -120,12 +122,12 @@ export class RejectionStream {
   #bookmark(): void {
     if (this.#state !== 'flowing') return;
     this.#caughtUp = true;
-    const { replica } = this.#context.sources;
+    const { replica } = this.#options.sources;
     this.#write({ type: 'BOOKMARK', object: { kind: 'Rejection', apiVersion: reviewVersion, replica } });
   }
 
   #write(line: Line): void {
-    this.#wroteAt = this.#context.clock.monotonicMs();
+    this.#wroteAt = this.#options.clock.monotonicMs();
     if (!this.#output.write(`${JSON.stringify(line)}\n`)) this.#state = 'blocked';
   }
 

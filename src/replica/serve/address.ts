@@ -2,12 +2,14 @@
 import { reviewPath as path, type ServeConfig } from '../config.ts';
 import type { WebhookAddress } from '../../enforcement/cel/webhook-configuration.ts';
 
+type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
+
 /** Name of lockwarden's Service, and the port that it offers. */
 const serviceName = 'lockwarden';
 const servicePort = 443;
 
 /** The address to register. `port` is the one that is really listened on. */
-export function webhookAddress(config: ServeConfig, port: number): WebhookAddress {
+export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port: number): WebhookAddress {
   if (config.webhookUrl === null) {
     return { kind: 'service', namespace: config.namespace, name: serviceName, port: servicePort, path };
   }
@@ -18,7 +20,7 @@ export function webhookAddress(config: ServeConfig, port: number): WebhookAddres
 }
 
 /** The names for the certificate. The API server asks a Service for `<name>.<namespace>.svc`. */
-export function webhookHosts({ webhookUrl, namespace }: ServeConfig): readonly string[] {
+export function webhookHosts({ webhookUrl, namespace }: Config): readonly string[] {
   if (webhookUrl !== null) return [webhookUrl.hostname.replace(/^\[(.*)\]$/, '$1')];
   const service = `${serviceName}.${namespace}.svc`;
   return [service, `${service}.cluster.local`];

@@ -10,23 +10,28 @@ import { clusterIdentity } from '../../api-server/cluster-identity.ts';
 import { ownName } from '../../api-server/own-user.ts';
 import { pathOfLock } from '../../api-server/lock-resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
+
+type Options = Uses<
+  'client' | 'identity' | 'isStandalone' | 'logger' | 'readiness' | 'serverTime' | 'sleep',
+  'election' | 'namespace' | 'port' | 'replicaName' | 'webhookUrl'
+>;
 
 /** LIMIT: an operator who has fixed something should not wait longer than this to see it. */
 const retryCapMs = 10_000;
 
 /**
- * Checks that no other lockwarden runs, and fills in the context's identity and server time. Failed requests are retried until `signal`
+ * Checks that no other lockwarden runs, and fills in the replica's identity and the server's time. Failed requests are retried until `signal`
  * aborts.
  *
  * @throws LockwardenError `AlreadyGuarded`
  */
-export async function connect(context: Context, signal: AbortSignal): Promise<void> {
-  const { logger, readiness, sleep } = context;
+export async function connect(options: Options, signal: AbortSignal): Promise<void> {
+  const { logger, readiness, sleep } = options;
   const backoff = new Backoff({ capMs: retryCapMs });
   while (!signal.aborted) {
     try {
-      await connectOnce(context, signal);
+      await connectOnce(options, signal);
       return;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
@@ -39,16 +44,16 @@ export async function connect(context: Context, signal: AbortSignal): Promise<vo
   }
 }
 
-async function connectOnce(context: Context, signal: AbortSignal): Promise<void> {
-  const { client, identity, serverTime } = context;
-  const other = await otherInstallation(context, signal);
+async function connectOnce(options: Options, signal: AbortSignal): Promise<void> {
+  const { client, identity, serverTime } = options;
+  const other = await otherInstallation(options, signal);
   if (other !== null) {
     throw new LockwardenError(
       'AlreadyGuarded',
       `another lockwarden guards this cluster already, through ${other}, so this one ends and has changed nothing; if the other is gone, run \`kubectl delete validatingwebhookconfiguration lockwarden\``,
     );
   }
-  if (context.isStandalone) await createNamespace(context, signal);
+  if (options.isStandalone) await createNamespace(options, signal);
   identity.cluster = await clusterIdentity(client, signal);
   await serverTime.sampleOnce(signal);
   identity.username = await ownName(client, signal).catch((error: unknown) => {
@@ -59,7 +64,7 @@ async function connectOnce(context: Context, signal: AbortSignal): Promise<void>
 }
 
 /** A standalone process is not installed from manifests, so it creates its namespace itself. */
-async function createNamespace({ config, client, logger }: Context, signal: AbortSignal): Promise<void> {
+async function createNamespace({ config, client, logger }: Options, signal: AbortSignal): Promise<void> {
   try {
     const body = { metadata: { name: config.namespace } };
     await client.request({ method: 'POST', path: '/api/v1/namespaces', body, signal });
@@ -74,7 +79,7 @@ async function createNamespace({ config, client, logger }: Context, signal: Abor
 const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefined;
 
 /** The address of another installation, or null. Two installations would keep overwriting each other's webhook configuration. */
-async function otherInstallation({ config, client }: Context, signal: AbortSignal): Promise<string | null> {
+async function otherInstallation({ config, client }: Options, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
   // A process that may not read the configuration cannot write it either, and logs that later.
   const read = (path: string) =>

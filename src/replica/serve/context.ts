@@ -1,6 +1,7 @@
-/** The shared dependencies of a replica's components. Nothing in here depends on a component. */
+/** The shared dependencies of a replica. Each component names those that it reads, with `Uses`. Nothing in here depends on a component. */
 import { getHeapStatistics } from 'node:v8';
 import type { KubeClient } from '../../api-server/client.ts';
+import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import { timerSleep, type Sleep } from '../../api-server/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
@@ -15,14 +16,11 @@ import { InitialSync } from './initial-sync.ts';
 import { ServerTime } from './server-time.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 
-interface Environment {
+export interface Context {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly logger: Log;
   readonly metrics: Metrics;
-}
-
-export interface Context extends Environment {
   readonly config: ServeConfig;
   /** Whether this process runs without an election. It then always leads, and unregisters when it stops. */
   readonly isStandalone: boolean;
@@ -45,6 +43,16 @@ export interface Context extends Environment {
   readonly serverTime: ServerTime;
   readonly sleep: Sleep;
 }
+
+type Part = Exclude<keyof Context, 'config'>;
+/** The named parts of the context, and the named settings of its `config`. */
+export type Uses<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<Context, Parts> &
+  ([Settings] extends [never] ? unknown : { readonly config: Pick<ServeConfig, Settings> });
+
+/** The parts that every watch of the API server needs. */
+export type Basics = 'client' | 'clock' | 'logger' | 'sleep';
+export type Events = Pick<EventRecorder, 'record'>;
+type Environment = Uses<'client' | 'clock' | 'logger' | 'metrics'>;
 
 export function createContext(config: ServeConfig, environment: Environment, sleep = timerSleep): Context {
   const isStandalone = config.election === null;

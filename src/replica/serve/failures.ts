@@ -17,6 +17,8 @@ const firstEventMs = 2_000;
 /** LIMIT: ten rounds of probes all miss one of two replicas once in a thousand times. */
 const overheardMs = 30_000;
 
+type Config = Pick<ServeConfig, 'namespace' | 'replicaName' | 'standIn'>;
+
 interface Entry {
   readonly since: number;
   endsAt: number;
@@ -25,13 +27,13 @@ interface Entry {
 }
 
 export class Failures {
-  readonly #config: ServeConfig;
+  readonly #config: Config;
   readonly #clock: MonotonicClock;
   readonly #entries = new Map<string, Entry>();
   readonly #overheard = new Map<string, { endsAt: number; failures: readonly Failure[] }>();
   #onChange = (): void => undefined;
 
-  constructor(config: ServeConfig, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
+  constructor(config: Config, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
     this.#config = config;
     this.#clock = clock;
     for (const task of taskNames)

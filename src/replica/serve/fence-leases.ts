@@ -12,9 +12,9 @@ import {
   type LeaseFacts,
   type PodAccount,
 } from '../../enforcement/fence/lease-facts.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 
-type Sources = Pick<Context, 'client' | 'clock' | 'memories'>;
+type Sources = Uses<'client' | 'clock' | 'memories'>;
 
 export class FenceLeases {
   readonly #sources: Sources;

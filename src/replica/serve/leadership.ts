@@ -2,7 +2,6 @@
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '../../api-server/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { collectionOfLocks } from '../../api-server/lock-resources.ts';
 import type { ElectionConfig } from '../config.ts';
@@ -10,34 +9,38 @@ import { Elector, leaseLock, type Term } from '../../election/elector.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import { watchedLock } from '../../election/watched-lock.ts';
 import { electionName } from '../../stored/names.ts';
-import type { Context } from './context.ts';
+import type { Basics, Events, Uses } from './context.ts';
 
 /** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
 const rejoinMs = 2_000;
 
+interface Options extends Uses<
+  Basics | 'isStandalone' | 'metrics' | 'readiness',
+  'election' | 'namespace' | 'replicaName'
+> {
+  /** The election has a client of its own, so that no other traffic can starve renewals. It is closed at the end. */
+  readonly electionClient: KubeClient;
+  readonly events: Events;
+}
+
 export class Leadership {
-  readonly #context: Context;
-  readonly #client: KubeClient;
-  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #options: Options;
   readonly #resigning = new AbortController();
   #tasks: readonly LeaderTask[] = [];
   #elector: Elector | null = null;
   #running = Promise.resolve();
 
-  /** `client` is for the election alone, so that no other traffic can starve renewals. It is closed at the end. */
-  constructor(context: Context, client: KubeClient, events: Pick<EventRecorder, 'record'>) {
-    this.#context = context;
-    this.#client = client;
-    this.#events = events;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   get leads(): boolean {
-    return this.#elector?.isLeader ?? this.#context.isStandalone;
+    return this.#elector?.isLeader ?? this.#options.isStandalone;
   }
 
   /** Runs `tasks` in each term. A standalone process has one term, which begins at once. */
   start(tasks: readonly LeaderTask[]): void {
-    const { election } = this.#context.config;
+    const { election } = this.#options.config;
     const { signal } = this.#resigning;
     this.#tasks = tasks;
     this.#running = election === null ? this.#lead(standaloneTerm(signal)) : this.#campaign(election, signal);
@@ -59,12 +62,12 @@ export class Leadership {
   }
 
   async #campaign(election: ElectionConfig, signal: AbortSignal): Promise<void> {
-    const { config, logger, sleep } = this.#context;
+    const { config, logger, sleep } = this.#options;
     const identity = `${config.replicaName}_${randomUUID()}`;
     const backoff = new Backoff({ baseMs: rejoinMs });
     const place = { collection: collectionOfLocks('Lease', config.namespace), name: electionName };
     const observed = new ObservedObject(place, {
-      ...this.#context,
+      ...this.#options,
       what: `lease/${electionName}`,
       onChange: () => undefined,
     });
@@ -79,17 +82,17 @@ export class Leadership {
       }
       await sleep(backoff.nextMs(), signal);
     }
-    this.#client.close();
+    this.#options.electionClient.close();
     await observed.stop();
   }
 
   #createElector(election: ElectionConfig, identity: string, observed: ObservedObject): Elector {
-    const { config, metrics, readiness, clock, sleep, logger } = this.#context;
+    const { config, metrics, readiness, clock, sleep, logger, events, electionClient: api } = this.#options;
     const lease = { namespace: config.namespace, name: electionName };
     const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
     return new Elector({
       ...election,
-      lock: watchedLock(leaseLock({ ...lease, api: this.#client, identity }), () => observed.object),
+      lock: watchedLock(leaseLock({ ...lease, api, identity }), () => observed.object),
       onStartedLeading: (term) => {
         // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);
@@ -110,7 +113,7 @@ export class Leadership {
       },
       recordEvent: ({ type, reason, message, regarding: { apiVersion, kind, uid } }) => {
         const regarding = { apiVersion, kind, ...lease, uid };
-        this.#events.record({ regarding, type, reason, action: 'Elect', note: message });
+        events.record({ regarding, type, reason, action: 'Elect', note: message });
       },
       clock,
       sleep,

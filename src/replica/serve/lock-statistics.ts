@@ -3,13 +3,15 @@ import { flappingWindowMs, withObservedHolder, isFlapping, type HolderChanges } 
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { samePair, type Stored } from '../../core/stored.ts';
 import { stampResolutionMs } from '../../core/time.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 
 /** LIMIT: about 300 bytes for each lock whose holder changed within the window. Beyond this number, flapping is undercounted. */
 const recentMax = 10_000;
 
+type Options = Uses<'clock' | 'metrics' | 'serverTime'>;
+
 export class LockStatistics {
-  readonly #context: Context;
+  readonly #options: Options;
   /** How many locks each identity holds. */
   readonly #holders: Readonly<Record<LockKind, Map<string, number>>> = {
     Lease: new Map(),
@@ -19,9 +21,9 @@ export class LockStatistics {
   /** Recent changes of holder, by lock. The least recently changed lock comes first. */
   readonly #recent = new Map<string, { kind: LockKind; changes: HolderChanges; at: number }>();
 
-  constructor(context: Context) {
-    this.#context = context;
-    const { held, holders, flapping } = context.metrics.locks;
+  constructor(options: Options) {
+    this.#options = options;
+    const { held, holders, flapping } = options.metrics.locks;
     for (const kind of lockKinds) {
       held.follow(() => [...this.#holders[kind].values()].reduce((sum, locks) => sum + locks, 0), { kind });
       holders.follow(() => this.#holders[kind].size, { kind });
@@ -43,7 +45,7 @@ export class LockStatistics {
   measureLag({ kind }: LockRef, before: Stored | null, after: Stored | null): void {
     if (after?.stampedAt == null || (before !== null && samePair(before, after))) return;
     const { stampedAt } = after;
-    const { serverTime, metrics } = this.#context;
+    const { serverTime, metrics } = this.#options;
     const now = serverTime.bounds;
     if (now === null) return;
     metrics.watch.lagSeconds.observe({ kind }, Math.max(0, now.min - stampedAt - stampResolutionMs) / 1000);
@@ -61,7 +63,7 @@ export class LockStatistics {
     const last = previous ?? known?.last;
     // The first holder that is seen does not count as a change.
     if (last === undefined) return;
-    const at = this.#context.clock.monotonicMs();
+    const at = this.#options.clock.monotonicMs();
     const changes = withObservedHolder(known ?? { last, changedAt: [] }, holder ?? last, at);
     this.#recent.delete(key);
     this.#recent.set(key, { kind: lock.kind, changes, at });
@@ -69,7 +71,7 @@ export class LockStatistics {
   }
 
   #countFlapping(kind: LockKind): number {
-    const now = this.#context.clock.monotonicMs();
+    const now = this.#options.clock.monotonicMs();
     this.#evict(now);
     return [...this.#recent.values()].filter((lock) => lock.kind === kind && isFlapping(lock.changes, now))
       .length;

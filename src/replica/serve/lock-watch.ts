@@ -16,7 +16,7 @@ import type { Stored } from '../../core/stored.ts';
 import { mayBeLeaseless } from '../../core/locks/leaseless.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { nodeNamespace } from '../../policy/built-in.ts';
-import type { Context } from './context.ts';
+import type { Basics, Uses } from './context.ts';
 
 /** The name of a watch in logs and metrics. */
 type WatchName = LockKind | 'NodeLease';
@@ -41,8 +41,10 @@ export type LockEventListener = (
   isDeleted: boolean,
 ) => void;
 
+type Options = Uses<Basics | 'failures' | 'memories' | 'metrics' | 'readiness' | 'sync', 'namespace'>;
+
 export class LockWatches {
-  readonly #context: Context;
+  readonly #options: Options;
   readonly #watches = new Map<WatchName, Watch>();
   /** Why watches have lost their connection. */
   readonly #problems = new Map<WatchName, string>();
@@ -52,8 +54,8 @@ export class LockWatches {
   #hasWarnedOfLimit = false;
   #isStopped = false;
 
-  constructor(context: Context) {
-    this.#context = context;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** `listener` gets each watch event before the memory does. It does not get the items of a list. */
@@ -64,14 +66,14 @@ export class LockWatches {
   start(): void {
     for (const kind of lockKinds) {
       this.#startWatch(kind);
-      this.#context.metrics.locks.tracked.follow(() => this.tracked(kind), { kind });
+      this.#options.metrics.locks.tracked.follow(() => this.tracked(kind), { kind });
     }
   }
 
   /** Starts watching the Leases of nodes, permanently, because a policy that names them may come and go. */
   includeNodes(): void {
     if (this.#watches.has('NodeLease') || this.#isStopped) return;
-    this.#context.sync.addOptional('NodeLease');
+    this.#options.sync.addOptional('NodeLease');
     this.#startWatch('NodeLease');
   }
 
@@ -86,8 +88,8 @@ export class LockWatches {
   }
 
   #startWatch(name: WatchName): void {
-    const { client, clock, sleep, metrics } = this.#context;
-    const logger = withKind(this.#context.logger, name);
+    const { client, clock, sleep, metrics } = this.#options;
+    const logger = withKind(this.#options.logger, name);
     const watch = new Watch(client, resources[name], this.#sink(name, logger), { clock, sleep, logger });
     metrics.watch.lastEvent.follow(() => watch.status().lastEventAt, { kind: name });
     this.#watches.set(name, watch);
@@ -95,7 +97,7 @@ export class LockWatches {
   }
 
   #sink(watchName: WatchName, logger: Logger): WatchSink {
-    const { memories, metrics, sync, clock, failures } = this.#context;
+    const { memories, metrics, sync, clock, failures } = this.#options;
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject, isEvent: boolean): void => {
       const lock = { kind, namespace, name };
@@ -146,12 +148,12 @@ export class LockWatches {
   }
 
   #noteProgram(lock: LockRef, object: unknown): void {
-    const tracked = this.#context.memories.entryOf(lock)?.notes;
+    const tracked = this.#options.memories.entryOf(lock)?.notes;
     if (tracked != null) tracked.isLeaseless = mayBeLeaseless(lock.kind, object);
   }
 
   #warnOfNeighbour(lock: LockRef): void {
-    const { config, logger } = this.#context;
+    const { config, logger } = this.#options;
     if (!isNeighbour(lock, config.namespace) || this.#neighbours.size >= neighboursMax) return;
     const name = describeLock(lock);
     if (this.#neighbours.has(name)) return;
@@ -160,7 +162,7 @@ export class LockWatches {
   }
 
   #warnOfLimit(): void {
-    const { memories, logger } = this.#context;
+    const { memories, logger } = this.#options;
     if (!memories.isFull || this.#hasWarnedOfLimit) return;
     this.#hasWarnedOfLimit = true;
     logger.warn({ locks: memories.size, reason: limitAdvice }, 'too many locks to remember');
@@ -168,7 +170,7 @@ export class LockWatches {
 
   #reportProblems(): void {
     const problems = [...this.#problems].map(([name, why]) => `${name} not connected: ${why}`);
-    this.#context.readiness.setDetail('watch', problems.length === 0, problems.join('; ') || 'ok');
+    this.#options.readiness.setDetail('watch', problems.length === 0, problems.join('; ') || 'ok');
   }
 }
 

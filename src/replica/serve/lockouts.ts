@@ -14,8 +14,8 @@ import {
   type Lockout,
 } from '../../enforcement/judge/lockout.ts';
 import { setNewest } from '../../reports/records/lru.ts';
-import type { Context } from './context.ts';
-import { Publisher } from './publisher.ts';
+import type { Uses } from './context.ts';
+import { Publisher, type PublisherOptions } from './publisher.ts';
 
 /** LIMIT: about 1 KiB each. One policy can lock out more, but the first few show the cause, and the metric is still an alarm. */
 const trackedMax = 1_000;
@@ -23,25 +23,27 @@ const publishedMax = 20;
 /** LIMIT: a flood of refusals causes one write in this time. */
 const intervalMs = 1_000;
 
-export class Lockouts extends Publisher {
+type Options = PublisherOptions & Uses<'controls' | 'memories' | 'metrics' | 'nowMs'>;
+
+export class Lockouts extends Publisher<Options> {
   /** By lock; the one that was refused longest ago comes first. */
   readonly #lockouts = new Map<string, Lockout>();
   #published = { locks: '', atMs: -Infinity };
 
-  constructor(context: Context) {
-    super(context, {
+  constructor(options: Options) {
+    super(options, {
       name: lockoutsName,
       check: (signal) => this.#publish(signal),
       onError: (error, retryInMs) =>
-        context.logger.warn({ reason: messageOf(error), retryInMs }, 'lockouts not written'),
-      outdatedIn: (configMap) => outdatedLockoutKeys(configMap, context.nowMs()),
+        options.logger.warn({ reason: messageOf(error), retryInMs }, 'lockouts not written'),
+      outdatedIn: (configMap) => outdatedLockoutKeys(configMap, options.nowMs()),
     });
-    context.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
-    context.metrics.protection.lockedOut.follow(() => this.#current().length);
+    options.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
+    options.metrics.protection.lockedOut.follow(() => this.#current().length);
   }
 
   decided(write: LockWrite, decision: Decision): void {
-    const lockout = lockoutOf(write, decision, this.context.serverTime.estimateMs);
+    const lockout = lockoutOf(write, decision, this.options.nowMs());
     if (lockout === null) return;
     const isFirst = this.#lockouts.size === 0;
     setNewest(this.#lockouts, lockout.lock, lockout, trackedMax);
@@ -55,10 +57,9 @@ export class Lockouts extends Publisher {
   }
 
   #current(): readonly Lockout[] {
-    const { controls, serverTime } = this.context;
+    const { controls, nowMs } = this.options;
     for (const [lock, { refusedAtMs }] of this.#lockouts)
-      if (controls.suspension !== null || serverTime.estimateMs - refusedAtMs > lockoutMs)
-        this.#lockouts.delete(lock);
+      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutMs) this.#lockouts.delete(lock);
     return [...this.#lockouts.values()];
   }
 
@@ -66,7 +67,7 @@ export class Lockouts extends Publisher {
   async #publish(signal: AbortSignal): Promise<number> {
     const all = this.#current();
     const locks = [...this.#lockouts.keys()].sort().join();
-    const atMs = this.context.nowMs();
+    const atMs = this.options.nowMs();
     const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutMs / 3;
     if (locks !== this.#published.locks || isDue) {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);

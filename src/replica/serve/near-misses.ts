@@ -1,6 +1,5 @@
 /** Counts near misses, and names their locks in the log and in Events. */
 import { createHash } from 'node:crypto';
-import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
 import { samePair } from '../../core/stored.ts';
 import { mayElect } from '../../reports/diagnosis/elections.ts';
@@ -14,21 +13,23 @@ import {
   usualGapsMin,
 } from '../../reports/records/near-miss.ts';
 import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
-import type { Context } from './context.ts';
+import type { Events, Uses } from './context.ts';
 import type { LockChange, LongGap } from './tracked-lock.ts';
 
 /** LIMIT: one pause of etcd hits every lock. Twenty names show that, and leave room for the Events of refusals. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
+interface Options extends Uses<'clock' | 'logger' | 'metrics', 'namespace'> {
+  readonly events: Events;
+}
+
 export class NearMisses {
-  readonly #context: Context;
-  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #options: Options;
   readonly #reports = new TokenBucket(reports);
 
-  constructor(context: Context, events: Pick<EventRecorder, 'record'>) {
-    this.#context = context;
-    this.#events = events;
-    for (const kind of lockKinds) context.metrics.locks.nearMisses.inc({ kind }, 0);
+  constructor(options: Options) {
+    this.#options = options;
+    for (const kind of lockKinds) options.metrics.locks.nearMisses.inc({ kind }, 0);
   }
 
   changed({ lock, before, after, tracked }: LockChange): void {
@@ -42,16 +43,16 @@ export class NearMisses {
       const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
       if (next.laterGapsMs.length < usualGapsMin) tracked.suspect = next;
       else this.#report(lock, after.state.uid, next);
-    } else if (tookMostOfLease(gap) && mayElect(lock, this.#context.config.namespace))
+    } else if (tookMostOfLease(gap) && mayElect(lock, this.#options.config.namespace))
       tracked.suspect = { gap, version: after.version, laterGapsMs: [] };
   }
 
   #report(lock: LockRef, uid: string, { gap, version, laterGapsMs }: LongGap): void {
-    const { clock, logger, metrics } = this.#context;
+    const { clock, logger, metrics } = this.#options;
     metrics.locks.nearMisses.inc({ kind: lock.kind });
     if (!this.#reports.take(clock.monotonicMs())) return;
     logger.info({ lock: describeLock(lock), ...gap }, 'lock nearly lost');
-    this.#events.record({
+    this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
       reason: nearMissReason,

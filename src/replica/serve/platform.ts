@@ -24,13 +24,10 @@ export interface Platform {
 }
 
 /** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA cannot be used */
-export function nodePlatform({ kubeconfig: file, context, clientCaFile }: ServeConfig): Platform {
-  const clientCa = clientCaFile === null ? undefined : new ClientCaFile(clientCaFile);
-  const kubeconfig = loadKubeconfig({
-    file: file ?? undefined,
-    context: context ?? undefined,
-    isAttended: false,
-  });
+export function nodePlatform(config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>): Platform {
+  const clientCa = config.clientCaFile === null ? undefined : new ClientCaFile(config.clientCaFile);
+  const [file, context] = [config.kubeconfig ?? undefined, config.context ?? undefined];
+  const kubeconfig = loadKubeconfig({ file, context, isAttended: false });
   return {
     createClient: () => createKubeClient(kubeconfig),
     createWebhookListener: (app, readiness) => createHttpsListener(app, readiness, clientCa),

@@ -26,12 +26,12 @@ import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
 import type { StandInKeeper } from '../../enforcement/stand-in/keeper.ts';
 import type { Prober } from './canary/prober.ts';
 import type { Roster } from './roster.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 import type { Holders } from './facts/holders.ts';
 import { Pacer } from '../../api-server/pacer.ts';
 import type { WebhookWriter } from './webhook-writer.ts';
 
-interface Sources {
+interface Options extends Uses<'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'> {
   readonly store: PolicyStore;
   readonly holders: Pick<Holders, 'holdingOf'>;
   readonly roster: Pick<Roster, 'failures'>;
@@ -55,24 +55,22 @@ const recountMs = 60_000;
 const restMsPerLock = 0.4;
 
 export class ProtectionReport implements LeaderTask {
-  readonly #context: Context;
-  readonly #sources: Sources;
+  readonly #options: Options;
   /** Null unless this replica leads, and the states are known. */
   #counts: ProtectionCounts | null = null;
   /** The inputs of the last count. Null if a lock has changed since. */
   #counted: string | null = null;
   #loop: Loop | null = null;
 
-  constructor(context: Context, sources: Sources) {
-    this.#context = context;
-    this.#sources = sources;
+  constructor(options: Options) {
+    this.#options = options;
     for (const state of protectionOrder)
-      context.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
+      options.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
   }
 
   get guard(): Guard {
     // A thief can try again until its write reaches the replica that fails.
-    return { ...guardOf(this.#facts()), failures: this.#sources.roster.failures() };
+    return { ...guardOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 
   /** The protection of a lock now, and while lockwarden is down. */
@@ -91,13 +89,12 @@ export class ProtectionReport implements LeaderTask {
     const { lock, memory } = target;
     const protection = protectionOf(guard, target, settings);
     const isLeaseless =
-      memory.stored?.holder === null && this.#context.memories.entryOf(lock)?.notes?.isLeaseless === true;
+      memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.notes?.isLeaseless === true;
     return isLeaseless && settings !== null ? withoutLease(lock, protection) : protection;
   }
 
   #targetOf(lock: LockRef, guard: Guard): [Target, Settings | null] {
-    const { memories, clock } = this.#context;
-    const { store, holders } = this.#sources;
+    const { memories, clock, store, holders } = this.#options;
     const settings = store.effectiveFor(lock)?.settings ?? null;
     const needsHolder =
       settings !== null && [settings, guard.standInFor(lock) ?? settings].some(dependsOnHolder);
@@ -123,7 +120,7 @@ export class ProtectionReport implements LeaderTask {
   }
 
   async run(term: Term): Promise<void> {
-    const { logger, sleep } = this.#context;
+    const { logger, sleep } = this.#options;
     this.#counted = null;
     this.#loop = new Loop({
       check: (signal) => this.#count(signal),
@@ -135,8 +132,7 @@ export class ProtectionReport implements LeaderTask {
   }
 
   #facts() {
-    const { controls, serverTime } = this.#context;
-    const { webhookWriter, standInKeeper, heartbeat, canary, store } = this.#sources;
+    const { controls, nowMs, webhookWriter, standInKeeper, heartbeat, canary, store } = this.#options;
     return {
       configuration: webhookWriter.configuration,
       heartbeat: heartbeat?.record ?? null,
@@ -146,25 +142,25 @@ export class ProtectionReport implements LeaderTask {
       isSuspended: controls.suspension !== null,
       standIn: standInKeeper.activeScope,
       store,
-      nowMs: serverTime.estimateMs,
+      nowMs: nowMs(),
     };
   }
 
   async #count(signal: AbortSignal): Promise<number> {
-    const { memories, clock, sleep } = this.#context;
+    const { memories, clock, sleep } = this.#options;
     const { guard } = this;
     // The stand-in matters only while the webhook is not called, and may wake at any time then.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
     const failing = [guard.isViewStale, guard.failures?.map(({ task }) => task)].join();
     const inputs =
       guard.webhook === 'called'
-        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#sources.store.version} ${period} ${failing}`
+        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#options.store.version} ${period} ${failing}`
         : null;
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;
     const counts = noLocks();
     let seen = 0;
-    await new Pacer(this.#context, signal).forEach(memories.locks(), (lock) => {
+    await new Pacer(this.#options, signal).forEach(memories.locks(), (lock) => {
       seen += 1;
       counts[this.#protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
     });

@@ -3,26 +3,28 @@ import { Loop, type LoopOptions } from '../../api-server/loop.ts';
 import { patchConfigMap, type ConfigMapRef } from '../../api-server/patch-config-map.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
   /** Finds the keys that nobody needs any more. A replica that is killed cannot remove its own. */
   readonly outdatedIn: (configMap: JsonObject) => readonly string[];
 }
 
-export class Publisher extends Loop {
-  protected readonly context: Context;
+export type PublisherOptions = Uses<'client' | 'logger' | 'sleep', 'namespace' | 'replicaName'>;
+
+export class Publisher<Options extends PublisherOptions> extends Loop {
+  protected readonly options: Options;
   readonly #topic: Topic;
 
-  constructor(context: Context, topic: Topic) {
-    super({ ...topic, sleep: context.sleep });
-    this.context = context;
+  constructor(options: Options, topic: Topic) {
+    super({ ...topic, sleep: options.sleep });
+    this.options = options;
     this.#topic = topic;
   }
 
   /** Stores `value` as JSON, or removes the key if it is null. Resolves to the ConfigMap right after that write. @throws KubeError */
   protected async write(value: object | null, signal: AbortSignal): Promise<JsonObject> {
-    const { client, config, logger } = this.context;
+    const { client, config, logger } = this.options;
     const patch = (data: Record<string, string | null>) =>
       patchConfigMap(client, { ...this.#topic, namespace: config.namespace }, data, signal);
     const stored = await patch({ [config.replicaName]: value && JSON.stringify(value) });

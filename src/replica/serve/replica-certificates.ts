@@ -1,6 +1,5 @@
 /** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
 import { nullIf } from '../../api-server/errors.ts';
-import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../../certificates/certificate-rotator.ts';
@@ -20,24 +19,26 @@ import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { version } from '../../runtime/version.ts';
 import { webhookHosts } from './address.ts';
-import type { Context } from './context.ts';
+import type { Basics, Events, Uses } from './context.ts';
 import type { Leadership } from './leadership.ts';
 import { reportedPlan, type ReplicaState, type ReportedPlan } from '../../stored/presence.ts';
 import type { Roster } from './roster.ts';
 
-interface Dependencies {
+interface Options extends Uses<
+  Basics | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
+  'certificates' | 'namespace' | 'webhookUrl'
+> {
   /** The listeners that serve the certificate. */
   readonly servers: readonly CertificateServer[];
-  readonly leadership: Leadership;
-  readonly roster: Roster;
-  readonly events: EventRecorder;
+  readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
+  readonly roster: Pick<Roster, 'living' | 'unheard' | 'report'>;
+  readonly events: Events;
   readonly issuer: Issuer;
 }
 
 export class ReplicaCertificates implements LeaderTask {
   readonly serving: ServingCertificate;
-  readonly #context: Context;
-  readonly #dependencies: Dependencies;
+  readonly #options: Options;
   readonly #version = version();
   readonly #view: ClusterView;
   /** Null: the certificate is external. */
@@ -50,27 +51,26 @@ export class ReplicaCertificates implements LeaderTask {
   /** The rotation plan that this replica reports while it leads. */
   #plan: ReportedPlan | null = null;
 
-  constructor(context: Context, dependencies: Dependencies) {
-    const { config, metrics, serverTime, clock, sleep, logger } = context;
+  constructor(options: Options) {
+    const { config, metrics, serverTime, clock, sleep, logger, roster, servers, issuer } = options;
     const source = config.certificates;
-    this.#context = context;
-    this.#dependencies = dependencies;
-    this.#repair = new CaBundleRepair(context);
+    this.#options = options;
+    this.#repair = new CaBundleRepair(options);
     this.#firstTrust = new FirstTrust(clock);
     this.#view = new ClusterView({
       clock,
       hosts: webhookHosts(config),
       lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
-      replicas: () => dependencies.roster.living(),
-      unheard: () => dependencies.roster.unheard(),
+      replicas: () => roster.living(),
+      unheard: () => roster.unheard(),
     });
     [this.#source, this.#rotator] = this.#createSource();
     this.serving = new ServingCertificate({
       source: this.#source,
       view: this.#view,
-      servers: dependencies.servers,
-      issuer: dependencies.issuer,
+      servers,
+      issuer,
       sleep,
       onChecked: (served, status, offer) => this.#checked(served, status, offer),
       onReload: () => metrics.certificates.reloads.inc(),
@@ -114,20 +114,20 @@ export class ReplicaCertificates implements LeaderTask {
   observe(configuration: JsonObject | null): void {
     this.#view.observe(configuration);
     // A standalone process is called at its own address, whether it is ready or not.
-    if (!this.#context.isStandalone) this.#firstTrust.observe(configuration);
+    if (!this.#options.isStandalone) this.#firstTrust.observe(configuration);
     this.#changed();
   }
 
   #createSource(): readonly [Source, LeaderTask | null] {
-    const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#context;
+    const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
     const { namespace, certificates: source } = config;
-    const options = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
-    if (source.kind === 'folder') return [folderSource(source.path, options), null];
-    if (source.kind === 'secret') return [secretSource(source.name, options), null];
-    const store = new SecretStore({ ...options, isStandalone, identity });
+    const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
+    if (source.kind === 'folder') return [folderSource(source.path, common), null];
+    if (source.kind === 'secret') return [secretSource(source.name, common), null];
+    const store = new SecretStore({ ...common, isStandalone, identity });
     const rotator = new CertificateRotator({
       store,
-      issuer: this.#dependencies.issuer,
+      issuer: this.#options.issuer,
       sleep,
       view: this.#view,
       onPlan: (plan) => this.#planned(plan),
@@ -140,11 +140,11 @@ export class ReplicaCertificates implements LeaderTask {
 
   #changed(): void {
     this.serving.wake();
-    this.#dependencies.leadership.wakeTasks();
+    this.#options.leadership.wakeTasks();
   }
 
   #checked(served: Certificate | null, { problem, works }: LeafStatus, offer: Offer): void {
-    const { config, readiness, metrics, serverTime } = this.#context;
+    const { config, readiness, metrics, serverTime } = this.#options;
     const { expiry } = metrics.certificates;
     const isEarly = this.#firstTrust.isAwaited(served !== null, serverTime.atLeastMs ?? 0);
     const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
@@ -162,12 +162,12 @@ export class ReplicaCertificates implements LeaderTask {
     };
     this.#report();
     // Only followers repair the CA bundle. The leader writes the whole configuration.
-    const needsRepair = problem !== null && !this.#dependencies.leadership.leads;
+    const needsRepair = problem !== null && !this.#options.leadership.leads;
     this.#repair.check(needsRepair ? offer.caPem : null, serverTime.atLeastMs ?? 0);
   }
 
   #planned(plan: Plan | null): void {
-    const { isStandalone, metrics, serverTime } = this.#context;
+    const { isStandalone, metrics, serverTime } = this.#options;
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
     // A standalone process has nobody to report to, and would only wake itself.
     if (isStandalone) return;
@@ -177,14 +177,14 @@ export class ReplicaCertificates implements LeaderTask {
 
   #report(): void {
     if (this.#state === null) return;
-    this.#dependencies.roster.report({ ...this.#state, plan: this.#plan ?? undefined });
+    this.#options.roster.report({ ...this.#state, plan: this.#plan ?? undefined });
   }
 
   #recordStep(step: string, why: string): void {
-    const { config, isStandalone, metrics } = this.#context;
+    const { config, isStandalone, metrics } = this.#options;
     metrics.certificates.steps.inc({ step });
     if (isStandalone) return;
-    this.#dependencies.events.record({
+    this.#options.events.record({
       regarding: { apiVersion: 'v1', kind: 'Secret', namespace: config.namespace, name: authoritySecretName },
       type: step === 'replaceBroken' ? 'Warning' : 'Normal',
       reason: 'CertificateRotation',

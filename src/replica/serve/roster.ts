@@ -4,8 +4,8 @@ import { ObservedObject } from '../../api-server/observed-object.ts';
 import { abortAfter, untilAborted } from '../../api-server/ports.ts';
 import type { Failure } from '../../enforcement/judge/failures.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import type { Context } from './context.ts';
-import { Publisher } from './publisher.ts';
+import type { Uses } from './context.ts';
+import { Publisher, type PublisherOptions } from './publisher.ts';
 import type { Leadership } from './leadership.ts';
 import {
   afterReport,
@@ -26,9 +26,12 @@ const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
 
+interface Options extends PublisherOptions, Uses<'clock' | 'failures' | 'isStandalone' | 'serverTime'> {
+  readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
+}
+
 /** A standalone process has a roster of one, in memory. */
-export class Roster extends Publisher {
-  readonly #leadership: Pick<Leadership, 'wakeTasks'>;
+export class Roster extends Publisher<Options> {
   readonly #name: string;
   readonly #observed: ObservedObject;
   #state: ReplicaState | null = null;
@@ -42,46 +45,47 @@ export class Roster extends Publisher {
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
 
-  constructor(context: Context, leadership: Pick<Leadership, 'wakeTasks' | 'leads'>) {
-    super(context, {
+  constructor(options: Options) {
+    super(options, {
       name: presenceName,
       labels: presenceLabels,
       check: (signal) => (this.#reporting = this.#publish(signal)),
       onError: (error) => {
         if (!this.hasFailed)
-          context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
+          options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'presence not told');
       },
       outdatedIn: (list) =>
-        leadership.leads ? readReplicas(list).flatMap((it) => (this.#isForgotten(it) ? it.name : [])) : [],
+        options.leadership.leads
+          ? readReplicas(list).flatMap((it) => (this.#isForgotten(it) ? it.name : []))
+          : [],
       retryMs: intervalMs,
     });
-    this.#leadership = leadership;
-    this.#name = context.config.replicaName;
+    this.#name = options.config.replicaName;
     this.#observed = new ObservedObject(
-      { collection: `/api/v1/namespaces/${context.ownNamespace}/configmaps`, name: presenceName },
-      { ...context, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
+      { collection: `/api/v1/namespaces/${options.config.namespace}/configmaps`, name: presenceName },
+      { ...options, what: `configmap/${presenceName}`, onChange: () => this.#changed() },
     );
-    context.failures.onChange(() => this.wake());
+    options.failures.onChange(() => this.wake());
   }
 
   override start(): void {
-    if (this.context.isStandalone) return;
+    if (this.options.isStandalone) return;
     super.start();
     this.#observed.start();
   }
 
   /** Removes this replica's line, so that nobody waits for it. */
   override async stop(): Promise<void> {
-    if (this.context.isStandalone) return;
+    if (this.options.isStandalone) return;
     await Promise.all([super.stop(), this.#observed.stop()]);
-    await this.write(null, abortAfter(removeTimeoutMs, this.context.sleep)).catch(() => undefined);
+    await this.write(null, abortAfter(removeTimeoutMs, this.options.sleep)).catch(() => undefined);
   }
 
   /** Sets this replica's state. A change is written at once. */
   report(state: ReplicaState): void {
     if (JSON.stringify(state) === JSON.stringify(this.#state)) return;
     this.#state = state;
-    if (this.context.isStandalone) this.#leadership.wakeTasks();
+    if (this.options.isStandalone) this.options.leadership.wakeTasks();
     else this.wake();
   }
 
@@ -99,7 +103,7 @@ export class Roster extends Publisher {
 
   /** The live replicas, including this one. */
   living(): readonly Replica[] {
-    if (!this.context.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
+    if (!this.options.isStandalone) return living(this.#replicas, judgedAtMs(this.#reports, this.#nowMs));
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
@@ -113,7 +117,7 @@ export class Roster extends Publisher {
   #failuresToReport(): readonly Failure[] {
     const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
     const reporting = [this.#name, ...punctual.map(({ name }) => name)];
-    return [...this.context.failures.current, ...this.context.failures.overheardExcept(reporting)];
+    return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
   }
 
   /** The replicas that have stopped reporting without announcing a shutdown, until they are forgotten. */
@@ -129,7 +133,7 @@ export class Roster extends Publisher {
    * unready for a different reason. Never rejects.
    */
   async leave(signal: AbortSignal): Promise<boolean> {
-    if (this.context.isStandalone) return true;
+    if (this.options.isStandalone) return true;
     this.#isLeaving = true;
     // A write that is under way would overtake this one, and take the announcement back.
     await Promise.race([this.#reporting.catch(() => undefined), untilAborted(signal)]);
@@ -138,7 +142,7 @@ export class Roster extends Publisher {
       // The response has the list right after this write. If several replicas leave at once, the last writer sees all others leaving.
       list = await this.write(this.#line(), signal);
     } catch (error) {
-      this.context.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
+      this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
     const others = living(readReplicas(list), this.#nowMs).filter(({ name }) => name !== this.#name);
     return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
@@ -158,18 +162,18 @@ export class Roster extends Publisher {
 
   /** If the time is unknown, all listed replicas count as live. */
   get #nowMs(): number {
-    return this.context.serverTime.atLeastMs ?? 0;
+    return this.options.serverTime.atLeastMs ?? 0;
   }
 
   #changed(): void {
     // Somebody has deleted the list, or this line of it. Until it is back, a leader would not wait for this replica.
     if (!Object.hasOwn(objectAt(this.#observed.object, 'data'), this.#name)) this.wake();
-    this.#leadership.wakeTasks();
+    this.options.leadership.wakeTasks();
   }
 
   /** Null: there is nothing to report yet, or the time is not known. */
   #line(): object | null {
-    const saidAtMs = this.context.serverTime.atLeastMs;
+    const saidAtMs = this.options.serverTime.atLeastMs;
     const failures = this.#failuresToReport();
     // A replica that cannot read its certificate has no state, and must still say why.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;

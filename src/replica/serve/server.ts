@@ -1,4 +1,4 @@
-/** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and uses only those above it. */
+/** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and is given the earlier ones that it uses. */
 import { every, untilAborted } from '../../api-server/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
@@ -72,25 +72,25 @@ function addState(context: Context, { add }: Components) {
   const events = add('background', adapters.createEventRecorder(context));
   const lockEvents = add('background', adapters.createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
-  const policies = add('background', new Policies(context, locks));
+  const policies = add('background', new Policies({ ...context, locks }));
   const facts = add('background', new SharedFacts(context));
   memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
   const holders = add('background', new Holders(context));
-  const onDecision: Report[] = [(write, decision) => holders.judged(write, decision)];
+  const onDecision: { readonly decided: Report }[] = [holders];
   add('background', podAccessCheck(context));
   const accounts = add('background', new ServiceAccounts(context));
-  const checks = new PolicyChecks(context, policies.store, holders, accounts);
-  return { events, lockEvents, locks, policies, store: policies.store, holders, checks, onDecision };
+  const checks = new PolicyChecks({ ...context, store: policies.store, holders, accounts });
+  const recent = new RecentRejections();
+  return { events, lockEvents, locks, policies, store: policies.store, holders, checks, recent, onDecision };
 }
 
 /** The three ports, and the first contact with the API server. */
-function addPorts(context: Context, { add }: Components, platform: Platform, above: WithState) {
+function addPorts(context: Context, { add }: Components, platform: Platform, state: State) {
   const { config, client, logger } = context;
-  const { store, checks, onDecision } = above;
-  const report: Report = (...review) => onDecision.forEach((listener) => listener(...review));
+  const { store, checks, recent, onDecision } = state;
+  const report: Report = (...review) => onDecision.forEach((each) => each.decided(...review));
   const health = platform.createHealthServer(context.readiness, context.metrics.registry);
   const webhook = createWebhookServer(context, store, { report }, platform.createWebhookListener, checks);
-  const recent = new RecentRejections();
   const readApi = config.readPort === null ? null : adapters.createReadApi(context, store, recent);
   const listen = async (): Promise<void> => {
     logger.info({ healthPort: await health.listen(config.healthPort, config.bindAddress) }, startMessage);
@@ -102,38 +102,45 @@ function addPorts(context: Context, { add }: Components, platform: Platform, abo
   add('process', { start: listen, stop: () => health.close() });
   add('process', { start: (stopping) => connect(context, stopping), stop: () => client.close() });
   add('service', { stop: () => readApi?.close() });
-  return { ...above, webhook, recent, servers: readApi === null ? [webhook] : [webhook, readApi] };
+  return { webhook, servers: readApi === null ? [webhook] : [webhook, readApi] };
 }
 
 /** The election, the leader's tasks, and the proof that API servers call lockwarden. */
-function addTasks(context: Context, components: Components, platform: Platform, above: WithPorts) {
+function addTasks(context: Context, components: Components, platform: Platform, state: State, ports: Ports) {
   const { add, lead, leaderTasks } = components;
   const { config, sync, logger } = context;
-  const { events, lockEvents, policies, store, checks, webhook } = above;
-  const leadership = new Leadership(context, context.failures.observe(platform.createClient()), events);
+  const { events, lockEvents, policies, store, holders, checks } = state;
+  const { webhook, servers } = ports;
+  const electionClient = context.failures.observe(platform.createClient());
+  const leadership = new Leadership({ ...context, electionClient, events });
   policies.on('change', () => leadership.wakeTasks());
   void sync.done.then(() => leadership.wakeTasks());
-  const roster = add('background', new Roster(context, leadership));
-  const issuing = { ...above, leadership, roster, issuer: platform.issuer };
-  const certificates = lead(add('background', new ReplicaCertificates(context, issuing)));
-  const webhookWriter = lead(add('background', new WebhookWriter(context, store, certificates)));
+  const roster = add('background', new Roster({ ...context, leadership }));
+  const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
+  const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
+  const webhookWriter = lead(add('background', new WebhookWriter({ ...context, store, certificates })));
   const standInKeeper = lead(new StandInKeeper(context, store));
   if (config.fences) lead(adapters.createFenceKeeper(context, store, checks));
   const { renewals, failover } = adapters.createFailover(context, store, lockEvents);
   lead(failover);
 
   const heartbeat = config.standIn ? new Heartbeat(context) : null;
-  const duties = { context, leadership, roster, webhookWriter, standInKeeper, webhook };
   let started: Heartbeat | null = null;
   add('service', { start: () => (started = heartbeat)?.start() });
   add('service', { start: () => leadership.start(leaderTasks) });
-  add('service', { stop: (hurry) => withdraw({ ...duties, heartbeat: started }, hurry) });
+  const stop = (hurry: AbortSignal) =>
+    withdraw(
+      { ...context, leadership, roster, webhookWriter, standInKeeper, webhook, heartbeat: started },
+      hurry,
+    );
+  add('service', { stop });
 
-  const canary = add('checks', new Prober(context, webhookWriter, heartbeat));
-  const guards = { ...above, ...duties, failover, heartbeat, canary };
-  const protection = lead(new ProtectionReport(context, guards));
+  const canary = add('checks', new Prober({ ...context, webhookWriter, heartbeat }));
+  const forReport = { ...context, store, holders, roster, webhookWriter, standInKeeper, heartbeat, canary };
+  const protection = lead(new ProtectionReport(forReport));
   renewals.onChange(({ before, after }) => protection.shown(before, after));
-  const statuses = add('background', new PolicyStatusWriter(context, { ...guards, protection }));
+  const forStatuses = { ...context, policies, checks, leadership, failover, standInKeeper, protection };
+  const statuses = add('background', new PolicyStatusWriter(forStatuses));
   const refreshStatuses = (): void => void statuses.refresh();
   add('background', every(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
@@ -143,50 +150,50 @@ function addTasks(context: Context, components: Components, platform: Platform, 
     leadership.wakeTasks();
     refreshStatuses();
   };
-  add('background', new SuspensionWatch(context, events, onChange));
-  add('checks', new TurnOffWatch(context, { webhookWriter, heartbeat, onChange }));
+  add('background', new SuspensionWatch({ ...context, events, onChange }));
+  add('checks', new TurnOffWatch({ ...context, webhookWriter, heartbeat, onChange }));
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
   add('checks', { start: () => void sync.done.then(() => standInKeeper.enable()) });
-  return { ...guards, renewals, protection };
+  return { roster, webhookWriter, renewals, canary, protection };
 }
 
 /** The reports about locks. None of them can change a verdict. */
-function addReports(context: Context, { add }: Components, above: WithTasks): void {
-  const { lockEvents: events, locks, renewals, recent, onDecision } = above;
-  const summary = add('background', new SummaryWriter(context, above));
-  const decisions = add('reporting', adapters.createReporter(context, { ...above, events, summary }));
-  onDecision.push((write, decision, reviewUid) => decisions.report(write, decision, reviewUid));
+function addReports(context: Context, { add }: Components, state: State, tasks: Tasks): void {
+  const { lockEvents: events, locks, policies, store, recent, onDecision } = state;
+  const { roster, webhookWriter, renewals, canary, protection } = tasks;
+  const summary = add('background', new SummaryWriter({ ...context, canary, roster }));
+  const decisions = add('reporting', adapters.createReporter(context, { policies, recent, events, summary }));
+  onDecision.push({ decided: (write, decision, reviewUid) => decisions.report(write, decision, reviewUid) });
 
   const statistics = new LockStatistics(context);
   context.memories.onShown((lock, before, after) => statistics.measureLag(lock, before, after));
   renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
-  const nearMisses = new NearMisses(context, events);
+  const nearMisses = new NearMisses({ ...context, events });
   renewals.onChange((change) => nearMisses.changed(change));
   // The commands rely on these Events, so a flood of refusals must not displace them.
-  const sharing = new SharedIdentities(context, add('background', adapters.createEventRecorder(context)));
+  const sharingEvents = add('background', adapters.createEventRecorder(context));
+  const sharing = new SharedIdentities({ ...context, events: sharingEvents });
   renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
-  onDecision.push((write, decision) => sharing.decided(write, decision));
   const lockouts = add('background', new Lockouts(context));
-  onDecision.push((write, decision) => lockouts.decided(write, decision));
 
   const report = bypassReporter(context, events, summary);
-  const bypasses = add('background', new BypassCheck(context, { ...above, report }));
+  const bypasses = new BypassCheck({ ...context, store, protection, webhookWriter, roster, report });
+  add('background', bypasses);
   locks.onEvent((lock, before, stored, isDeleted) => bypasses.event(lock, before, stored, isDeleted));
-  onDecision.push((write, decision) => bypasses.decided(write, decision));
 
-  const reporter = new IncidentReporter(context, events, (observed) => summary.observed(observed));
+  const reporter = new IncidentReporter({ ...context, events, summary });
   const incidents = add('background', new IncidentRecorder({ ...context, renewals, bypasses, reporter }));
   renewals.onChange((change) => incidents.changed(change));
   recent.subscribe(({ record }) => incidents.refused(record));
-  onDecision.push((write, decision) => incidents.judged(write, decision));
+  onDecision.push(sharing, lockouts, bypasses, incidents);
   context.metrics.incidents.leaderless.follow(() => incidents.leaderless);
 }
 
-type WithState = ReturnType<typeof addState>;
-type WithPorts = ReturnType<typeof addPorts>;
-type WithTasks = ReturnType<typeof addTasks>;
+type State = ReturnType<typeof addState>;
+type Ports = ReturnType<typeof addPorts>;
+type Tasks = ReturnType<typeof addTasks>;
 
 /** Guards one cluster. `start` and `stop` may be called in any order, `stop` more than once. */
 export class Server {
@@ -206,8 +213,8 @@ export class Server {
     const context = { ...plain, client: plain.failures.observe(client) };
     const state = addState(context, this.#components);
     const ports = addPorts(context, this.#components, platform, state);
-    const tasks = addTasks(context, this.#components, platform, ports);
-    addReports(context, this.#components, tasks);
+    const tasks = addTasks(context, this.#components, platform, state, ports);
+    addReports(context, this.#components, state, tasks);
     [this.#context, this.#protection, this.readiness] = [context, tasks.protection, context.readiness];
   }
 

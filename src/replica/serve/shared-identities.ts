@@ -4,7 +4,6 @@
  */
 import { createHash } from 'node:crypto';
 import type { EventContent } from '../../api-server/event.ts';
-import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
@@ -18,7 +17,7 @@ import {
   sharedShownMs,
   type SharingSign,
 } from '../../reports/records/shared-identity.ts';
-import type { Context } from './context.ts';
+import type { Events, Uses } from './context.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 
 /** LIMIT: each takes two requests a minute. Further locks are reported when these have been corrected. */
@@ -30,20 +29,22 @@ interface Report {
   seenAt: number;
 }
 
+interface Options extends Uses<'clock' | 'logger' | 'memories' | 'metrics'> {
+  readonly events: Events;
+}
+
 export class SharedIdentities {
-  readonly #context: Context;
-  readonly #events: Pick<EventRecorder, 'record'>;
+  readonly #options: Options;
   readonly #reports = new Map<string, Report>();
 
-  constructor(context: Context, events: Pick<EventRecorder, 'record'>) {
-    this.#context = context;
-    this.#events = events;
-    context.metrics.locks.sharedIdentities.follow(() => this.#current().size);
+  constructor(options: Options) {
+    this.#options = options;
+    options.metrics.locks.sharedIdentities.follow(() => this.#current().size);
   }
 
   /** Takes each write that the watch shows. */
   stored(tracked: TrackedLock, before: Stored, after: Stored): void {
-    const at = this.#context.clock.monotonicMs();
+    const at = this.#options.clock.monotonicMs();
     const sign = detectorOf(tracked)?.stored(before.state, after.state, at);
     if (sign != null) this.#report(tracked.lock, after.state, sign);
   }
@@ -51,21 +52,21 @@ export class SharedIdentities {
   /** Takes each judged write. A pod that is refused does not lead, so its renewals are no sign. */
   decided({ lock, before, after, requester: { pod }, dryRun }: LockWrite, { outcome }: Decision): void {
     if (outcome === 'Deny' || dryRun || pod === null || before === null || after === null) return;
-    const { memories, clock } = this.#context;
+    const { memories, clock } = this.#options;
     const tracked = memories.entryOf(lock)?.notes;
     const sign = tracked && detectorOf(tracked)?.written(before, after, pod, clock.monotonicMs());
     if (sign != null) this.#report(lock, after, sign);
   }
 
   #current(): ReadonlyMap<string, Report> {
-    const now = this.#context.clock.monotonicMs();
+    const now = this.#options.clock.monotonicMs();
     for (const [lock, { seenAt }] of this.#reports)
       if (now - seenAt >= sharedShownMs) this.#reports.delete(lock);
     return this.#reports;
   }
 
   #report(ref: LockRef, state: LockState, sign: SharingSign): void {
-    const { clock, logger } = this.#context;
+    const { clock, logger } = this.#options;
     const lock = describeLock(ref);
     let report = this.#current().get(lock);
     if (report === undefined && this.#reports.size >= reportedMax) return;
@@ -76,7 +77,7 @@ export class SharedIdentities {
       logger.warn({ lock, reason: sign.message, isProven: sign.isProven, remedy }, 'shared identity');
     }
     report.seenAt = clock.monotonicMs();
-    this.#events.record(report.event);
+    this.#options.events.record(report.event);
   }
 }
 

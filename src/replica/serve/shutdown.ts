@@ -2,10 +2,11 @@
 import { abortAfter, untilAborted } from '../../api-server/ports.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { HttpsListener } from '../webhook/https.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 
-export interface Duties {
-  readonly context: Context;
+type Shared = Uses<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
+
+export interface ShutdownOptions extends Shared {
   /** Null if the stand-in is off, or the start did not get far enough to announce this replica. */
   readonly heartbeat: { stop(): Promise<void>; release(signal: AbortSignal): Promise<void> } | null;
   readonly roster: { leave(signal: AbortSignal): Promise<boolean> };
@@ -29,51 +30,52 @@ const lastWritesShare = 0.05;
 const wakeStandInTimeoutMs = 1_000;
 
 /** Resolves `hurryMs` after `hurry` aborts, or after a replica has had the time for its drain and its last writes. */
-export async function shutdownDeadline(context: Context, hurry: AbortSignal): Promise<void> {
-  const limitMs = context.config.shutdownGraceMs * (1 + lastWritesShare);
-  await (context.isStandalone ? untilAborted(hurry) : context.sleep(limitMs, hurry));
-  await context.sleep(hurryMs, new AbortController().signal);
+export async function shutdownDeadline(options: Shared, hurry: AbortSignal): Promise<void> {
+  const { config, isStandalone, sleep } = options;
+  const limitMs = config.shutdownGraceMs * (1 + lastWritesShare);
+  await (isStandalone ? untilAborted(hurry) : sleep(limitMs, hurry));
+  await sleep(hurryMs, new AbortController().signal);
 }
 
 /** This may take long if the API server hangs. @throws the first error of a step, after all others have ended */
-export async function withdraw(duties: Duties, hurry: AbortSignal): Promise<void> {
-  const { context, leadership } = duties;
+export async function withdraw(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
+  const { isStandalone, leadership } = options;
   // A second drain closes all connections.
-  void untilAborted(hurry).then(() => drain(duties));
+  void untilAborted(hurry).then(() => drain(options));
   // The stand-in must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
-  const steps: Promise<unknown>[] = [wakeStandIn(duties, hurry)];
-  if (context.isStandalone) {
+  const steps: Promise<unknown>[] = [wakeStandIn(options, hurry)];
+  if (isStandalone) {
     await Promise.allSettled(steps);
     // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
     steps.push(Promise.race([leadership.resign(), untilAborted(hurry)]));
-    steps.push(unregister(duties, hurry).then(() => drain(duties)));
-  } else steps.push(drain(duties), leadership.resign());
+    steps.push(unregister(options, hurry).then(() => drain(options)));
+  } else steps.push(drain(options), leadership.resign());
   await Promise.allSettled(steps);
   await Promise.all(steps);
 }
 
-function drain({ context, webhook }: Duties): Promise<void> {
-  const { shutdownGraceMs: graceMs, webhookUrl } = context.config;
+function drain({ config, isStandalone, webhook }: ShutdownOptions): Promise<void> {
+  const { shutdownGraceMs: graceMs, webhookUrl } = config;
   const replicaSettleMs = webhookUrl === null ? serviceSettleMs : urlSettleMs;
-  const settleMaxMs = context.isStandalone ? standaloneSettleMs : replicaSettleMs;
+  const settleMaxMs = isStandalone ? standaloneSettleMs : replicaSettleMs;
   return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
 }
 
 /** Wakes the stand-in if this is the last replica. */
-async function wakeStandIn({ context, heartbeat, roster }: Duties, hurry: AbortSignal): Promise<void> {
+async function wakeStandIn({ heartbeat, roster, sleep }: ShutdownOptions, hurry: AbortSignal): Promise<void> {
   if (heartbeat === null) return;
-  const signal = abortAfter(wakeStandInTimeoutMs, context.sleep, hurry);
+  const signal = abortAfter(wakeStandInTimeoutMs, sleep, hurry);
   await heartbeat.stop();
   if (await roster.leave(signal)) await heartbeat.release(signal);
 }
 
-async function unregister(duties: Duties, hurry: AbortSignal): Promise<void> {
-  const { logger } = duties.context;
-  await duties.webhookWriter.remove(hurry).catch((error: unknown) => {
+async function unregister(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
+  const { logger, webhookWriter, standInKeeper } = options;
+  await webhookWriter.remove(hurry).catch((error: unknown) => {
     const remedy = 'kubectl delete validatingwebhookconfiguration lockwarden';
     logger.error({ reason: messageOf(error), remedy }, 'webhook configuration not removed');
   });
-  await duties.standInKeeper.remove(hurry).catch((error: unknown) => {
+  await standInKeeper.remove(hurry).catch((error: unknown) => {
     const kinds = 'validatingadmissionpolicybindings,validatingadmissionpolicies';
     const remedy = `kubectl delete ${kinds} -l app.kubernetes.io/component=switch`;
     logger.error({ reason: messageOf(error), remedy }, 'switch not removed');

@@ -1,6 +1,5 @@
 /** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
 import { isKind, nullIf } from '../../api-server/errors.ts';
-import type { EventRecorder } from '../../api-server/event-recorder.ts';
 import { Loop, retryAfterOf } from '../../api-server/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { suspensionName } from '../../enforcement/cel/suspension.ts';
@@ -13,7 +12,7 @@ import {
 } from '../../enforcement/judge/suspension.ts';
 import { objectAt } from '../../core/locks/json.ts';
 import { roundMs } from './canary/view.ts';
-import type { Context } from './context.ts';
+import type { Basics, Events, Uses } from './context.ts';
 
 /**
  * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
@@ -27,21 +26,25 @@ const unreadMaxMs = 60_000;
 /** LIMIT: a replica with the rights of an earlier release should not fill the audit log with refusals. */
 const forbiddenMs = 60_000;
 
+interface Options extends Uses<
+  Basics | 'controls' | 'metrics' | 'nowMs' | 'readiness' | 'sync',
+  'namespace'
+> {
+  readonly events: Events;
+  readonly onChange: () => void;
+}
+
 export class SuspensionWatch {
-  readonly #context: Context;
-  readonly #events: Pick<EventRecorder, 'record'>;
-  readonly #onChange: () => void;
+  readonly #options: Options;
   readonly #observed: ObservedObject;
   readonly #loop: Loop;
   #readAt = -Infinity;
 
-  constructor(context: Context, events: Pick<EventRecorder, 'record'>, onChange: () => void) {
-    const { config, controls, metrics, sync, logger, sleep } = context;
-    this.#context = context;
-    this.#events = events;
-    this.#onChange = onChange;
+  constructor(options: Options) {
+    const { config, controls, metrics, sync, logger, sleep } = options;
+    this.#options = options;
     this.#observed = new ObservedObject(suspensionPlace(config.namespace), {
-      ...context,
+      ...options,
       what: `rolebinding/${suspensionName}`,
       onChange: () => this.#changed(),
       // A replica that runs with the rights of an earlier release cannot be suspended, but must go on protecting.
@@ -70,7 +73,7 @@ export class SuspensionWatch {
   }
 
   #changed(): void {
-    const { controls, sync } = this.#context;
+    const { controls, sync } = this.#options;
     const { object } = this.#observed;
     const before = controls.suspension;
     controls.suspension = object && readSuspension(object);
@@ -78,20 +81,17 @@ export class SuspensionWatch {
     this.#loop.wake();
     if (JSON.stringify(before) === JSON.stringify(controls.suspension)) return;
     this.#report(controls.suspension);
-    this.#onChange();
+    this.#options.onChange();
   }
 
   #report(suspension: Suspension | null): void {
-    const { config, metrics, logger, readiness } = this.#context;
+    const { config, metrics, logger, readiness } = this.#options;
     // A replica that cannot reach the API server learns late of the end, so each says what it acts on.
-    readiness.setDetail(
-      'suspension',
-      suspension === null,
-      suspension === null ? 'ended' : 'nothing is refused',
-    );
-    this.#events.record(suspensionEvent(config.namespace, suspension));
+    const isOver = suspension === null;
+    readiness.setDetail('suspension', isOver, isOver ? 'ended' : 'nothing is refused');
+    this.#options.events.record(suspensionEvent(config.namespace, suspension));
     metrics.protection.suspension.reset();
-    if (suspension === null) {
+    if (isOver) {
       logger.info({}, 'lockwarden resumed');
       return;
     }
@@ -101,7 +101,7 @@ export class SuspensionWatch {
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { controls, clock } = this.#context;
+    const { controls, clock } = this.#options;
     const now = clock.monotonicMs();
     const dueAt = Math.min(controls.unsuspendedAt + probeCountsMs, this.#readAt + unreadMaxMs);
     if (controls.suspension === null && now < dueAt) return dueAt - now;
@@ -116,9 +116,9 @@ export class SuspensionWatch {
   }
 
   async #endIfDue(signal: AbortSignal): Promise<number> {
-    const { config, controls, client, serverTime } = this.#context;
+    const { config, controls, client, nowMs } = this.#options;
     const until = controls.suspension?.until ?? null;
-    const leftMs = until === null ? Infinity : Date.parse(until) - serverTime.estimateMs;
+    const leftMs = until === null ? Infinity : Date.parse(until) - nowMs();
     if (leftMs > 0) return Math.min(leftMs, pollMs);
     // The preconditions spare a suspension that somebody has just prolonged.
     const { uid, resourceVersion } = objectAt(this.#observed.object, 'metadata');

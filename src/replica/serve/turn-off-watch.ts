@@ -5,10 +5,10 @@
 import { Loop } from '../../api-server/loop.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
-import type { Context } from './context.ts';
+import type { Uses } from './context.ts';
 import type { WebhookWriter } from './webhook-writer.ts';
 
-interface Sources {
+interface Options extends Uses<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
   readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
   readonly heartbeat: Pick<Heartbeat, 'proven'> | null;
   readonly onChange: () => void;
@@ -18,25 +18,22 @@ interface Sources {
 const intervalMs = 1_500;
 
 export class TurnOffWatch extends Loop {
-  readonly #context: Context;
-  readonly #sources: Sources;
+  readonly #options: Options;
   #wasDeleted = false;
 
-  constructor(context: Context, sources: Sources) {
-    const { logger, sleep } = context;
+  constructor(options: Options) {
+    const { logger, sleep } = options;
     super({
       check: (signal) => this.#check(signal),
       onError: (error) => logger.warn({ reason: messageOf(error) }, 'webhook configuration not read'),
       retryMs: intervalMs,
       sleep,
     });
-    this.#context = context;
-    this.#sources = sources;
+    this.#options = options;
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { controls, clock, serverTime, logger } = this.#context;
-    const { webhookWriter, heartbeat, onChange } = this.#sources;
+    const { controls, clock, serverTime, logger, webhookWriter, heartbeat, onChange } = this.#options;
     const [sentAt, serverAt] = [clock.monotonicMs(), serverTime.atLeastMs];
     const isDeleted = await webhookWriter.isDeleted(signal);
     // It must be missing twice in a row, because a process with the right to create it does so at once.

@@ -11,26 +11,31 @@ import { requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../../reports/records/decision-reporter.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { asWarnings } from '../../stored/failures.ts';
-import type { Context } from './context.ts';
+import type { Basics, Uses } from './context.ts';
 import { PublishedFacts } from './facts/published-facts.ts';
 import type { PolicyChecks } from './policies/policy-checks.ts';
 import { createHttpsListener, type WebhookListener } from './platform.ts';
 
+type Options = Uses<
+  Basics | 'controls' | 'failures' | 'identity' | 'memories' | 'metrics' | 'readiness',
+  'namespace'
+>;
+
 /** The listener; without a certificate until the first `reload`. */
 export function createWebhookServer(
-  context: Context,
+  options: Options,
   store: PolicyStore,
   reporter: Pick<DecisionReporter, 'report'>,
   createListener = createHttpsListener,
   checks?: PolicyChecks,
 ): WebhookListener {
-  const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = context;
+  const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
     const settings = store.effectiveFor(lock)?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
   };
-  const processes = new HolderProcesses(client, undefined, context.sleep);
-  const published = new PublishedFacts(context);
+  const processes = new HolderProcesses(client, undefined, options.sleep);
+  const published = new PublishedFacts(options);
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
@@ -38,7 +43,7 @@ export function createWebhookServer(
     waits: new FactWaits({
       memories,
       clock,
-      sleep: context.sleep,
+      sleep: options.sleep,
       exists: (lock) => lockExists(client, lock),
     }),
     ownNamespace: config.namespace,
@@ -52,7 +57,7 @@ export function createWebhookServer(
   });
   const app = {
     judge: createHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
-      asWarnings(context.failures.current),
+      asWarnings(options.failures.current),
     ),
     settingsFor,
     ownNamespace: config.namespace,

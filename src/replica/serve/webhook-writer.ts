@@ -22,13 +22,19 @@ import { ObservedObject } from '../../api-server/observed-object.ts';
 import { callClasses, unnamedNotLocks } from '../../policy/classes.ts';
 import { Derived } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { Context } from './context.ts';
+import type { Basics, Uses } from './context.ts';
 
-interface Certificates {
-  readonly isServing: boolean;
-  readonly serving: { caBundle(): string | null };
-  observe(configuration: JsonObject | null): void;
-  refresh(): Promise<void>;
+interface Options extends Uses<
+  Basics | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'sync',
+  'canaryFailsOpen' | 'enforcement' | 'fences' | 'inspectRenewals' | 'namespace' | 'port' | 'webhookUrl'
+> {
+  readonly store: PolicyStore;
+  readonly certificates: {
+    readonly isServing: boolean;
+    readonly serving: { caBundle(): string | null };
+    observe(configuration: JsonObject | null): void;
+    refresh(): Promise<void>;
+  };
 }
 
 /** LIMIT: policies and certificates wake the writer; changes that depend only on time are noticed within a second. */
@@ -40,7 +46,7 @@ const place = { collection: configurationsPath, name: configurationName };
 const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks guarded, or let it create one`;
 
 /** The part of the configuration that depends on policies. */
-function callsOf(store: PolicyStore, { namespace, inspectRenewals }: Context['config']) {
+function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
   return {
     leases: { renewals, ...callClasses(store, ['Lease'], namespace) },
@@ -52,9 +58,8 @@ function callsOf(store: PolicyStore, { namespace, inspectRenewals }: Context['co
 type Calls = ReturnType<typeof callsOf>;
 
 export class WebhookWriter implements LeaderTask {
-  readonly #context: Context;
+  readonly #options: Options;
   readonly #calls: Derived<Calls>;
-  readonly #certificates: Certificates;
   readonly #observed: ObservedObject;
   readonly #registered = Promise.withResolvers<undefined>();
   /** Resolves when the API server first has the configuration. */
@@ -72,20 +77,19 @@ export class WebhookWriter implements LeaderTask {
   /** Whether the missing configuration was already logged. */
   #isMissing = false;
 
-  constructor(context: Context, store: PolicyStore, certificates: Certificates) {
-    this.#context = context;
-    this.#calls = new Derived(store, context.clock, () => callsOf(store, context.config));
-    this.#certificates = certificates;
+  constructor(options: Options) {
+    this.#options = options;
+    this.#calls = new Derived(options.store, options.clock, () => callsOf(options));
     this.#observed = new ObservedObject(place, {
-      ...context,
+      ...options,
       what: `validatingwebhookconfiguration/${configurationName}`,
       onChange: () => this.#changed(),
       onLost: (reason, retryInMs) => {
         if (this.#loop !== null)
-          context.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
+          options.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
       },
     });
-    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
+    this.#kept = new KeptObject({ ...this.#options, ...place, drift });
   }
 
   start(): void {
@@ -108,7 +112,7 @@ export class WebhookWriter implements LeaderTask {
   /** The API server must confirm an absence, because the watch may have missed a new configuration. @throws KubeError */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.#observed.known || this.configuration !== null) return false;
-    const request = this.#context.client.request({ method: 'GET', path: configurationPath, signal });
+    const request = this.#options.client.request({ method: 'GET', path: configurationPath, signal });
     return (await request.catch(nullIf('not-found'))) === null;
   }
 
@@ -119,20 +123,20 @@ export class WebhookWriter implements LeaderTask {
   }
 
   async run(term: Term): Promise<void> {
-    this.#kept = new KeptObject({ ...this.#context, ...place, drift });
+    this.#kept = new KeptObject({ ...this.#options, ...place, drift });
     this.#published = null;
-    this.#isFresh = this.#context.isStandalone;
+    this.#isFresh = this.#options.isStandalone;
     this.#loop = new Loop({
       check: () => this.#check(term),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       backoff: { baseMs: 200, capMs: retryCapMs },
-      sleep: this.#context.sleep,
+      sleep: this.#options.sleep,
     });
     this.#running = this.#loop.run(term.signal);
     await this.#running;
     this.#loop = null;
     // A follower reports what is stored, not the last error of its time as the leader.
-    if (!this.#context.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
+    if (!this.#options.isStandalone && this.#observed.known) this.#setRegistered(this.#hasEntries);
   }
 
   /**
@@ -160,7 +164,7 @@ export class WebhookWriter implements LeaderTask {
       await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
     }
     this.#setRegistered(false);
-    this.#context.logger.info({ configuration: configurationName }, 'webhook removed');
+    this.#options.logger.info({ configuration: configurationName }, 'webhook removed');
   }
 
   get #desired(): JsonObject | null {
@@ -174,21 +178,21 @@ export class WebhookWriter implements LeaderTask {
 
   #changed(): void {
     if (!this.#observed.known) return;
-    this.#certificates.observe(this.#observed.object);
+    this.#options.certificates.observe(this.#observed.object);
     // The stored configuration may be left over from a dead process, so a standalone process relies only on its own writes.
-    if (!this.#context.isStandalone) this.#setRegistered(this.#hasEntries);
+    if (!this.#options.isStandalone) this.#setRegistered(this.#hasEntries);
     this.recheck();
   }
 
   async #check(term: Term): Promise<number> {
-    const { sync } = this.#context;
+    const { sync, certificates } = this.#options;
     // A replica that was cut off may lead before its watches have caught up. It would drop the CAs that it has not heard of.
-    if (!this.#isFresh) await Promise.all([this.#certificates.refresh(), this.#observed.refresh()]);
+    if (!this.#isFresh) await Promise.all([certificates.refresh(), this.#observed.refresh()]);
     this.#isFresh = true;
-    const caBundle = this.#certificates.serving.caBundle();
+    const caBundle = certificates.serving.caBundle();
     if (caBundle === null || !sync.isDone) return tickMs;
     // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
-    if (!this.#certificates.isServing && !this.#hasEntries) return tickMs;
+    if (!certificates.isServing && !this.#hasEntries) return tickMs;
     const desired = this.#configurationFor(caBundle, this.#calls.read().value);
     const result = await this.#kept.keep(desired, { ...writeLimitsOf(term), mayCreate: true });
     this.#report(result, caBundle);
@@ -198,7 +202,7 @@ export class WebhookWriter implements LeaderTask {
   /** The writer checks every second, and the configuration of a large cluster takes milliseconds to build and to compare. */
   #configurationFor(caBundle: string, calls: Calls): JsonObject {
     if (this.#built?.caBundle === caBundle && this.#built.calls === calls) return this.#built.configuration;
-    const { config, identity } = this.#context;
+    const { config, identity } = this.#options;
     const configuration = desiredConfiguration({
       address: webhookAddress(config, identity.port),
       caBundle,
@@ -213,7 +217,7 @@ export class WebhookWriter implements LeaderTask {
   }
 
   #report(result: KeepResult, caBundle: string): void {
-    const { logger } = this.#context;
+    const { logger } = this.#options;
     const configuration = configurationName;
     if (result.kind === 'missing') {
       const reason = `${missingReason} (${result.refusal?.message ?? ''})`;
@@ -234,7 +238,7 @@ export class WebhookWriter implements LeaderTask {
   }
 
   #failed(error: unknown, retryInMs: number): void {
-    const { logger, metrics } = this.#context;
+    const { logger, metrics } = this.#options;
     const reason = messageOf(error);
     // Unexpected errors are logged with their stack.
     const defect = error instanceof KubeError || error instanceof NotLeading ? {} : { err: error };
@@ -247,7 +251,7 @@ export class WebhookWriter implements LeaderTask {
   }
 
   #setRegistered(isRegistered: boolean, reason = 'not registered'): void {
-    const { isStandalone, readiness } = this.#context;
+    const { isStandalone, readiness } = this.#options;
     const why = isRegistered ? 'ok' : reason;
     if (isStandalone) readiness.set('webhook', isRegistered, why);
     else readiness.setDetail('webhook', isRegistered, why);

@@ -44,6 +44,43 @@ it.each(['src', 'test'])('%s has at most twelve entries', (folder) =>
   expect(files(`${folder}/*`).length).toBeLessThanOrEqual(12),
 );
 
+describe('a component of a replica', () => {
+  const wiring = within('src/replica/serve', 'context.ts', 'server.ts', 'adapters.ts');
+  const components = files('src/replica/serve/**/*.ts').filter((path) => !wiring.includes(path));
+  const codeOf = (path: string): string =>
+    read(path).replaceAll(/^import [^;]*;|\/\*.*?\*\/|\/\/ [^\n]*/gms, '');
+  const declarations = /\bUses<[^>]*>/g;
+
+  it('takes neither the whole context nor the whole config', () => {
+    const whole = /\bContext\b|(?<!Pick<)\bServeConfig\b|\bUses<[^>]*\bkeyof\b/;
+    expect(components.filter((path) => whole.test(codeOf(path)))).toEqual([]);
+  });
+
+  it('names nothing that it does not read', () => {
+    // A component that passes its options on also names what the receiver reads.
+    const passesOn = /\.\.\.(?:this\.#)?options\b|(?:new \w+|super|Check)\(\s*(?:this\.#)?options[,)]/;
+    const checked = components.filter(
+      (path) => codeOf(path).includes('Uses<') && !passesOn.test(codeOf(path)),
+    );
+    const unread = checked.flatMap((path) => {
+      const names =
+        codeOf(path)
+          .match(declarations)
+          ?.join()
+          .match(/\b\w+(?=')/g) ?? [];
+      const words = new Set(codeOf(path).replaceAll(declarations, '').split(/\W+/));
+      return names.filter((name) => !words.has(name)).map((name) => `${path}: ${name}`);
+    });
+    expect(checked.length).toBeGreaterThan(10);
+    expect(unread).toEqual([]);
+  });
+
+  it('is given the other components by name', () => {
+    const spread = codeOf('src/replica/serve/server.ts').match(/(?<=[{,]\s*\.\.\.)\w+/g);
+    expect(new Set(spread)).toEqual(new Set(['context', 'plain']));
+  });
+});
+
 describe('the source', () => {
   it('is there', () => expect(sources.length).toBeGreaterThan(40));
 

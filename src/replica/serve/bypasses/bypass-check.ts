@@ -28,16 +28,19 @@ import {
 } from '../../../stored/bypasses.ts';
 import type { ProtectionReport } from '../protection-report.ts';
 import type { Roster } from '../roster.ts';
-import type { Context } from '../context.ts';
-import { Publisher } from '../publisher.ts';
+import type { Uses } from '../context.ts';
+import { Publisher, type PublisherOptions } from '../publisher.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';
 
-export interface BypassSources {
+export type ReportBypass = (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
+
+interface Options
+  extends PublisherOptions, Uses<'clock' | 'isStandalone' | 'memories' | 'nowMs' | 'readiness' | 'sync'> {
   readonly store: Pick<PolicyStore, 'effectiveFor'>;
   readonly protection: Pick<ProtectionReport, 'guard'>;
   readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
   readonly roster: Pick<Roster, 'living' | 'unheard'>;
-  readonly report: (bypass: Bypass, object: { readonly uid: string; readonly id: string }) => void;
+  readonly report: ReportBypass;
 }
 
 /** The installation at one moment. A write is compared with the state at its own time, however late it is read. */
@@ -62,30 +65,28 @@ const urgentMs = 250;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const lastWriteMs = 1_000;
 
-export class BypassCheck extends Publisher {
-  readonly #sources: BypassSources;
+export class BypassCheck extends Publisher<Options> {
   readonly #lists: BypassLists;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
   /** Whether an allowed write is unpublished that the others would report if this replica died now. */
   #isUrgent = false;
 
-  constructor(context: Context, sources: BypassSources) {
-    super(context, {
+  constructor(options: Options) {
+    super(options, {
       name: bypassesName,
       check: (signal) => this.#compare(signal),
       onError: (error, retryInMs) =>
-        context.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
-      outdatedIn: (configMap) => outdatedBypassKeys(configMap, context.nowMs()),
+        options.logger.warn({ reason: messageOf(error), retryInMs }, 'stored writes not compared'),
+      outdatedIn: (configMap) => outdatedBypassKeys(configMap, options.nowMs()),
       backoff: { baseMs: compareMs, capMs: 2 * compareMs },
     });
-    this.#sources = sources;
-    this.#lists = new BypassLists(context.config.replicaName);
+    this.#lists = new BypassLists(options.config.replicaName);
   }
 
   override start(): void {
     super.start();
-    void repeat(() => this.#takeSnapshot(), 1_000, this.context.sleep, this.#stopping.signal);
+    void repeat(() => this.#takeSnapshot(), 1_000, this.options.sleep, this.#stopping.signal);
   }
 
   /** Publishes the last allowed writes, which the other replicas would otherwise doubt. */
@@ -93,19 +94,19 @@ export class BypassCheck extends Publisher {
     this.#stopping.abort();
     await super.stop();
     if (this.#lists.isBusy)
-      await this.#publish(abortAfter(lastWriteMs, this.context.sleep)).catch(() => false);
+      await this.#publish(abortAfter(lastWriteMs, this.options.sleep)).catch(() => false);
   }
 
   decided(write: LockWrite, decision: Decision): void {
     const { lock, before, after, dryRun } = write;
     const isRoutine = ['renew', 'unchanged', 'unheld'].includes(decision.transition);
     if (dryRun || isRoutine || decision.outcome === 'Deny' || this.#isTooLate(write, decision)) return;
-    const { serverTime, isStandalone } = this.context;
+    const { nowMs, isStandalone } = this.options;
     const key = writeKeyOf(lock, before, after);
     // The API server has stored the write without waiting for this answer.
     if (this.#lists.isOpen(key) && endsOthersLease(write, decision)) return;
     if (decision.violations[0]?.reason === 'ForeignRelease') this.#lists.markForeign(key);
-    this.#lists.allowed(key, serverTime.estimateMs, !isStandalone);
+    this.#lists.allowed(key, nowMs(), !isStandalone);
     const looksStolen =
       decision.transition === 'takeover' || (before !== null && isByStranger(before, after));
     this.#isUrgent ||= !isStandalone && looksStolen && decision.expiry.verdict === 'live';
@@ -117,9 +118,9 @@ export class BypassCheck extends Publisher {
     // With a finalizer, the deletion is the write that begins it.
     const isDeletion = isDeleted || (state.terminating && before?.state.terminating === false);
     const [after, arrival] = [isDeletion ? null : state, this.#arrival()];
-    const ending = before?.holder == null ? shownEnding(this.context.memories.memoryOf(lock), arrival) : null;
+    const ending = before?.holder == null ? shownEnding(this.options.memories.memoryOf(lock), arrival) : null;
     const end = earlyEndOf({ before, after, ending }, arrival);
-    const settings = end && this.#sources.store.effectiveFor(lock)?.settings;
+    const settings = end && this.options.store.effectiveFor(lock)?.settings;
     if (end === null || settings == null) return;
     const isRefused = settings.enforcement.PrematureTakeover === 'Deny' && end.leftMs > settings.toleranceMs;
     const writtenAt = arrival.at - (arrival.serverMs - end.atMs);
@@ -139,7 +140,7 @@ export class BypassCheck extends Publisher {
 
   /** The recent bypasses of a lock, whichever replica has reported them. Null while a write to it is being compared. */
   recentOf(lock: string): readonly Bypass[] | null {
-    return this.#lists.recentOf(lock, this.context.clock.monotonicMs());
+    return this.#lists.recentOf(lock, this.options.clock.monotonicMs());
   }
 
   /** Only the replica that judged a release knows who made it. Its report has arrived once `recentOf` no longer returns null. */
@@ -148,9 +149,9 @@ export class BypassCheck extends Publisher {
   }
 
   #arrival(): Arrival {
-    const { clock, memories, serverTime } = this.context;
+    const { clock, memories, nowMs } = this.options;
     const at = clock.monotonicMs();
-    return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: serverTime.estimateMs };
+    return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: nowMs() };
   }
 
   /** A replica that has stood still judges writes that were stored long before. Only the holder's own are certain to have been right. */
@@ -167,8 +168,7 @@ export class BypassCheck extends Publisher {
   }
 
   #takeSnapshot(): void {
-    const { clock, readiness, sync } = this.context;
-    const { protection, roster } = this.#sources;
+    const { clock, readiness, sync, protection, roster } = this.options;
     // A replica that starts does not know the configuration yet.
     const guard = sync.isDone ? protection.guard : null;
     const covers = (lock: LockRef) => !guard || (!guard.isSuspended && guard.failurePolicyFor(lock) !== null);
@@ -180,8 +180,8 @@ export class BypassCheck extends Publisher {
 
   /** The snapshots of a replica that stood still or was starting do not show that the webhook configuration was deleted and created again. */
   #wasOffAt(atMs: number): boolean {
-    const createdMs = timeAt(this.#sources.webhookWriter.configuration, 'metadata', 'creationTimestamp') ?? 0;
-    return createdMs <= this.context.nowMs() && atMs < createdMs + settleMs;
+    const createdMs = timeAt(this.options.webhookWriter.configuration, 'metadata', 'creationTimestamp') ?? 0;
+    return createdMs <= this.options.nowMs() && atMs < createdMs + settleMs;
   }
 
   /** The replicas that may have been asked about a write. Null if none had to be. Handovers pass unjudged while lockwarden starts or stops. */
@@ -197,7 +197,7 @@ export class BypassCheck extends Publisher {
     if (!(await this.#publish(signal))) return this.#lists.isBusy ? compareMs : Infinity;
     if (this.#lists.hasClaims) await this.#publish(signal);
     for (let restedMs = 0; restedMs < compareMs && !signal.aborted; restedMs += urgentMs) {
-      await this.context.sleep(urgentMs, signal);
+      await this.options.sleep(urgentMs, signal);
       if (this.#isUrgent) await this.write(this.#entry(), signal);
     }
     return this.#lists.isBusy ? 0 : repairMs;
@@ -205,7 +205,7 @@ export class BypassCheck extends Publisher {
 
   #entry(): BypassEntry | null {
     this.#isUrgent = false;
-    return this.#lists.entry(Math.floor(this.context.nowMs()), this.context.clock.monotonicMs());
+    return this.#lists.entry(Math.floor(this.options.nowMs()), this.options.clock.monotonicMs());
   }
 
   /** Resolves to false if there was nothing to write. @throws KubeError */
@@ -213,7 +213,7 @@ export class BypassCheck extends Publisher {
     const own = this.#entry();
     if (own === null) return false;
     const entries = readBypassEntries(await this.write(own, signal));
-    for (const each of this.#lists.compare(entries)) this.#sources.report(each.bypass, each);
+    for (const each of this.#lists.compare(entries)) this.options.report(each.bypass, each);
     return true;
   }
 }

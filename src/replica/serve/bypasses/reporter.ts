@@ -1,6 +1,5 @@
 /** Reports a bypass in the log, an Event, the metrics and the summary. */
 import { createHash } from 'node:crypto';
-import type { EventRecorder } from '../../../api-server/event-recorder.ts';
 import { describedLock, lockKinds } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import {
@@ -10,15 +9,15 @@ import {
   bypassRemedy,
   describeBypass,
 } from '../../../reports/records/bypass.ts';
-import type { Context } from '../context.ts';
+import type { Events, Uses } from '../context.ts';
 import type { SummaryWriter } from '../summary/writer.ts';
-import type { BypassSources } from './bypass-check.ts';
+import type { ReportBypass } from './bypass-check.ts';
 
 export function bypassReporter(
-  { logger, metrics }: Context,
-  events: Pick<EventRecorder, 'record'>,
+  { logger, metrics }: Uses<'logger' | 'metrics'>,
+  events: Events,
   summary: Pick<SummaryWriter, 'bypassed'>,
-): BypassSources['report'] {
+): ReportBypass {
   for (const kind of lockKinds) metrics.protection.bypasses.inc({ kind }, 0);
   return (bypass, { uid, id }) => {
     const lock = describedLock(bypass.lock);

@@ -2,7 +2,7 @@
 import { monotonicMs } from '../../../core/time.ts';
 import { isConclusive, remedies, remedyFor, type CanaryFailure } from '../../../stored/canary-outcome.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { Context } from '../context.ts';
+import type { Uses } from '../context.ts';
 import { isBehind, labelOf, provenMs, reportOf } from './findings.ts';
 import { emptyView, type Answer, type Server, type View } from './view.ts';
 
@@ -11,20 +11,20 @@ const settleMs = 4_000;
 /** LIMIT: if the cause keeps changing, it is logged every half minute, not for every probe. */
 const otherCauseMs = 30_000;
 
-type Outputs = Pick<Context, 'logger' | 'metrics' | 'readiness'>;
+type Options = Uses<'logger' | 'metrics' | 'readiness'>;
 
 export class Announcer {
-  readonly #outputs: Outputs;
+  readonly #options: Options;
   #view = emptyView;
   #report = reportOf(emptyView);
   #firstProbeAt = Infinity;
   /** The last failure that was logged since the last proof. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
 
-  constructor(outputs: Outputs) {
-    const { canary, apiServers, watch } = outputs.metrics;
-    this.#outputs = outputs;
-    outputs.readiness.setDetail('canary', false, 'not proven yet');
+  constructor(options: Options) {
+    const { canary, apiServers, watch } = options.metrics;
+    this.#options = options;
+    options.readiness.setDetail('canary', false, 'not proven yet');
     canary.lastProof.follow(() =>
       this.#view.provenAt > -Infinity ? monotonicMs(this.#view.provenAt) : null,
     );
@@ -36,7 +36,7 @@ export class Announcer {
 
   /** @param answer the sample that has led to `view`, if that was an answer */
   show(view: View, answer?: Answer): void {
-    const { attempts } = this.#outputs.metrics.canary;
+    const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {
       const { outcome, sentAt, at } = answer;
       this.#firstProbeAt = Math.min(this.#firstProbeAt, sentAt);
@@ -54,7 +54,7 @@ export class Announcer {
   }
 
   #proven({ sentAt, at }: Answer): void {
-    const { metrics, readiness, logger } = this.#outputs;
+    const { metrics, readiness, logger } = this.#options;
     const unprovenForMs = Math.round(at - this.#view.provenAt);
     metrics.canary.proven.set(1);
     metrics.canary.durationSeconds.observe((at - sentAt) / 1000);
@@ -65,7 +65,7 @@ export class Announcer {
   }
 
   #failed({ cause, detail }: CanaryFailure, at: number): void {
-    const { metrics, readiness, logger } = this.#outputs;
+    const { metrics, readiness, logger } = this.#options;
     metrics.canary.proven.set(0);
     const remedy = remedies[cause];
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
@@ -87,7 +87,7 @@ export class Announcer {
   }
 
   #logServers(view: View): void {
-    const { logger } = this.#outputs;
+    const { logger } = this.#options;
     const before = this.#report;
     this.#report = reportOf(view);
     const { uncalled, clockSkewMs, count, proven } = this.#report;

@@ -2,14 +2,14 @@
 import { isIP } from 'node:net';
 import { ObservedObject } from '../../../api-server/observed-object.ts';
 import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 
 /** LIMIT: the largest control planes have five or seven. */
 export const serversMax = 16;
 
-export function watchListedServers(context: Context): ObservedObject {
+export function watchListedServers(options: Uses<Basics>): ObservedObject {
   const place = { collection: '/api/v1/namespaces/default/endpoints', name: 'kubernetes' };
-  return new ObservedObject(place, { ...context, what: 'endpoints/kubernetes', onChange: () => undefined });
+  return new ObservedObject(place, { ...options, what: 'endpoints/kubernetes', onChange: () => undefined });
 }
 
 /** Each as `IP:PORT`. A single address is left out, because it leads where the Service does. */

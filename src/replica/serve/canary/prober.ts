@@ -14,7 +14,7 @@ import { isConclusive } from '../../../stored/canary-outcome.ts';
 import { CanaryConnection, isFailedCall, proofsToBlame, type Probed } from '../../../stored/canary-path.ts';
 import { KeptCanary } from '../../../stored/canary-kept.ts';
 import { electionName } from '../../../stored/names.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';
 import { Announcer } from './announcer.ts';
 import {
@@ -29,8 +29,13 @@ import {
 import { addressesIn, watchListedServers } from './listed-servers.ts';
 import { emptyView, next, roundMs, tickMs, working, type Answer, type Sample } from './view.ts';
 
-type Writer = Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
-type Beat = Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'>;
+interface Options extends Uses<
+  Basics | 'controls' | 'failures' | 'memories' | 'metrics' | 'readiness' | 'serverTime' | 'sync',
+  'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
+> {
+  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
+  readonly heartbeat: Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'> | null;
+}
 
 /** LIMIT: the new connections in each of the first rounds, and while a server is missing. */
 const search = { connections: 4, firstRounds: 3 };
@@ -47,9 +52,7 @@ const moveGapMs = { first: 10_000, max: 80_000 };
 const quickMoves = 6;
 
 export class Prober {
-  readonly #context: Context;
-  readonly #writer: Writer;
-  readonly #heartbeat: Beat | null;
+  readonly #options: Options;
   readonly #canary: KeptCanary;
   readonly #announcer: Announcer;
   readonly #listed: ObservedObject;
@@ -67,21 +70,19 @@ export class Prober {
   #provenSince = Infinity;
   #lastMove = { at: -Infinity, gapMs: 0, count: 0 };
 
-  constructor(context: Context, writer: Writer, heartbeat: Beat | null) {
-    this.#context = context;
-    this.#writer = writer;
-    this.#heartbeat = heartbeat;
-    this.#canary = new KeptCanary(context);
-    this.#announcer = new Announcer(context);
-    this.#listed = watchListedServers(context);
+  constructor(options: Options) {
+    this.#options = options;
+    this.#canary = new KeptCanary(options);
+    this.#announcer = new Announcer(options);
+    this.#listed = watchListedServers(options);
     const check = () => Promise.resolve(this.#tick());
-    const onError = (error: unknown) => context.logger.error({ err: error }, 'API servers not surveyed');
-    this.#loop = new Loop({ check, onError, sleep: context.sleep });
+    const onError = (error: unknown) => options.logger.error({ err: error }, 'API servers not surveyed');
+    this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
   /** The findings of this replica about the API servers, or those of another if they are worse. */
   get servers(): ServerReport | null {
-    return worseOf(this.#report, this.#heartbeat?.report ?? null);
+    return worseOf(this.#report, this.#options.heartbeat?.report ?? null);
   }
 
   /** Whether the last probe was a proof, and no API server is known to fail; null if none could be made. */
@@ -89,14 +90,14 @@ export class Prober {
     const outcome = this.#view.latest?.outcome;
     if (this.servers?.uncalled.length || (typeof outcome === 'object' && isConclusive(outcome))) return false;
     // The last probe of a replica that has stood still may be very old.
-    const isRecent = this.#context.clock.monotonicMs() - this.#view.provenAt < provenMs;
+    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < provenMs;
     return (outcome === 'proven' && isRecent) || null;
   }
 
   /** Until the webhook is registered, it asks only for the time. */
   start(): void {
-    void this.#context.sync.done.then(() => (this.#isSynced = true));
-    void this.#writer.registered.then(() => {
+    void this.#options.sync.done.then(() => (this.#isSynced = true));
+    void this.#options.webhookWriter.registered.then(() => {
       if (this.#stopping.signal.aborted) return;
       [this.#isRegistered, this.#ticks] = [true, 0];
       this.#listed.start();
@@ -118,7 +119,7 @@ export class Prober {
   }
 
   #tick(): number {
-    const { config, memories, clock } = this.#context;
+    const { config, memories, clock, heartbeat } = this.#options;
     const at = clock.monotonicMs();
     const name = config.standIn ? heartbeatLeaseName : electionName;
     const shown =
@@ -133,7 +134,7 @@ export class Prober {
     if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return tickMs;
     const round = (this.#ticks++ * tickMs) / roundMs;
     // An API server that is in trouble gets no more probes than a healthy one.
-    const isInDoubt = failure === null ? this.#heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
+    const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
     if (Number.isInteger(round) || isBlameInDoubt(this.#view) || isTimeInDoubt(this.#view)) this.#probeAll();
     else if (isInDoubt === true && reportOf(this.#view).uncalled.length === 0) this.#probe(this.#open());
     if (!this.#isRegistered) return tickMs;
@@ -158,7 +159,7 @@ export class Prober {
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
     // While no API server works, more connections would only add to their load.
     if (!Number.isInteger(round) || (round > 0 && working(view).length === 0)) return;
-    const { count = 0, clockSkewMs = null } = this.#heartbeat?.report ?? {};
+    const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
     const isMissing =
       view.servers.some(({ connection }) => connection === null) ||
       count > reportOf(view).count ||
@@ -176,10 +177,10 @@ export class Prober {
     this.#readAt = at;
     this.#use(this.#open(), async (connection) => {
       const stored = await connection.versionOf(name).catch((error: unknown) => {
-        this.#context.logger.error({ err: error }, 'watches not checked');
+        this.#options.logger.error({ err: error }, 'watches not checked');
         return null;
       });
-      if (stored !== null) this.#apply({ kind: 'read', at: this.#context.clock.monotonicMs(), stored });
+      if (stored !== null) this.#apply({ kind: 'read', at: this.#options.clock.monotonicMs(), stored });
     });
   }
 
@@ -197,9 +198,9 @@ export class Prober {
 
   /** While another server is under suspicion, the first that works is probed again at once. */
   async #probeOn(id: number, connection: CanaryConnection): Promise<void> {
-    const { controls } = this.#context;
+    const { controls, webhookWriter } = this.#options;
     for (let probes = 0; probes < proofsToBlame; probes += 1) {
-      const asksSuspension = controls.suspension === null && revealsSuspension(this.#writer.configuration);
+      const asksSuspension = controls.suspension === null && revealsSuspension(webhookWriter.configuration);
       const attempt = this.#canary.attempt({
         asksSuspension,
         mayRenew: this.#view.spread === null || this.isProven !== true,
@@ -212,7 +213,7 @@ export class Prober {
 
   #take(connection: number, probed: Probed): void {
     this.#stopping.signal.throwIfAborted();
-    const { serverTime, controls, failures } = this.#context;
+    const { serverTime, controls, failures, heartbeat, webhookWriter } = this.#options;
     const { outcome, offsetMs, date, sentAt, at } = probed;
     const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
     const answer: Answer = { ...probed, kind: 'answer', connection };
@@ -224,18 +225,17 @@ export class Prober {
     if (date !== null) failures.worked('PolicyWatch');
     else if (at - this.#view.provenAt > provenMs) failures.failed('PolicyWatch', 'no API server answers it');
     failures.overhear(probed.failures ?? []);
-    this.#heartbeat?.surveyed(this.#report);
+    heartbeat?.surveyed(this.#report);
     if (outcome === 'proven') {
       this.#provenSince = Math.min(this.#provenSince, at);
       if (probed.isUnsuspended === true) controls.unsuspendedAt = at;
-      if (offsetMs !== null && isTimeKnown)
-        this.#heartbeat?.proven({ sentAt, serverAt: sentAt + offsetMs.min });
+      if (offsetMs !== null && isTimeKnown) heartbeat?.proven({ sentAt, serverAt: sentAt + offsetMs.min });
       return;
     }
     if (this.#view.latest === answer) this.#provenSince = Infinity;
-    if (isFailedCall(outcome)) this.#heartbeat?.failed(sentAt);
+    if (isFailedCall(outcome)) heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
-      this.#writer.recheck();
+      webhookWriter.recheck();
     // Each watch has its own connection, so any of them may be with that server.
     const isAlone = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && isAlone && !(typeof before === 'object' && before.isStalled))
@@ -244,12 +244,12 @@ export class Prober {
 
   #apply(sample: Sample): void {
     this.#view = next(this.#view, sample);
-    this.#context.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
+    this.#options.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
     this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
   }
 
   #moveWatches(reason: string): void {
-    const { client, metrics, logger } = this.#context;
+    const { client, metrics, logger } = this.#options;
     const [{ at, servers }, last] = [this.#view, this.#lastMove];
     if (at - last.at < last.gapMs) return;
     const count = at - last.at < 2 * last.gapMs + moveGapMs.first ? last.count + 1 : 1;
@@ -265,7 +265,7 @@ export class Prober {
   }
 
   #open(address: string | null = null): number {
-    const { client, clock, config } = this.#context;
+    const { client, clock, config } = this.#options;
     const options = { clock, namespace: config.namespace, address, signal: this.#stopping.signal };
     this.#connections.set(this.#opened, new CanaryConnection(client, options));
     return this.#opened++;
@@ -285,6 +285,6 @@ export class Prober {
   }
 
   #logDefect(error: unknown): void {
-    if (!this.#stopping.signal.aborted) this.#context.logger.error({ err: error }, 'canary failed');
+    if (!this.#stopping.signal.aborted) this.#options.logger.error({ err: error }, 'canary failed');
   }
 }

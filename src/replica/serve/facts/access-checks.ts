@@ -8,7 +8,7 @@ import { Loop } from '../../../api-server/loop.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { Task } from '../../../enforcement/judge/failures.ts';
 import { shardNames, shardObject, type Marks } from '../../../stored/fact-shard.ts';
-import type { Context } from '../context.ts';
+import type { Uses } from '../context.ts';
 
 /** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
 const intervalMs = 20_000;
@@ -26,7 +26,7 @@ export const checkPart = 'check';
 
 /** A loop that repeats `attempt`, and reports its outcome as that of `task`. */
 export function accessCheck(
-  { failures, sleep }: Pick<Context, 'failures' | 'sleep'>,
+  { failures, sleep }: Uses<'failures' | 'sleep'>,
   task: Task,
   attempt: (signal: AbortSignal) => Promise<void>,
   log: (error: unknown) => void,
@@ -46,8 +46,8 @@ export function accessCheck(
   });
 }
 
-export function podAccessCheck(context: Context): Loop {
-  const { client, failures, logger } = context;
+export function podAccessCheck(options: Uses<'client' | 'failures' | 'logger' | 'sleep'>): Loop {
+  const { client, failures, logger } = options;
   let successes = 0;
   let isLogged = false;
   const attempt = async (signal: AbortSignal): Promise<void> => {
@@ -64,7 +64,7 @@ export function podAccessCheck(context: Context): Loop {
     isLogged = false;
   };
   return accessCheck(
-    context,
+    options,
     'PodLookups',
     (signal) => attempt(signal).catch(rethrowForCluster),
     (error) => {

@@ -20,7 +20,7 @@ import { messageOf } from '../../../runtime/errors.ts';
 import type { Holding } from '../../../policy/lint/lock-out.ts';
 import { isNodeLease } from '../../../policy/built-in.ts';
 import { setNewest } from '../../../reports/records/lru.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 
 interface Known {
   readonly holder: string;
@@ -42,8 +42,10 @@ const scanMax = 500;
 const settleMs = 1_000;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
+type Options = Uses<Basics | 'memories' | 'ownNamespace' | 'sync'>;
+
 export class Holders extends Loop {
-  readonly #context: Context;
+  readonly #options: Options;
   readonly #known = new Map<string, Known>();
   /** By lock, the earliest first. A lock is queued when its holder `isNew`, or when a policy or a fence needs its user. */
   readonly #queue = new Map<string, { lock: LockRef; dueAt: number; isNew: boolean }>();
@@ -55,8 +57,8 @@ export class Holders extends Loop {
   readonly #backoff = new Backoff({ capMs: 5_000 });
   #hasWarned = false;
 
-  constructor(context: Context) {
-    const { memories, sleep } = context;
+  constructor(options: Options) {
+    const { memories, sleep } = options;
     super({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
@@ -64,12 +66,12 @@ export class Holders extends Loop {
       retryMs: pauseMs,
       sleep,
     });
-    this.#context = context;
+    this.#options = options;
     memories.onShown((lock, before, after) => this.#shown(lock, before, after));
-    void context.sync.done.then(() => this.wake());
+    void options.sync.done.then(() => this.wake());
   }
 
-  judged({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
+  decided({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
     if (outcome === 'Deny' || dryRun || !taking.includes(transition)) return;
     const holder = recordOf(after)?.holder ?? null;
     if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
@@ -77,7 +79,7 @@ export class Holders extends Loop {
 
   /** Null if nobody holds the lock. If the requester is not known, it is looked up for a later call. */
   holdingOf(lock: LockRef): Holding | null {
-    const record = recordOf(this.#context.memories.memoryOf(lock).stored?.state ?? null);
+    const record = recordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
     const known = this.#knownOf(lock, record.holder);
     if (known === null && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
@@ -91,13 +93,13 @@ export class Holders extends Loop {
     if (!this.#dormant.delete(key) && isSameTenure) return;
     this.#queue.delete(key);
     if (after === null) this.#known.delete(key);
-    const isOfWorkload = !isNodeLease(lock) && lock.namespace !== this.#context.ownNamespace;
+    const isOfWorkload = !isNodeLease(lock) && lock.namespace !== this.#options.ownNamespace;
     if (after?.holder != null && isOfWorkload) this.#enqueue(lock, true);
   }
 
   #knownOf(lock: LockRef, holder: string): Known | null {
     const known = this.#known.get(describeLock(lock));
-    const pod = this.#context.memories.holderPod(lock);
+    const pod = this.#options.memories.holderPod(lock);
     return known?.holder === holder && (pod === null || pod.uid === known.podUid) ? known : null;
   }
 
@@ -106,12 +108,12 @@ export class Holders extends Loop {
   }
 
   #enqueue(lock: LockRef, isNew: boolean): void {
-    const dueAt = this.#context.clock.monotonicMs() + settleMs;
+    const dueAt = this.#options.clock.monotonicMs() + settleMs;
     if (this.#queue.set(describeLock(lock), { lock, dueAt, isNew }).size === 1) this.wake();
   }
 
   async #check(signal: AbortSignal): Promise<number> {
-    const { sync, clock } = this.#context;
+    const { sync, clock } = this.#options;
     if (!sync.isDone) return Infinity;
     const lookups: Promise<void>[] = [];
     // After a failure, one lookup must succeed before the others follow.
@@ -127,14 +129,14 @@ export class Holders extends Loop {
     if (failure !== undefined) throw failure.reason;
     if (lookups.length > 0) this.#backoff.reset();
     // `wake` must not cut this pause short.
-    if (lookups.length > 0) await this.#context.sleep(pauseMs, signal);
+    if (lookups.length > 0) await this.#options.sleep(pauseMs, signal);
     const [next] = this.#queue.values();
     return next === undefined ? Infinity : Math.max(1, next.dueAt - clock.monotonicMs());
   }
 
   /** Null if the lock needs no request. */
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
-    const { client, memories, clock } = this.#context;
+    const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
     if (holder === null || holder.length > holderLengthMax) return null;
     const pod = resolvePod(lock, holder, memories.holderPod(lock));
@@ -155,7 +157,7 @@ export class Holders extends Loop {
 
   /** Tries the names in the holder's identity. @throws KubeError, after it has queued the lock again */
   async #search(lock: LockRef, stored: Stored, signal: AbortSignal): Promise<void> {
-    const { client, memories } = this.#context;
+    const { client, memories } = this.#options;
     const tenancy = tenancyOf(stored.state);
     if (tenancy === null) return;
     const [{ namespace }, { holder }] = [lock, tenancy];
@@ -176,7 +178,7 @@ export class Holders extends Loop {
   }
 
   #failed(error: unknown): void {
-    const { logger } = this.#context;
+    const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
     // Other components report an outage.
     if (this.#hasWarned || !isKind(error, 'forbidden')) logger.debug(fields, 'holder not looked up');

@@ -5,26 +5,28 @@ import type { LockRef } from '../../../core/lock.ts';
 import { publishedPodOf } from '../../../core/second-pod.ts';
 import { noFacts, type LockFacts } from '../../../core/shared-facts.ts';
 import { factsIn, shardOf } from '../../../stored/fact-shard.ts';
-import type { Context } from '../context.ts';
+import type { Uses } from '../context.ts';
+
+type Options = Uses<'client' | 'clock' | 'memories' | 'sleep', 'namespace'>;
 
 export class PublishedFacts {
-  readonly #context: Context;
+  readonly #options: Options;
   /** By the name of the ConfigMap. Reviews share a request, so a flood of them causes at most one for each ConfigMap at a time. */
   readonly #inFlight = new Map<string, Promise<unknown>>();
 
-  constructor(context: Context) {
-    this.#context = context;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** Null if there is no answer in time. Never rejects. */
   read(lock: LockRef, deadlineMs = lookupDeadlineMs): Promise<LockFacts | null> {
     const answered = new AbortController();
-    const overdue = this.#context.sleep(deadlineMs, answered.signal).then(() => null);
+    const overdue = this.#options.sleep(deadlineMs, answered.signal).then(() => null);
     return Promise.race([this.#read(lock).catch(() => null), overdue]).finally(() => answered.abort());
   }
 
   async #read(lock: LockRef): Promise<LockFacts> {
-    const { memories, clock } = this.#context;
+    const { memories, clock } = this.#options;
     const facts = factsIn(await this.#shard(shardOf(lock)), lock) ?? noFacts;
     memories.addSharedFacts(lock, facts, clock.monotonicMs());
     // The fact was lost, as when somebody deletes the ConfigMap. Until it is back, no replica refuses the second pod.
@@ -34,7 +36,7 @@ export class PublishedFacts {
   }
 
   #shard(name: string): Promise<unknown> {
-    const { client, config } = this.#context;
+    const { client, config } = this.#options;
     const path = `/api/v1/namespaces/${config.namespace}/configmaps/${name}`;
     const request =
       this.#inFlight.get(name) ??

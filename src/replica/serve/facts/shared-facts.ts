@@ -26,7 +26,7 @@ import {
   type Marks,
   type FactsOfLock,
 } from '../../../stored/fact-shard.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 import { accessCheck, checkPart, retryMs, tryFactWrites } from './access-checks.ts';
 import { Turns } from './turns.ts';
 
@@ -77,10 +77,11 @@ interface Shard {
   written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
 }
 
+type Options = Uses<Basics | 'failures' | 'memories' | 'metrics' | 'sync', 'namespace'>;
+
 export class SharedFacts {
-  readonly #context: Context;
-  readonly #metrics: Context['metrics']['sharedFacts'];
-  readonly #namespace: string;
+  readonly #options: Options;
+  readonly #metrics: Options['metrics']['sharedFacts'];
   readonly #path: string;
   readonly #shards = new Map<string, Shard>();
   /** Queued facts by ConfigMap name, oldest first. */
@@ -104,17 +105,16 @@ export class SharedFacts {
   /** The last warning about writes, until one succeeds. */
   #lastWarning: string | null = null;
 
-  constructor(context: Context) {
-    const { config, client, metrics, sleep } = context;
-    this.#context = context;
+  constructor(options: Options) {
+    const { config, client, metrics, sleep } = options;
+    this.#options = options;
     this.#metrics = metrics.sharedFacts;
-    this.#namespace = config.namespace;
     this.#path = `/api/v1/namespaces/${config.namespace}/configmaps`;
     this.#watch = new Watch(
       client,
       { path: this.#path, labelSelector: factsSelector, pageObjects },
       this.#sink(),
-      context,
+      options,
     );
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
@@ -122,7 +122,7 @@ export class SharedFacts {
       sleep,
     });
     this.#accessCheck = accessCheck(
-      context,
+      options,
       'FactWrites',
       (signal) => this.#tryWrites(signal),
       (error) => {
@@ -142,7 +142,7 @@ export class SharedFacts {
   async stop(): Promise<void> {
     this.#isStopped = true;
     const flushed = new AbortController();
-    const timer = this.#context.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
+    const timer = this.#options.sleep(flushMs, flushed.signal).then(() => this.#flushTimeout.abort());
     await Promise.all([this.#loop.stop(), this.#accessCheck.stop()]);
     for (const [name, batch] of this.#queue) {
       await this.#write(name, batch).catch(() => this.#drop('stopped', batch.size));
@@ -158,7 +158,7 @@ export class SharedFacts {
     this.#drop('size', dropped);
     if (facts.asserted.length === 0 && facts.deleted === null) return;
     if (this.#isStopped) this.#drop('stopped', 1);
-    else if (this.#enqueue({ lock, facts, since: this.#context.clock.monotonicMs() })) {
+    else if (this.#enqueue({ lock, facts, since: this.#options.clock.monotonicMs() })) {
       this.#metrics.published.inc();
       this.#loop.wake();
     }
@@ -181,7 +181,7 @@ export class SharedFacts {
 
   /** Writes the ConfigMap whose turn it is. */
   async #check(signal: AbortSignal): Promise<number> {
-    const { clock, failures } = this.#context;
+    const { clock, failures } = this.#options;
     if (this.#queue.size === 0) {
       failures.worked('FactWrites');
       return Infinity;
@@ -203,14 +203,14 @@ export class SharedFacts {
     }
     const gapMs = this.#turns.pauseMs(startedAt, clock.monotonicMs());
     const waitMs = this.#nextWriteAt - clock.monotonicMs();
-    await this.#context.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
+    await this.#options.sleep(Math.max(gapMs, this.#lastBytes / burstBytesPerMs, waitMs), signal);
     return 0;
   }
 
   async #tryWrites(signal: AbortSignal): Promise<void> {
     // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
-    await tryFactWrites(this.#context.client, this.#namespace, this.#shards, signal);
+    await tryFactWrites(this.#options.client, this.#options.config.namespace, this.#shards, signal);
     this.#worked(checkPart);
   }
 
@@ -220,7 +220,7 @@ export class SharedFacts {
   }
 
   #worked(part?: string): void {
-    const { failures, logger } = this.#context;
+    const { failures, logger } = this.#options;
     failures.worked('FactWrites', part);
     if (failures.current.some(({ task }) => task === 'FactWrites')) return;
     if (this.#lastWarning === cannotWrite) logger.info({}, 'shared facts are written again');
@@ -229,14 +229,12 @@ export class SharedFacts {
 
   /** Queues the batch again, unless no later attempt can succeed. Rethrows an error that calls for a back-off. */
   #notWritten(name: string, batch: Batch, error: unknown): void {
-    const { clock, logger } = this.#context;
+    const { clock, config, logger } = this.#options;
     if (error instanceof KubeError && (error.kind === 'too-large' || error.status === 413)) {
       this.#refused.delete(name);
       this.#drop('refused', batch.size);
-      logger.warn(
-        { reason: error.message, namespace: this.#namespace },
-        'shared facts refused by the API server',
-      );
+      const fields = { reason: error.message, namespace: config.namespace };
+      logger.warn(fields, 'shared facts refused by the API server');
       return;
     }
     for (const queued of batch.values()) this.#enqueue(queued);
@@ -265,13 +263,13 @@ export class SharedFacts {
   }
 
   async #writeOnce(name: string, batch: Batch): Promise<void> {
-    const { client, memories, clock } = this.#context;
+    const { client, config, memories, clock } = this.#options;
     const at = clock.monotonicMs();
     const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
     const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
     const needed = withoutObsolete(known, (lock) => memories.isGone(lock), at, serverMs);
     const { lines, dropped } = withFacts(needed, batch.values(), at);
-    const body = shardObject(name, this.#namespace, lines, version, marks);
+    const body = shardObject(name, config.namespace, lines, version, marks);
     const bytes = Buffer.byteLength(textAt(objectAt(body, 'data'), 'facts'));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
     this.#lastBytes = bytes;
@@ -304,7 +302,7 @@ export class SharedFacts {
   async #read(name: string): Promise<void> {
     const { signal } = this.#flushTimeout;
     const request = { method: 'GET', path: `${this.#path}/${name}`, timeoutMs, signal } as const;
-    const response = await this.#context.client.request(request).catch(nullIf('not-found'));
+    const response = await this.#options.client.request(request).catch(nullIf('not-found'));
     if (response === null) this.#shards.delete(name);
     const object = watchedObject(response?.body);
     if (object === null) return;
@@ -313,30 +311,28 @@ export class SharedFacts {
   }
 
   #failed(error: unknown): void {
-    this.#context.failures.failed('FactWrites', error);
+    this.#options.failures.failed('FactWrites', error);
     this.#warn(error);
   }
 
   #warn(error: unknown): void {
-    const { logger } = this.#context;
+    const { config, logger } = this.#options;
     const fields =
-      error instanceof KubeError ? { reason: error.message, namespace: this.#namespace } : { err: error };
+      error instanceof KubeError ? { reason: error.message, namespace: config.namespace } : { err: error };
     const warning = isRefusal(error) ? cannotWrite : notWrittenYet;
     if (this.#lastWarning !== warning) logger.warn(fields, warning);
     this.#lastWarning = warning;
   }
 
   #sink(): WatchSink {
-    const { logger, sync, failures } = this.#context;
+    const { config, logger, sync, failures } = this.#options;
     let isLogged = false;
     const receive = (object: WatchedObject): void => {
       const shard = this.#receive(object);
       shard.watchedVersion = object.resourceVersion;
       this.#measureWindow(shard);
     };
-    const drop = ({ name }: { readonly name: string }): void => {
-      this.#shards.delete(name);
-    };
+    const drop = ({ name }: { readonly name: string }): void => void this.#shards.delete(name);
     return {
       restored: () => {
         // The queued facts are about writes that the restore undid.
@@ -356,11 +352,8 @@ export class SharedFacts {
       },
       disconnected: (error) => {
         failures.failed('FactWatch', error);
-        if (!isLogged)
-          logger.warn(
-            { reason: error.message, namespace: this.#namespace },
-            'watch on shared facts interrupted',
-          );
+        const fields = { reason: error.message, namespace: config.namespace };
+        if (!isLogged) logger.warn(fields, 'watch on shared facts interrupted');
         isLogged = true;
         // Readiness does not wait for facts that cannot be listed.
         sync.listed('SharedFacts');
@@ -369,7 +362,7 @@ export class SharedFacts {
   }
 
   #receive({ name, object, resourceVersion }: WatchedObject): Shard {
-    const { clock, logger, memories } = this.#context;
+    const { clock, logger, memories } = this.#options;
     const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
     const shard = this.#shards.get(name) ?? none;
     if (shard.version !== '' && !isOlder(shard.version, resourceVersion)) return shard;
@@ -387,15 +380,11 @@ export class SharedFacts {
 
   /** Measures the time until the local watch shows a fact. Other replicas see it then too, but their clocks cannot be compared. */
   #measureWindow(shard: Shard): void {
-    const { clock } = this.#context;
+    const { clock } = this.#options;
+    const { written, watchedVersion } = shard;
     // The event of a write often comes before the answer to it.
-    if (
-      shard.written === null ||
-      shard.watchedVersion === '' ||
-      isOlder(shard.watchedVersion, shard.written.version)
-    )
-      return;
-    for (const since of shard.written.since)
+    if (written === null || watchedVersion === '' || isOlder(watchedVersion, written.version)) return;
+    for (const since of written.since)
       this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
     shard.written = null;
   }

@@ -1,8 +1,7 @@
 /** The requests that a replica makes about a lock whose renewals have stopped. All of them only read. */
-import { answerBytesMax, type KubeClient } from '../../../api-server/client.ts';
+import { answerBytesMax } from '../../../api-server/client.ts';
 import { isMissing, isUnanswered, KubeError } from '../../../api-server/errors.ts';
 import { jsonLines } from '../../../api-server/json-lines.ts';
-import type { Sleep } from '../../../api-server/ports.ts';
 import { acceptFor, scopedToNamespace } from '../../../api-server/resource.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
 import type { Fact } from '../../../reports/diagnosis/evidence.ts';
@@ -11,28 +10,21 @@ import { listAt, objectAt, textAt } from '../../../core/locks/json.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { nodeNamespace } from '../../../policy/built-in.ts';
 import { lockResources, pathOfLock } from '../../../api-server/lock-resources.ts';
+import type { Uses } from '../context.ts';
 
-export interface LookupOptions {
-  readonly client: KubeClient;
-  readonly sleep: Sleep;
-  /** The API server's time. */
-  readonly nowMs: () => number;
-}
-
-/** Where a pod runs. */
-export interface PodPlace {
-  readonly node: string;
-}
+type Options = Uses<'client' | 'nowMs' | 'sleep'>;
 
 /** LIMIT: client-go gives a request for its lock at least a second, and five by default. */
 const timeoutMs = 2_000;
 /** LIMIT: the API server replays past watch events at once. */
 const replayMs = 1_000;
+/** LIMIT: longer than the history of a watch. */
+const youngMs = 300_000;
 
 export class IncidentLookups {
-  readonly #options: LookupOptions;
+  readonly #options: Options;
 
-  constructor(options: LookupOptions) {
+  constructor(options: Options) {
     this.#options = options;
   }
 
@@ -65,12 +57,12 @@ export class IncidentLookups {
     return object === undefined ? null : readLock(kind, object);
   }
 
-  /** The facts about a pod and its node since the lock had `version`. @throws KubeError */
+  /** The facts about a pod and its node since the lock had `version`. `node` is empty if it is not known. @throws KubeError */
   async factsAbout(
     pod: string,
     version: string,
     signal: AbortSignal,
-  ): Promise<{ readonly facts: readonly Fact[]; readonly place: PodPlace | null }> {
+  ): Promise<{ readonly facts: readonly Fact[]; readonly node: string }> {
     const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
     const pods = `/api/v1/namespaces/${namespace}/pods`;
     const seenMs = this.#options.nowMs();
@@ -89,13 +81,17 @@ export class IncidentLookups {
       ...facts,
       ...nodeFacts(pod, lease, seenMs),
     ];
-    return { facts: all, place: placeOf(found) };
+    return { facts: all, node };
   }
 
-  /** Null if there is no such pod. @throws KubeError */
-  async placeOf(pod: string, signal: AbortSignal): Promise<PodPlace | null> {
+  /** Empty if the pod does not exist or has no node. @throws KubeError */
+  async nodeOf(pod: string, signal: AbortSignal): Promise<string> {
     const [namespace = '', name = ''] = pod.split('/').map(encodeURIComponent);
-    return placeOf(await this.#get(`/api/v1/namespaces/${namespace}/pods/${name}`, signal));
+    return textAt(
+      await this.#get(`/api/v1/namespaces/${namespace}/pods/${name}`, signal),
+      'spec',
+      'nodeName',
+    );
   }
 
   /** The API server keeps the history of a watch for a minute or more. If it has less, the pod's end stays unknown. */
@@ -130,11 +126,4 @@ export class IncidentLookups {
       throw error;
     }
   }
-}
-
-/** LIMIT: longer than the history of a watch. */
-const youngMs = 300_000;
-
-function placeOf(pod: unknown): PodPlace | null {
-  return pod === null ? null : { node: textAt(pod, 'spec', 'nodeName') };
 }

@@ -8,7 +8,6 @@
 import { Backoff } from '../../../api-server/backoff.ts';
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
 import { Loop } from '../../../api-server/loop.ts';
-import type { Logger, MonotonicClock } from '../../../api-server/ports.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { describedLock, describeLock, type LockWrite } from '../../../core/lock.ts';
 import { recordOf } from '../../../core/stamps.ts';
@@ -29,16 +28,14 @@ import { lateAfterMs, vacancyOf } from '../../../reports/diagnosis/tenure.ts';
 import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
 import { Pacer } from '../../../api-server/pacer.ts';
 import type { BypassCheck } from '../bypasses/bypass-check.ts';
+import type { Basics, Uses } from '../context.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
 import type { LockChange, LossCase, TrackedLock, Trouble } from '../tracked-lock.ts';
-import { IncidentLookups, type LookupOptions } from './lookups.ts';
+import { IncidentLookups } from './lookups.ts';
 import type { IncidentReporter } from './reporter.ts';
 import { peersLookedUp, Surroundings, type Peers } from './surroundings.ts';
 
-export interface IncidentRecorderOptions extends LookupOptions {
-  readonly clock: MonotonicClock;
-  readonly logger: Logger;
-  readonly ownNamespace: string;
+interface Options extends Uses<Basics | 'nowMs' | 'ownNamespace'> {
   readonly renewals: RenewalTracker;
   readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
   readonly bypasses: Pick<BypassCheck, 'recentOf' | 'wasReleasedByStranger'>;
@@ -73,7 +70,7 @@ const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
 const mutexMaxMs = 600_000;
 
 export class IncidentRecorder extends Loop {
-  readonly #options: IncidentRecorderOptions;
+  readonly #options: Options;
   readonly #lookups: IncidentLookups;
   readonly #surroundings: Surroundings;
   /** The cases that are not reported yet, the longest waiting first. */
@@ -84,7 +81,7 @@ export class IncidentRecorder extends Loop {
   /** No lookup begins before this time, on the monotonic clock. */
   #pausedUntil = -Infinity;
 
-  constructor(options: IncidentRecorderOptions) {
+  constructor(options: Options) {
     super({
       check: (signal) => this.#tick(signal).then(() => tickMs),
       onError: (error) => options.logger.error({ err: error }, 'search for lost locks failed'),
@@ -94,7 +91,7 @@ export class IncidentRecorder extends Loop {
     this.#options = options;
     this.#contact = options.renewals.contact;
     this.#lookups = new IncidentLookups(options);
-    this.#surroundings = new Surroundings(this.#lookups, this.#contact, options);
+    this.#surroundings = new Surroundings({ ...options, lookups: this.#lookups, contact: this.#contact });
   }
 
   /** How many locks have lost their leader and have no new one. */
@@ -132,7 +129,7 @@ export class IncidentRecorder extends Loop {
   }
 
   /** Takes each decision of this replica. */
-  judged({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
+  decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
     const by = first === undefined ? null : foreignEndIn({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
@@ -277,14 +274,14 @@ export class IncidentRecorder extends Loop {
       return;
     }
     const version = String(open.renewed.version);
-    const none = { facts: [], place: null };
+    const none = { facts: [], node: '' };
     const found = pod === null ? none : await this.#orNull(this.#lookups.factsAbout(pod, version, signal));
     open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
     if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
       const isOpen = ['Unknown', 'HolderStalled'].includes(
         causesOf(this.#circumstancesOf(open))[0] ?? 'Unknown',
       );
-      const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.place, isOpen, signal));
+      const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.node, isOpen, signal));
       if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
     }
     if (!this.#cases.has(open)) return;

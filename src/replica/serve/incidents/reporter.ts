@@ -1,6 +1,5 @@
 /** Writes the log line, the Event and the metric of each incident, at a bounded rate. */
 import { createHash } from 'node:crypto';
-import type { EventRecorder } from '../../../api-server/event-recorder.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import type { Loss } from '../../../reports/diagnosis/evidence.ts';
 import {
@@ -16,7 +15,7 @@ import { FactIndex } from '../../../reports/diagnosis/circumstances.ts';
 import { KnownPods } from '../../../reports/diagnosis/known-pods.ts';
 import { setNewest } from '../../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
-import type { Context } from '../context.ts';
+import type { Events, Uses } from '../context.ts';
 
 /** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
@@ -26,56 +25,51 @@ const lines: RateLimit = { burst: 1_000, perSecond: 2 };
 /** LIMIT: an API server that has just come back should not get an Event for every lock. */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
-type Dependencies = Pick<Context, 'clock' | 'logger' | 'metrics'>;
+interface Options extends Uses<'clock' | 'logger' | 'metrics'> {
+  readonly events: Events;
+  /** Gets every incident and recovery, also those that the log has no room for. */
+  readonly summary: { observed(incident: Observed): void };
+}
 
 export class IncidentReporter {
-  readonly #context: Dependencies;
-  readonly #recorder: Pick<EventRecorder, 'record'>;
-  readonly #keep: (observed: Observed) => void;
+  readonly #options: Options;
   readonly #byLock = new Map<string, TokenBucket>();
   readonly #lines = new TokenBucket(lines);
   readonly #events = new TokenBucket(events);
 
-  /** `keep` gets every incident and recovery, also those that the log has no room for. */
-  constructor(
-    context: Dependencies,
-    recorder: Pick<EventRecorder, 'record'>,
-    keep: (observed: Observed) => void = () => undefined,
-  ) {
-    this.#keep = keep;
-    this.#context = context;
-    this.#recorder = recorder;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** `version` is that of the last renewal, which all replicas agree on. */
   lost(found: Observed, lock: LockRef & { readonly uid: string }, version: string): void {
-    const { clock, logger, metrics } = this.#context;
+    const { clock, logger, metrics } = this.#options;
     const observed = withoutGuess(found);
     const incidents = incidentsOf(new FactIndex(observed.facts).circumstancesOf(observed.loss));
-    if (incidents.length > 0) this.#keep(observed);
+    if (incidents.length > 0) this.#options.summary.observed(observed);
     for (const [index, incident] of incidents.entries()) {
       metrics.incidents.total.inc({ cause: incident.cause });
       if (!this.#mayLog(incident.lock)) continue;
       logger.info(incidentFields(incident, observed), incidentMessage);
       const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
       if (this.#events.take(clock.monotonicMs()))
-        this.#recorder.record(incidentEvent(incident, observed, lock, id));
+        this.#options.events.record(incidentEvent(incident, observed, lock, id));
       else metrics.eventsDropped.inc({ cause: 'noRoom' });
     }
   }
 
   recovered(found: Loss): void {
     const { loss } = withoutGuess({ loss: found, facts: [] });
-    this.#keep({ loss, facts: [] });
-    if (this.#mayLog(loss.lock)) this.#context.logger.info(recoveryFields(loss), recoveryMessage);
+    this.#options.summary.observed({ loss, facts: [] });
+    if (this.#mayLog(loss.lock)) this.#options.logger.info(recoveryFields(loss), recoveryMessage);
   }
 
   dropped(): void {
-    this.#context.metrics.incidents.dropped.inc();
+    this.#options.metrics.incidents.dropped.inc();
   }
 
   #mayLog(lock: string): boolean {
-    const now = this.#context.clock.monotonicMs();
+    const now = this.#options.clock.monotonicMs();
     const bucket = this.#byLock.get(lock) ?? new TokenBucket(perLock);
     setNewest(this.#byLock, lock, bucket, locksMax);
     const mayLog = bucket.take(now) && this.#lines.take(now);

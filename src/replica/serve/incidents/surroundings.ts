@@ -1,10 +1,10 @@
 /** Times a read and counts the other leaders while a renewal is late, so that a timeout can be explained afterwards. */
-import type { MonotonicClock } from '../../../api-server/ports.ts';
 import type { Contact } from '../../../reports/diagnosis/contact.ts';
 import type { FactOf, Loss } from '../../../reports/diagnosis/evidence.ts';
 import { meanwhileOf, type Sample } from '../../../reports/diagnosis/meanwhile.ts';
 import { usualLeaseMs } from '../../../reports/diagnosis/timing.ts';
-import type { IncidentLookups, PodPlace } from './lookups.ts';
+import type { Uses } from '../context.ts';
+import type { IncidentLookups } from './lookups.ts';
 
 export type Peers = Pick<Sample, 'onTime' | 'late' | 'latePods'>;
 
@@ -13,29 +13,24 @@ const samplesMax = 300;
 /** LIMIT: each pod costs a request. If this many late leaders share the holder's node, that is no coincidence. */
 export const peersLookedUp = 3;
 
+interface Options extends Uses<'clock' | 'nowMs'> {
+  readonly lookups: Pick<IncidentLookups, 'nodeOf'>;
+  readonly contact: Contact;
+}
+
 export class Surroundings {
-  readonly #lookups: IncidentLookups;
-  readonly #contact: Contact;
-  readonly #clock: MonotonicClock;
-  readonly #nowMs: () => number;
+  readonly #options: Options;
   readonly #samples: Sample[] = [];
 
-  constructor(
-    lookups: IncidentLookups,
-    contact: Contact,
-    { clock, nowMs }: { readonly clock: MonotonicClock; readonly nowMs: () => number },
-  ) {
-    this.#lookups = lookups;
-    this.#contact = contact;
-    this.#clock = clock;
-    this.#nowMs = nowMs;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** Takes a sample while `read` runs, and resolves to its result. */
   async sample<Result>(peers: Peers, read: Promise<Result>): Promise<Result> {
-    const [atMs, startedAt] = [this.#nowMs(), this.#clock.monotonicMs()];
+    const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
-    const answerMs = this.#clock.monotonicMs() - startedAt;
+    const answerMs = this.#options.clock.monotonicMs() - startedAt;
     if (this.#samples.push({ atMs, answerMs, ...peers }) > samplesMax) this.#samples.shift();
     return result;
   }
@@ -43,23 +38,22 @@ export class Surroundings {
   /** The summary for one loss. With `asksPeers`, it looks up whether the late leaders run on the holder's node. @throws KubeError */
   async during(
     loss: Loss,
-    holder: PodPlace | null,
+    holderNode: string,
     asksPeers: boolean,
     signal: AbortSignal,
   ): Promise<FactOf<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
     // The slow reads of a replica that was cut off say nothing about the control plane.
-    const samples = this.#samples.filter((each) => !this.#contact.wasCutOffAt(each.atMs));
+    const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
     const found = meanwhileOf(samples, lock, period);
-    if (found === null || holder === null || !asksPeers || found.peers.late === 0) return found;
+    if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;
     const late = this.#samples.find((each) => each.atMs === found.toMs)?.latePods ?? [];
     const pods = late.filter((each) => each.lock !== lock).slice(0, peersLookedUp);
-    const places = await Promise.all(
-      pods.map(async ({ pod }) => (pod === null ? null : this.#lookups.placeOf(pod, signal))),
+    const nodes = await Promise.all(
+      pods.map(async ({ pod }) => (pod === null ? '' : this.#options.lookups.nodeOf(pod, signal))),
     );
-    const areLateOnNode =
-      holder.node !== '' && places.length > 0 && places.every((each) => each?.node === holder.node);
+    const areLateOnNode = nodes.length > 0 && nodes.every((node) => node === holderNode);
     return { ...found, peers: { ...found.peers, areLateOnNode } };
   }
 }

@@ -23,7 +23,7 @@ import { isUnread } from '../../../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { generationAt, policyObjectOf } from '../../../policy/stored-object.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 import type { LockWatches } from '../lock-watch.ts';
 
 export interface WatchedPolicy {
@@ -53,13 +53,19 @@ const startingMs = 10_000;
 const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
 const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
 
+interface Options extends Uses<
+  Basics | 'failures' | 'memories' | 'metrics' | 'sync',
+  'enforcement' | 'inspectRenewals' | 'namespace'
+> {
+  readonly locks: Pick<LockWatches, 'includeNodes'>;
+}
+
 /** Emits `change` if the store has changed, and `update` after any watch event, even one about a status. Both are debounced. */
 export class Policies extends EventEmitter<{ change: []; update: [] }> {
   readonly store: PolicyStore;
   /** By `describePolicy`. */
   readonly watched = new Map<string, WatchedPolicy>();
-  readonly #context: Context;
-  readonly #locks: LockWatches;
+  readonly #options: Options;
   readonly #watches: Watch[];
   #emittedVersion = 0;
   #isDebouncing = false;
@@ -68,20 +74,19 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   readonly #stopping = new AbortController();
   readonly #rereading: Loop;
 
-  constructor(context: Context, locks: LockWatches) {
+  constructor(options: Options) {
     super();
-    const { config, client, clock, logger, metrics, sleep } = context;
-    const options = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
+    const { config, client, clock, logger, metrics, sleep } = options;
+    const forPolicies = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
     this.store = new PolicyStore(config.namespace, config.enforcement, config.inspectRenewals);
-    this.#context = context;
-    this.#locks = locks;
+    this.#options = options;
     this.#watches = [lockPolicy, clusterLockPolicy].map(({ kind, plural }) => {
-      const watch = new Watch(client, resourceOf(plural), this.#policySink(kind), options);
+      const watch = new Watch(client, resourceOf(plural), this.#policySink(kind), forPolicies);
       metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
       return watch;
     });
     const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
-    const forNamespaces = { ...options, compareEveryMs: compareNamespacesMs };
+    const forNamespaces = { ...forPolicies, compareEveryMs: compareNamespacesMs };
     this.#watches.push(new Watch(client, namespaces, this.#namespaceSink(), forNamespaces));
     this.#rereading = new Loop({
       check: (signal) => this.#reread(signal),
@@ -108,7 +113,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #policySink(kind: PolicyRef['kind']): WatchSink {
-    const { logger, clock, failures } = this.#context;
+    const { logger, clock, failures } = this.#options;
     const put = (object: WatchedObject): void =>
       this.#put({ kind, namespace: object.namespace, name: object.name }, object);
     const remove = ({ namespace, name }: VanishedObject): void => {
@@ -148,7 +153,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
     };
     const remove = ({ name }: VanishedObject): void => {
       this.store.deleteNamespace(name);
-      this.#context.memories.namespaceDeleted(name);
+      this.#options.memories.namespaceDeleted(name);
       this.#emitSoon();
     };
     return this.#sink('Namespace', put, remove);
@@ -162,7 +167,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
       modified: put,
       deleted: remove,
       deletedUnseen: remove,
-      connected: () => this.#context.failures.connected('PolicyWatch', kind),
+      connected: () => this.#options.failures.connected('PolicyWatch', kind),
       disconnected: (error, retryInMs) => this.#interrupted(kind, error, retryInMs),
     };
   }
@@ -187,7 +192,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   }
 
   #store(ref: PolicyRef, { object }: WatchedObject): void {
-    const { logger } = this.#context;
+    const { logger } = this.#options;
     const { ok, generation, faults, overLimit } = this.store.put(policyObjectOf(ref, object));
     const fields = { policy: describePolicy(ref), generation };
     if (ok) logger.info(fields, 'lock policy in force');
@@ -213,7 +218,7 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
         this.#emitSoon();
       };
       const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
-      await listPages(this.#context.client, resource, (page) => page.forEach(take), signal);
+      await listPages(this.#options.client, resource, (page) => page.forEach(take), signal);
     }
     return Infinity;
   }
@@ -225,20 +230,20 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
 
   #synced(kind: string): void {
     // This comes first, so that the initial sync also waits for the Leases of nodes.
-    if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
-    this.#context.sync.listed(kind);
+    if (namesLeasesOf(this.store, nodeNamespace)) this.#options.locks.includeNodes();
+    this.#options.sync.listed(kind);
     this.#emitSoon();
   }
 
   #interrupted(kind: string, error: KubeError, retryInMs: number): void {
-    this.#context.failures.failed('PolicyWatch', error, kind);
-    this.#context.logger.warn({ kind, reason: error.message, retryInMs }, 'watch on policies interrupted');
+    this.#options.failures.failed('PolicyWatch', error, kind);
+    this.#options.logger.warn({ kind, reason: error.message, retryInMs }, 'watch on policies interrupted');
   }
 
   #emitSoon(): void {
     if (this.#isDebouncing) return;
     this.#isDebouncing = true;
-    const { clock, sleep } = this.#context;
+    const { clock, sleep } = this.#options;
     const { signal } = this.#stopping;
     const isHurried = this.#caughtUpAt - clock.monotonicMs() > burstMs;
     void sleep(isHurried ? sustainedMs : debounceMs, signal).then(() => {
@@ -250,8 +255,8 @@ export class Policies extends EventEmitter<{ change: []; update: [] }> {
   #emit(): void {
     if (this.store.version !== this.#emittedVersion) {
       this.#emittedVersion = this.store.version;
-      this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#context.clock.monotonicMs()) + sustainedMs;
-      if (namesLeasesOf(this.store, nodeNamespace)) this.#locks.includeNodes();
+      this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#options.clock.monotonicMs()) + sustainedMs;
+      if (namesLeasesOf(this.store, nodeNamespace)) this.#options.locks.includeNodes();
       this.#rereading.wake();
       this.emit('change');
     }

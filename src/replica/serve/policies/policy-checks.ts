@@ -8,7 +8,7 @@ import { describeRemark, isError, isSurprising, policyRemarks } from '../../../p
 import type { Effective } from '../../../policy/effective.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import type { Context } from '../context.ts';
+import type { Uses } from '../context.ts';
 import type { Holders } from '../facts/holders.ts';
 import type { ServiceAccounts } from './service-accounts.ts';
 
@@ -25,13 +25,16 @@ const sortedForMs = 10_000;
 /** LIMIT: a tenant's expressions may take milliseconds for each lock. Its other locks have their turn in the next pass. */
 const namespaceMsMax = 100;
 
+interface Options extends Uses<'clock' | 'memories', 'namespace'> {
+  readonly store: PolicyStore;
+  readonly holders: Pick<Holders, 'holdingOf'>;
+  readonly accounts: Pick<ServiceAccounts, 'has'>;
+}
+
 export class PolicyChecks {
-  readonly #holders: Holders;
   readonly reviewer: PolicyReviewer;
-  readonly #context: Context;
-  readonly #accounts: ServiceAccounts;
+  readonly #options: Options;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
-  readonly #store: PolicyStore;
   /** `among` is the store's list for the policy's namespace, which is replaced by any change that matters. */
   readonly #warnings = new WeakMap<
     Policy,
@@ -41,18 +44,16 @@ export class PolicyChecks {
   /** The results of the latest pass, by lock. */
   #evaluations = new Map<string, Evaluation>();
 
-  constructor(context: Context, store: PolicyStore, holders: Holders, accounts: ServiceAccounts) {
-    this.#context = context;
-    this.#store = store;
-    this.#holders = holders;
-    this.#accounts = accounts;
+  constructor(options: Options) {
+    const { config, clock, memories, store, holders, accounts } = options;
+    this.#options = options;
     this.reviewer = new PolicyReviewer({
       store,
-      ownNamespace: context.config.namespace,
-      monotonicMs: () => context.clock.monotonicMs(),
-      locksIn: (namespace) => (namespace === '' ? context.memories.locks() : this.locksIn(namespace)),
-      holdingOf: (lock) => this.#holders.holdingOf(lock),
-      hasAccount: (account) => this.#accounts.has(account),
+      ownNamespace: config.namespace,
+      monotonicMs: () => clock.monotonicMs(),
+      locksIn: (namespace) => (namespace === '' ? memories.locks() : this.locksIn(namespace)),
+      holdingOf: (lock) => holders.holdingOf(lock),
+      hasAccount: (account) => accounts.has(account),
     });
   }
 
@@ -60,19 +61,19 @@ export class PolicyChecks {
   mistakesIn(policy: Policy): readonly string[] {
     const mistakes =
       this.#mistakes.get(policy) ??
-      policyRemarks(policy, this.#context.config.namespace).flat().filter(isError).map(describeRemark);
+      policyRemarks(policy, this.#options.config.namespace).flat().filter(isError).map(describeRemark);
     this.#mistakes.set(policy, mistakes);
     return mistakes;
   }
 
   /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
   async warningsAbout(policy: Policy, pacer: Pacer): Promise<readonly string[]> {
-    const among = this.#store.policiesFor(policy.ref.namespace);
+    const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
     if (known?.among === among) return known.warnings;
-    const { namespace } = this.#context.config;
+    const { namespace } = this.#options.config;
     const warnings: string[] = [];
-    const combinations = combinationsInStore(policy, this.#store, namespace);
+    const combinations = combinationsInStore(policy, this.#options.store, namespace);
     await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeRemark)));
     warnings.push(...policyRemarks(policy, namespace).flat().filter(isSurprising).map(describeRemark));
     this.#warnings.set(policy, { among, warnings });
@@ -80,17 +81,17 @@ export class PolicyChecks {
   }
 
   missingAccountsOf(policy: Policy): readonly string[] {
-    return missingAccounts(policy, (account) => this.#accounts.has(account));
+    return missingAccounts(policy, (account) => this.#options.accounts.has(account));
   }
 
   /** Begins a pass over all locks. The function returns null for a lock that is free or open to everybody. */
   beginPass(): (lock: LockRef, effective: Effective) => Reelection | null {
-    const { clock } = this.#context;
+    const { clock } = this.#options;
     const earlier = this.#evaluations;
     const spentMs = new Map<string, number>();
     this.#evaluations = new Map();
     return (lock, effective) => {
-      const holding = mayLockOut(effective.settings) ? this.#holders.holdingOf(lock) : null;
+      const holding = mayLockOut(effective.settings) ? this.#options.holders.holdingOf(lock) : null;
       if (holding === null) return null;
       const { record, requester } = holding;
       const inputs = [
@@ -114,7 +115,7 @@ export class PolicyChecks {
 
   /** In a large cluster, the list may be ten seconds old. */
   locksIn(namespace: string): readonly LockRef[] {
-    const { memories, clock } = this.#context;
+    const { memories, clock } = this.#options;
     const at = clock.monotonicMs();
     if (this.#sorted === null || memories.size <= sortedAnewMax || at - this.#sorted.at > sortedForMs)
       this.#sorted = { at, locks: Map.groupBy(memories.locks(), (lock) => lock.namespace) };

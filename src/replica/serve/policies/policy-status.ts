@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Backoff } from '../../../api-server/backoff.ts';
 import { isKind, isTransient, isUnanswered } from '../../../api-server/errors.ts';
 import { retryAfterOf } from '../../../api-server/loop.ts';
+import { Pacer } from '../../../api-server/pacer.ts';
 import { describeGap, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
 import {
   describeCounts,
@@ -29,15 +30,14 @@ import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { statusOf, statusPath, type HolderOutlooks, type StatusFacts } from '../../../policy/status.ts';
 import type { StoredPolicy } from '../../../policy/store.ts';
 import { generationAt } from '../../../policy/stored-object.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
-import { Pacer } from '../../../api-server/pacer.ts';
 import type { PolicyChecks } from './policy-checks.ts';
 import type { Policies, WatchedPolicy } from './policies.ts';
 import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
 import type { ProtectionReport } from '../protection-report.ts';
 
-interface Sources {
+interface Options extends Uses<Basics | 'controls' | 'failures' | 'memories' | 'nowMs'> {
   readonly policies: Policies;
   readonly leadership: Pick<Leadership, 'leads'>;
   readonly failover: Pick<Failover, 'outlook' | 'lacksRight'>;
@@ -71,24 +71,19 @@ const restMsMax = 60_000;
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
-  readonly #context: Context;
-  readonly #sources: Sources;
+  readonly #options: Options;
   #running: Promise<void> | null = null;
   readonly #stopping = new AbortController();
   readonly #backoff = new Backoff(afterOverload);
   #restsUntil = 0;
 
-  constructor(context: Context, sources: Sources) {
-    this.#context = context;
-    this.#sources = sources;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   /** Writes what has changed; one run at a time. Never rejects. */
   refresh(): Promise<void> {
-    this.#running ??= this.#writeAll().finally(() => {
-      this.#running = null;
-    });
-    return this.#running;
+    return (this.#running ??= this.#writeAll().finally(() => (this.#running = null)));
   }
 
   async stop(): Promise<void> {
@@ -97,8 +92,7 @@ export class PolicyStatusWriter {
   }
 
   async #writeAll(): Promise<void> {
-    const { policies, leadership, checks } = this.#sources;
-    const { clock, sleep, failures } = this.#context;
+    const { policies, leadership, checks, clock, sleep, failures } = this.#options;
     const { signal } = this.#stopping;
     if (policies.watched.size === 0) {
       failures.worked('PolicyStatus');
@@ -106,7 +100,7 @@ export class PolicyStatusWriter {
     }
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
-    const pacer = new Pacer(this.#context, signal);
+    const pacer = new Pacer(this.#options, signal);
     const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
     let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
@@ -131,9 +125,9 @@ export class PolicyStatusWriter {
 
   async #countLocks(pacer: Pacer): Promise<ReadonlyMap<string, LockTally>> {
     const coverages = new Map<string, LockTally>();
-    const { guard } = this.#sources.protection;
-    const reelectionOf = this.#sources.checks?.beginPass() ?? ((): null => null);
-    const locks = this.#context.memories.locks();
+    const { guard } = this.#options.protection;
+    const reelectionOf = this.#options.checks?.beginPass() ?? ((): null => null);
+    const locks = this.#options.memories.locks();
     await pacer.forEach(locks, (lock) => this.#countLock(lock, guard, coverages, reelectionOf));
     return coverages;
   }
@@ -144,7 +138,7 @@ export class PolicyStatusWriter {
     coverages: Map<string, LockTally>,
     reelectionOf: (lock: LockRef, effective: Effective) => Reelection | null,
   ): void {
-    const { policies, failover, protection } = this.#sources;
+    const { policies, failover, protection } = this.#options;
     const effective = policies.store.effectiveFor(lock);
     if (effective === null || effective.policies.length === 0) return;
     const reelection = reelectionOf(lock, effective);
@@ -177,9 +171,9 @@ export class PolicyStatusWriter {
 
   /** Resolves to the error of a write that failed, or null. `coverage` is null on a follower, which writes only the count of refusals. */
   async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<unknown> {
-    const { client, logger } = this.#context;
+    const { client, logger } = this.#options;
     const name = describePolicy(policy.ref);
-    const watched = this.#sources.policies.watched.get(name);
+    const watched = this.#options.policies.watched.get(name);
     if (watched === undefined) return null;
     confirmRejections(watched);
     const { latest, unwrittenRejections } = watched;
@@ -229,36 +223,27 @@ export class PolicyStatusWriter {
     const ifHoldersDied = [...coverage.ifHoldersDied.values()];
     const conflicts = [...coverage.conflicts.values()];
     const isTooLarge =
-      this.#sources.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
+      this.#options.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
     const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
     const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
     const protection = {
       states,
       counts: describeCounts(coverage.protection),
       gaps: describeExamples(coverage.gaps),
-      doubt: doubtAbout(this.#sources.protection.guard),
+      doubt: doubtAbout(this.#options.protection.guard),
     };
     const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
-    const isSuspended = this.#context.controls.suspension !== null;
-    return statusOf(
-      {
-        ...facts,
-        ...this.#checked(policy, coverage),
-        protection,
-        gapsWhileDown,
-        isSuspended,
-        releaseDeniedIn: [...coverage.releaseDeniedIn],
-      },
-      before,
-      secondTime(this.#context.serverTime.estimateMs),
-    );
+    const isSuspended = this.#options.controls.suspension !== null;
+    const releaseDeniedIn = [...coverage.releaseDeniedIn];
+    const findings = { ...this.#checked(policy, coverage), protection, gapsWhileDown, releaseDeniedIn };
+    return statusOf({ ...facts, ...findings, isSuspended }, before, secondTime(this.#options.nowMs()));
   }
 
   #checked(
     { inForce }: StoredPolicy,
     coverage: LockTally,
   ): Pick<StatusFacts, 'reelections' | 'mistakes' | 'warnings'> {
-    const { checks } = this.#sources;
+    const { checks } = this.#options;
     if (inForce === null || checks === undefined) return {};
     const { refusedHolders: refused, unknownHolders: unknown } = coverage;
     const reelections = { refused, unknown, missingAccounts: checks.missingAccountsOf(inForce) };

@@ -1,22 +1,21 @@
 /** Watches the names of all ServiceAccounts, to find typing errors in policies. Readiness does not wait for it. */
 import type { VanishedObject } from '../../../api-server/resource.ts';
 import { Watch } from '../../../api-server/watch.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 
 /** LIMIT: an installation whose rights were not upgraded gets one refused request in this time. */
 const backoff = { capMs: 60_000 };
 
-export class ServiceAccounts {
+export class ServiceAccounts extends Watch {
   readonly #names = new Set<string>();
-  readonly #watch: Watch;
   #isListed = false;
   #isConnected = true;
 
-  constructor({ client, clock, logger, sleep }: Context) {
+  constructor({ client, clock, logger, sleep }: Uses<Basics>) {
     const add = ({ namespace, name }: VanishedObject): void => void this.#names.add(`${namespace}/${name}`);
     const remove = ({ namespace, name }: VanishedObject): void =>
       void this.#names.delete(`${namespace}/${name}`);
-    this.#watch = new Watch(
+    super(
       client,
       { path: '/api/v1/serviceaccounts', metadataOnly: true },
       {
@@ -34,14 +33,6 @@ export class ServiceAccounts {
       },
       { clock, logger, sleep, backoff },
     );
-  }
-
-  start(): void {
-    this.#watch.start();
-  }
-
-  stop(): Promise<void> {
-    return this.#watch.stop();
   }
 
   /** Whether `namespace/name` exists; null: not known. */

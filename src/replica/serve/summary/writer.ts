@@ -21,11 +21,14 @@ import {
   summaryName,
   summaryPlace,
 } from '../../../stored/summary.ts';
-import type { Context } from '../context.ts';
+import type { Basics, Uses } from '../context.ts';
 import { withBatch, type Batch } from './batch.ts';
 import { Unsaved } from './unsaved.ts';
 
-export interface SummarySources {
+interface Options extends Uses<
+  Basics | 'controls' | 'nowMs' | 'readiness',
+  'logLevel' | 'namespace' | 'replicaName'
+> {
   readonly canary: { readonly isProven: boolean | null };
   readonly roster: { living(): readonly Pick<Replica, 'name' | 'saidAtMs'>[] };
 }
@@ -44,11 +47,10 @@ const lastSaveMs = 3_000;
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
 
 export class SummaryWriter {
-  readonly #context: Context;
+  readonly #options: Options;
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
-  readonly #sources: SummarySources;
   /** Empty until the start. */
   #id = '';
   #unsaved: Unsaved;
@@ -59,24 +61,23 @@ export class SummaryWriter {
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
   #wasWatchingAtSave = false;
 
-  constructor(context: Context, sources: SummarySources) {
-    this.#sources = sources;
-    this.#context = context;
+  constructor(options: Options) {
+    this.#options = options;
     this.#unsaved = new Unsaved(this.#nowMs);
     this.#loop = new Loop({
       check: (signal) => this.#save(false, signal).then(() => saveEveryMs),
       onError: (error) => this.#failed(error),
       retryMs,
-      sleep: context.sleep,
+      sleep: options.sleep,
     });
   }
 
   /** The API server's time must be known by now, and no call answered yet. */
   start(): void {
     this.#unsaved = new Unsaved(this.#nowMs);
-    this.#id = `${this.#context.config.replicaName}@${this.#nowMs}`;
+    this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
     this.#loop.start();
-    void repeat(() => this.#tick(), tickMs, this.#context.sleep, this.#stopping.signal);
+    void repeat(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
   /** Call this after the last review. Never rejects. */
@@ -84,7 +85,7 @@ export class SummaryWriter {
     this.#stopping.abort();
     await this.#loop.stop();
     if (this.#id === '') return;
-    const signal = abortAfter(lastSaveMs, this.#context.sleep);
+    const signal = abortAfter(lastSaveMs, this.#options.sleep);
     await this.#save(true, signal).catch((error: unknown) => this.#failed(error));
   }
 
@@ -106,18 +107,18 @@ export class SummaryWriter {
   }
 
   get #nowMs(): number {
-    return Math.floor(this.#context.serverTime.estimateMs);
+    return Math.floor(this.#options.nowMs());
   }
 
   #tick(): void {
-    this.#look(this.#sources);
+    this.#look();
     const isDue = this.#unsaved.hasNews || this.#wasWatchingAtSave !== (this.#watching !== null);
-    if (isDue && this.#sent === null && this.#earlySaves.take(this.#context.clock.monotonicMs()))
+    if (isDue && this.#sent === null && this.#earlySaves.take(this.#options.clock.monotonicMs()))
       this.#loop.wake();
   }
 
-  #look({ canary, roster }: SummarySources): void {
-    const { clock, config, controls, readiness } = this.#context;
+  #look(): void {
+    const { clock, config, controls, readiness, canary, roster } = this.#options;
     const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
     // During a suspension, API servers skip the entries that fail closed.
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
@@ -141,8 +142,8 @@ export class SummaryWriter {
   }
 
   #nextBatch(hasEnded: boolean): Batch {
-    const { replicaName: replica, logLevel } = this.#context.config;
-    this.#look(this.#sources);
+    const { replicaName: replica, logLevel } = this.#options.config;
+    this.#look();
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
     this.#unsaved = new Unsaved(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
@@ -154,7 +155,7 @@ export class SummaryWriter {
   }
 
   async #store(batch: Batch, signal: AbortSignal): Promise<void> {
-    const { client, config } = this.#context;
+    const { client, config } = this.#options;
     const { collection, path } = summaryPlace(config.namespace);
     const read = await client.request({ method: 'GET', path, signal }).catch(nullIf('not-found'));
     const object = read === null ? { metadata: { name: summaryName, labels } } : objectAt(read, 'body');
@@ -167,7 +168,7 @@ export class SummaryWriter {
   }
 
   #failed(error: unknown): void {
-    if (!this.#loop.hasFailed) this.#context.logger.warn({ reason: messageOf(error) }, 'summary not saved');
+    if (!this.#loop.hasFailed) this.#options.logger.warn({ reason: messageOf(error) }, 'summary not saved');
   }
 }
 

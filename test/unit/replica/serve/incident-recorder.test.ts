@@ -47,10 +47,12 @@ class World {
     this.context = testContext({ ...client, stream } as unknown as KubeClient, {}, this.#time);
     const info = (fields: object, msg: string): void => void this.lines.push({ ...fields, msg });
     const logger = { info } as unknown as Log;
-    const reporter = new IncidentReporter(
-      { ...this.context, logger },
-      { record: (event) => void this.events.push(event) },
-    );
+    const reporter = new IncidentReporter({
+      ...this.context,
+      logger,
+      events: { record: (event) => void this.events.push(event) },
+      summary: { observed: () => undefined },
+    });
     const nowMs = (): number => t0 + this.second * 1_000;
     const renewals = trackerOf(this.context.memories, { nowMs });
     this.recorder = new IncidentRecorder({
@@ -111,7 +113,7 @@ class World {
     const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
     const before = readLock('Lease', listAt(this.objects.get('metadata.name=orders'), 'items')[0]);
     const decision = { violations: [{ reason, enforcement }] } as unknown as Decision;
-    this.recorder.judged({ lock, before, dryRun: false } as LockWrite, decision);
+    this.recorder.decided({ lock, before, dryRun: false } as LockWrite, decision);
   }
 
   async pass(seconds: number): Promise<void> {

@@ -17,7 +17,12 @@ it('waits longer after each failed term, and rejoins quickly after a lost Lease'
     if (ends.length === 0) void leadership.resign();
     return Promise.resolve();
   };
-  const leadership = new Leadership({ ...configure({}), sleep }, server.client, { record: vi.fn() });
+  const leadership = new Leadership({
+    ...configure({}),
+    sleep,
+    electionClient: server.client,
+    events: { record: vi.fn() },
+  });
   onTestFinished(async () => {
     await leadership.resign();
     run.mockRestore();

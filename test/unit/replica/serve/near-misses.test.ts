@@ -11,7 +11,7 @@ import { trackerOf } from '../../../support/renewals.ts';
 /** Each number is a gap in seconds before a renewal. `listed` and `taken` come after ten seconds. Returns the Events. */
 function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders']): readonly EventContent[] {
   const events: EventContent[] = [];
-  const nearMisses = new NearMisses(context, { record: (event) => events.push(event) });
+  const nearMisses = new NearMisses({ ...context, events: { record: (event) => events.push(event) } });
   const memories = new LockMemories<TrackedLock>();
   trackerOf(memories, {}).onChange((change) => nearMisses.changed(change));
   let [atMs, holder] = [137, 'a'];

@@ -14,7 +14,7 @@ function letTimePass(): void {
 
 test('only a new generation changes the store, and unwritten refusals last as long as their policy', async () => {
   letTimePass();
-  const policies = new Policies(context, new LockWatches(context));
+  const policies = new Policies({ ...context, locks: new LockWatches(context) });
   const changed = vi.fn();
   policies.on('change', changed).start();
   onTestFinished(() => policies.stop());
@@ -43,7 +43,7 @@ test('only a new generation changes the store, and unwritten refusals last as lo
 
 test('policies return after the API server has answered 404 for a while', async () => {
   letTimePass();
-  const policies = new Policies(context, new LockWatches(context));
+  const policies = new Policies({ ...context, locks: new LockWatches(context) });
   policies.start();
   onTestFinished(() => policies.stop());
   const metadata = { namespace: 'team', name: 'p', uid: 'u', resourceVersion: '1', generation: 1 };
@@ -72,7 +72,7 @@ test('policies return after the API server has answered 404 for a while', async 
 /** Starts a replica's policies with these LockPolicies. */
 async function startWith(...items: readonly object[]) {
   letTimePass();
-  const policies = new Policies(context, new LockWatches(context));
+  const policies = new Policies({ ...context, locks: new LockWatches(context) });
   policies.start();
   onTestFinished(() => policies.stop());
   const lists = [await server.next(), await server.next(), await server.next()];

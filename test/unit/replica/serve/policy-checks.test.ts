@@ -40,15 +40,15 @@ let accounts: ServiceAccounts;
 let checks: PolicyChecks;
 
 beforeEach(() => {
-  policies = new Policies(context, new LockWatches(context));
+  policies = new Policies({ ...context, locks: new LockWatches(context) });
   [holders, accounts] = [new Holders(context), new ServiceAccounts(context)];
-  checks = new PolicyChecks(context, policies.store, holders, accounts);
+  checks = new PolicyChecks({ ...context, store: policies.store, holders, accounts });
   context.memories.stored(lock, state, time.monotonicMs(), true);
 });
 
 function judgeAcquisition(): void {
   const write = { operation: 'CREATE', lock, before: null, after: state, requester, dryRun: false } as const;
-  holders.judged(write, { outcome: 'Allow', transition: 'create-held' } as Decision);
+  holders.decided(write, { outcome: 'Allow', transition: 'create-held' } as Decision);
 }
 
 function apply(spec: object, kind = 'LockPolicy', namespace = 'team'): string {
@@ -69,7 +69,7 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
     standInKeeper: { activeScope: null },
     protection: { guard: called, of: () => fullyProtected },
   };
-  await new PolicyStatusWriter(context, sources).refresh();
+  await new PolicyStatusWriter({ ...context, ...sources }).refresh();
   const conditions = listAt(request.mock.lastCall?.[0].body, 'status', 'conditions');
   request.mockRestore();
   const found = conditions.find((each) => textAt(each, 'type') === type);

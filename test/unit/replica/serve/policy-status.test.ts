@@ -38,7 +38,7 @@ beforeEach(() => {
   time.advance(700);
   locks = (['Lease', 'ConfigMap'] as const).map((kind) => ({ kind, namespace: 'team', name: 'a' }));
   context.memories.locks = () => [...locks, { kind: 'Lease', namespace: 'other', name: 'c' }];
-  policies = new Policies(context, new LockWatches(context));
+  policies = new Policies({ ...context, locks: new LockWatches(context) });
   policies.store.putNamespace('team', {});
   policies.store.put({ ref, generation: 1, spec: {} });
   leadership = { leads: true };
@@ -49,7 +49,7 @@ beforeEach(() => {
     guard: called,
     of: ({ kind }: LockRef) => (kind === 'Lease' ? fullyProtected : unguarded),
   };
-  writer = new PolicyStatusWriter(context, { policies, leadership, standInKeeper, failover, protection });
+  writer = new PolicyStatusWriter({ ...context, policies, leadership, standInKeeper, failover, protection });
   observe({});
 });
 

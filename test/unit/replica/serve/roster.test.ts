@@ -29,7 +29,10 @@ function listOf(data: Readonly<Record<string, string>>, version: string): object
 
 /** Starts a roster whose first list has `data`. Resolves to its watch. */
 async function start(data: Readonly<Record<string, string>>, leads = true) {
-  roster = new Roster(configure({ namespace: 'guards', replicaName: 'one' }), { wakeTasks, leads });
+  roster = new Roster({
+    ...configure({ namespace: 'guards', replicaName: 'one' }),
+    leadership: { wakeTasks, leads },
+  });
   roster.start();
   (await server.next()).reply(200, { metadata: { resourceVersion: '1' }, items: [listOf(data, '1')] });
   return (await server.next()).stream();
@@ -221,7 +224,10 @@ describe('the report of a replica', () => {
 
 describe('a standalone process', () => {
   it('is the only and the last replica', async () => {
-    roster = new Roster(configure({ ...standalone, replicaName: 'one' }), { wakeTasks, leads: true });
+    roster = new Roster({
+      ...configure({ ...standalone, replicaName: 'one' }),
+      leadership: { wakeTasks, leads: true },
+    });
     expect(roster.living()).toEqual([]);
     roster.report(state);
     roster.report({ ...state });

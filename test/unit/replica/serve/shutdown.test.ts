@@ -3,18 +3,22 @@ import { expect, test, vi } from 'vitest';
 import { timerSleep, untilAborted } from '../../../../src/api-server/ports.ts';
 import type { ServeOptions } from '../../../../src/replica/config.ts';
 import { Components, type Component } from '../../../../src/replica/serve/components.ts';
-import { shutdownDeadline, withdraw, type Duties } from '../../../../src/replica/serve/shutdown.ts';
+import { shutdownDeadline, withdraw, type ShutdownOptions } from '../../../../src/replica/serve/shutdown.ts';
 import { configure, logger, standalone } from './fixture.ts';
 
 const hang = (): Promise<never> => new Promise(() => undefined);
 
 /** Shuts down components that record their calls. */
-function run(options: Partial<ServeOptions>, overrides: Partial<Duties & { canary: Component }> = {}) {
+function run(
+  options: Partial<ServeOptions>,
+  overrides: Partial<ShutdownOptions & { canary: Component }> = {},
+) {
   const calls: string[] = [];
   const step = (name: string) => () => Promise.resolve(void calls.push(name));
   const hurry = new AbortController();
-  const duties: Duties = {
-    context: { ...configure(options), sleep: timerSleep },
+  const parts: ShutdownOptions = {
+    ...configure(options),
+    sleep: timerSleep,
     heartbeat: { stop: step('heartbeat'), release: step('release') },
     roster: { leave: () => step('leave')().then(() => true) },
     leadership: { resign: step('resign') },
@@ -27,11 +31,11 @@ function run(options: Partial<ServeOptions>, overrides: Partial<Duties & { canar
   components.add('reporting', { stop: step('reporter') });
   components.add('checks', overrides.canary ?? { stop: step('canary') });
   components.add('background', { stop: step('rest') });
-  components.add('service', { stop: (signal) => withdraw(duties, signal) });
+  components.add('service', { stop: (signal) => withdraw(parts, signal) });
   return {
     hurry,
     calls,
-    done: components.stop(hurry.signal, shutdownDeadline(duties.context, hurry.signal), logger),
+    done: components.stop(hurry.signal, shutdownDeadline(parts, hurry.signal), logger),
   };
 }
 

@@ -22,7 +22,8 @@ async function setUp() {
   });
   model.objects.set('/api/v1/namespaces/own', {});
   const start = (replicaName: string): SummaryWriter => {
-    const writer = new SummaryWriter(testContext(client, { replicaName }), {
+    const writer = new SummaryWriter({
+      ...testContext(client, { replicaName }),
       canary: { isProven: true },
       roster: { living: () => [] },
     });

@@ -27,7 +27,7 @@ beforeEach(async () => {
   store = new Store(server);
   policies = new PolicyStore('own');
   caBundle = 'one';
-  writer = new WebhookWriter(configure(standalone), policies, certificates);
+  writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
   // The watch is stopped, so that the tests decide when the writer notices a change.
   context.identity.port = 4711;
   writer.start();
@@ -86,7 +86,7 @@ describe('the webhook writer', () => {
   });
 
   it('waits for the initial sync', async () => {
-    writer = new WebhookWriter(configure(standalone), policies, certificates);
+    writer = new WebhookWriter({ ...configure(standalone), store: policies, certificates });
     await lead();
     expect(store.object).toBeNull();
     await untilListed(context);

@@ -40,7 +40,7 @@ beforeEach(() => {
   const client: KubeClient = { ...server.client, request, close: vi.fn(), another: () => client };
   const writer = { recheck, registered: Promise.resolve(undefined), configuration: null };
   const heartbeat = { proven, failed: vi.fn(), surveyed: vi.fn(), isInDoubt: false, report: null };
-  canary = new Prober({ ...context, client }, writer, heartbeat);
+  canary = new Prober({ ...context, client, webhookWriter: writer, heartbeat });
   canary.start();
 });
 
