@@ -88,7 +88,7 @@ function keySetOf(body: unknown): JSONWebKeySet {
     .filter(isObject)
     .filter((key) => ['RSA', 'EC'].includes(textAt(key, 'kty')));
   if (keys.length === 0 || keys.length > keysMax) {
-    throw new Error(`the API server tells of ${keys.length} keys that tokens are signed by`);
+    throw new Error(`the API server lists ${keys.length} keys for signing tokens`);
   }
   return { keys };
 }

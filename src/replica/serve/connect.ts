@@ -21,9 +21,7 @@ type Options = Uses<
 const retryCapMs = 10_000;
 
 /**
- * Checks that no other lockwarden runs, and fills in the replica's identity and the server's time. Failed requests are retried until `signal`
- * aborts.
- *
+ * Checks that no other lockwarden runs, and fills in `identity` and `serverTime`. Failed requests are retried until `signal` aborts.
  * @throws LockwardenError `AlreadyGuarded`
  */
 export async function connect(options: Options, signal: AbortSignal): Promise<void> {

@@ -27,7 +27,7 @@ const resources: Readonly<Record<WatchName, WatchedResource>> = {
   NodeLease: scopedToNamespace(lockResources.Lease, nodeNamespace),
 };
 
-/** LIMIT: ten names make the point, and `lockwarden locks` shows all. */
+/** LIMIT: the log names ten locks in lockwarden's own namespace. `lockwarden locks` shows all of them. */
 const neighboursMax = 10;
 
 const limitAdvice =

@@ -69,7 +69,7 @@ export class ProtectionReport implements LeaderTask {
   }
 
   get guard(): Guard {
-    // A thief can try again until its write reaches the replica that fails.
+    // The failures of all replicas count, because a thief can try again until its write reaches the replica that fails.
     return { ...guardOf(this.#facts()), failures: this.#options.roster.failures() };
   }
 
@@ -149,7 +149,7 @@ export class ProtectionReport implements LeaderTask {
   async #count(signal: AbortSignal): Promise<number> {
     const { memories, clock, sleep } = this.#options;
     const { guard } = this;
-    // The stand-in matters only while the webhook is not called, and may wake at any time then.
+    // While the webhook is not called, the stand-in may wake at any time. So the locks are then counted in every check.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
     const failing = [guard.isViewStale, guard.failures?.map(({ task }) => task)].join();
     const inputs =

@@ -21,7 +21,7 @@ import {
 
 /** LIMIT: five replicas that report every five seconds make one small write a second. */
 const intervalMs = 5_000;
-/** LIMIT: a dead replica's line stays long after the leader stops waiting for it, so that an operator can still see it. By then, Kubernetes evicts the pods of a node that is cut off. */
+/** LIMIT: an operator can see a dead replica's line until Kubernetes evicts the pods of a node that is cut off. */
 const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
@@ -36,9 +36,7 @@ export class Roster extends Publisher<Options> {
   readonly #observed: ObservedObject;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: JsonObject | null; readonly replicas: readonly Replica[] } | null = null;
-  /**
-   * The replicas that the ConfigMap listed when it was deleted. They are remembered, because one that is cut off cannot list itself again.
-   */
+  /** The replicas that the ConfigMap listed when it was deleted. A replica that is cut off cannot list itself again, but still counts. */
   #lost: readonly Replica[] = [];
   #reports: OwnReports | null = null;
   /** The last regular write of this replica's line. */

@@ -5,7 +5,7 @@ import type { ServerNow } from '../../core/server-clock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../api-server/server-time.ts';
 
-/** LIMIT: only the latest samples are kept, and those of one moment cannot narrow each other. */
+/** LIMIT: only the latest samples are kept, and several from the same moment are no more precise than one. */
 const sampleGapMs = 500;
 
 /** Passes samples of the API server's clock to `LockMemories`, which computes the error bounds. */

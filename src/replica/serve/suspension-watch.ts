@@ -20,9 +20,9 @@ import type { Basics, Events, Uses } from './context.ts';
  * server would take all replicas out.
  */
 const pollMs = 2_000;
-const probeCountsMs = roundMs + 120;
-/** LIMIT: a probe cannot show a suspension that the authorizer does not honour. */
-const unreadMaxMs = 60_000;
+const probeValidMs = roundMs + 120;
+/** LIMIT: a probe asks the cluster's authorizer, which may ignore the RoleBinding. So the binding is read once a minute in any case. */
+const readGapMaxMs = 60_000;
 /** LIMIT: a replica with the rights of an earlier release should not fill the audit log with refusals. */
 const forbiddenMs = 60_000;
 
@@ -86,7 +86,7 @@ export class SuspensionWatch {
 
   #report(suspension: Suspension | null): void {
     const { config, metrics, logger, readiness } = this.#options;
-    // A replica that cannot reach the API server learns late of the end, so each says what it acts on.
+    // A replica that cannot reach the API server learns late of the end, so /readyz shows what this replica believes.
     const isOver = suspension === null;
     readiness.setDetail('suspension', isOver, isOver ? 'ended' : 'nothing is refused');
     this.#options.events.record(suspensionEvent(config.namespace, suspension));
@@ -103,7 +103,7 @@ export class SuspensionWatch {
   async #check(signal: AbortSignal): Promise<number> {
     const { controls, clock } = this.#options;
     const now = clock.monotonicMs();
-    const dueAt = Math.min(controls.unsuspendedAt + probeCountsMs, this.#readAt + unreadMaxMs);
+    const dueAt = Math.min(controls.unsuspendedAt + probeValidMs, this.#readAt + readGapMaxMs);
     if (controls.suspension === null && now < dueAt) return dueAt - now;
     this.#readAt = now;
     try {

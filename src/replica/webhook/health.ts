@@ -1,6 +1,4 @@
-/**
- * The health port: plain HTTP, for the kubelet and Prometheus, which hold no certificate. Nothing here names a lock.
- */
+/** The health port: plain HTTP, for the kubelet and Prometheus, which hold no certificate. Nothing here names a workload's lock. */
 import { createServer, type RequestListener, type ServerResponse } from 'node:http';
 import type { Registry } from 'prom-client';
 import { limitConnections } from './connection-limit.ts';

@@ -69,7 +69,7 @@ export class BypassCheck extends Publisher<Options> {
   readonly #lists: BypassLists;
   readonly #stopping = new AbortController();
   #snapshots: readonly Snapshot[] = [];
-  /** Whether an allowed write is unpublished that the others would report if this replica died now. */
+  /** Whether this replica has allowed a write that looks like a theft, and has not published it. The others would report it as a bypass. */
   #isUrgent = false;
 
   constructor(options: Options) {
@@ -154,14 +154,14 @@ export class BypassCheck extends Publisher<Options> {
     return { at, waitedMs: at - memories.pauses.earliestArrival(at), serverMs: nowMs() };
   }
 
-  /** A replica that has stood still judges writes that were stored long before. Only the holder's own are certain to have been right. */
+  /** A replica that has stood still may judge a write that was stored long before. That verdict counts only if the holder's pod wrote it. */
   #isTooLate({ before, after, requester }: LockWrite, { expiry }: Decision): boolean {
     const { waitedMs, serverMs } = this.#arrival();
     const [stamp, pod] = [stampOf(before, after), podOf(requester)];
     if (waitedMs === 0 || (pod !== null && hasPodName(recordOf(before)?.holder ?? '', pod.name)))
       return false;
     const writtenMs = stamp === null ? recordOf(after)?.renewTime?.at : refined(stamp, after);
-    // A deletion has no time, so its review may also have come just now.
+    // A deletion carries no time. Its review counts as late only if the lease has run out meanwhile.
     if (writtenMs == null) return expiry.verdict === 'expired';
     const isSuspect = expiry.verdict !== 'live' || (before !== null && isByStranger(before, after));
     return isSuspect && serverMs - writtenMs > callMs;
@@ -178,13 +178,13 @@ export class BypassCheck extends Publisher<Options> {
     this.#snapshots = [...this.#snapshots.slice(1 - snapshotsMax), snapshot];
   }
 
-  /** The snapshots of a replica that stood still or was starting do not show that the webhook configuration was deleted and created again. */
+  /** Whether the webhook configuration was missing or new at that time. A replica that stood still or was starting has no snapshot of it. */
   #wasOffAt(atMs: number): boolean {
     const createdMs = timeAt(this.options.webhookWriter.configuration, 'metadata', 'creationTimestamp') ?? 0;
     return createdMs <= this.options.nowMs() && atMs < createdMs + settleMs;
   }
 
-  /** The replicas that may have been asked about a write. Null if none had to be. Handovers pass unjudged while lockwarden starts or stops. */
+  /** The replicas that may have judged a write. Null if it may rightly have passed unjudged, as a handover does while lockwarden starts. */
   #judgesOf(lock: LockRef, writtenAt: number, isForeign: boolean): readonly string[] | null {
     const first = this.#snapshots.findLastIndex(({ at }) => at <= writtenAt - settleMs);
     const since = this.#snapshots.slice(Math.max(0, first));

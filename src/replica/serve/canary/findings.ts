@@ -5,9 +5,9 @@ import { isSuspect, roundMs, tickMs, working, type Server, type View } from './v
 
 /** LIMIT: as for the heartbeat, one late and one lost probe do not end a proof. */
 export const provenMs = 4 * roundMs;
-/** LIMIT: the event of a write that was read may still be on its way. This ends just before the second tick after the read. */
+/** LIMIT: a read may show a write before its watch event arrives. The watch counts as behind from the second tick after the read. */
 const graceMs = 1.9 * tickMs;
-/** LIMIT: by then, a watch that is behind has had the time to move. */
+/** LIMIT: this is enough time to move a watch that is behind to another API server. */
 const staleMs = 6_000;
 
 export const labelOf = ({ address, name }: Pick<Server, 'address' | 'name'>): string => address ?? name ?? '';
@@ -39,7 +39,7 @@ export function isBehind({ awaited, at }: View, forMs = graceMs): boolean {
 
 /** Whether `Date` headers disagree, and further probes must show if all clocks have stepped, or only one. */
 export function isTimeInDoubt({ servers, spread, at }: View): boolean {
-  const recent = servers.filter(({ metAt }) => at - metAt < 2 * roundMs);
+  const recent = servers.filter(({ answeredAt }) => at - answeredAt < 2 * roundMs);
   return spread === null && skewOf(recent.map(({ offsetMs }) => offsetMs)) !== null;
 }
 

@@ -37,13 +37,13 @@ interface Options extends Uses<
   readonly heartbeat: Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'> | null;
 }
 
-/** LIMIT: the new connections in each of the first rounds, and while a server is missing. */
-const search = { connections: 4, firstRounds: 3 };
+/** LIMIT: the search for servers opens this many connections in each of the first rounds, and while a server is missing. */
+const fullSearch = { connections: 4, firstRounds: 3 };
 /**
  * LIMIT: the regular search for new servers. It opens two connections, because with one, a round-robin load balancer could send each
  * replica to the same server every time.
  */
-const look = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
+const regularSearch = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
 /** LIMIT: the heartbeat is renewed in each round, so after this time a renewal is two seconds overdue. */
 const quietMs = roundMs + 2 * tickMs;
 /** LIMIT: a move costs two requests for each watch. If it does not help, all API servers may be in trouble, so the gap doubles. */
@@ -154,7 +154,8 @@ export class Prober {
 
   #lookForServers(round: number, listedBefore: readonly string[]): void {
     const view = this.#view;
-    const isDue = round % (commonName(view) === null ? look.everyRounds : look.everyRoundsWithOneName) === 0;
+    const { everyRounds, everyRoundsWithOneName } = regularSearch;
+    const isDue = round % (commonName(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
     // While no API server works, more connections would only add to their load.
@@ -165,11 +166,11 @@ export class Prober {
       count > reportOf(view).count ||
       (clockSkewMs !== null && view.spread === null);
     const { connections } =
-      isMissing || round < search.firstRounds ? search : isDue ? look : { connections: 0 };
+      isMissing || round < fullSearch.firstRounds ? fullSearch : isDue ? regularSearch : { connections: 0 };
     for (let opened = 0; opened < connections; opened += 1) this.#meet(this.#open());
   }
 
-  /** An API server without etcd still sends bookmarks, so a watch cannot tell by itself. But it must show lockwarden's own renewals. */
+  /** An API server without etcd still sends bookmarks, so its watch looks healthy. But that watch misses lockwarden's own renewals. */
   #checkWatch(name: string): void {
     const { at, shown } = this.#view;
     if (isBehind(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
@@ -196,7 +197,7 @@ export class Prober {
     else this.#meet(id);
   }
 
-  /** While another server is under suspicion, the first that works is probed again at once. */
+  /** While one server fails, the first working server is probed again at once, to show that the others can call the webhook. */
   async #probeOn(id: number, connection: CanaryConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
     for (let probes = 0; probes < proofsToBlame; probes += 1) {
@@ -236,9 +237,9 @@ export class Prober {
     if (isFailedCall(outcome)) heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
       webhookWriter.recheck();
-    // Each watch has its own connection, so any of them may be with that server.
-    const isAlone = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
-    if (outcome.isStalled === true && isAlone && !(typeof before === 'object' && before.isStalled))
+    // Each watch has its own connection, so any watch may be connected to the stalled server.
+    const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
+    if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
       this.#moveWatches(`the API server ${labelOf(answer)} does not answer`);
   }
 
@@ -258,7 +259,7 @@ export class Prober {
     this.#lastMove = { at, gapMs: isQuick ? roundMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
-    // After a timeout, the memory of locks is not used until its watch is back. A mere suspicion should not cost that.
+    // A timeout turns off the memory of locks until the watch is back. So it is reported only if the watch is known to be behind.
     client.reconnect?.(
       new KubeError(isBehind(this.#view) ? 'timeout' : 'unreachable', reason, { reason: moved }),
     );

@@ -39,13 +39,13 @@ export interface Server extends Pick<Answer, 'address' | 'name' | 'outcome'> {
   /** Null: its connection now leads to another server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
-  /** Its clock has had this offset from `steadyAt` to `metAt`. */
-  readonly steadyAt: number;
-  readonly metAt: number;
+  /** Its clock has had `offsetMs` from `offsetSince` until its last answer, at `answeredAt`. */
+  readonly offsetSince: number;
+  readonly answeredAt: number;
   readonly provenAt: number;
-  /** `proofs` counts its successful probes in a row since any server began to fail. `wellAt` is its first success after a failure. */
+  /** `proofs` counts its successful probes in a row since any server began to fail. `workingSince` is the first proof after its last failure. */
   readonly proofs: number;
-  readonly wellAt: number;
+  readonly workingSince: number;
   /** The failed calls since its last proof. */
   readonly failures: number;
   /** Why it does not call the webhook, once that is confirmed. */
@@ -99,8 +99,8 @@ export function next(before: View, sample: Sample): View {
       awaited !== null && sample.stored >= awaited.version ? awaited : { version: sample.stored, since: at };
     return { ...view, awaited: sample.stored > shown.version ? kept : null };
   }
-  const isKept = ({ address, metAt }: Server): boolean =>
-    at - metAt < forgetMs && (address === null || sample.listed.includes(address));
+  const isKept = ({ address, answeredAt }: Server): boolean =>
+    at - answeredAt < forgetMs && (address === null || sample.listed.includes(address));
   return withSpread({
     ...view,
     listed: sample.listed,
@@ -134,14 +134,15 @@ function afterAnswer(view: View, answer: Answer): View {
     )
     .concat(known === undefined ? (server ?? []) : [])
     .map((each) => (raisesSuspicion ? { ...each, proofs: 0 } : each));
-  const isOfOneServer = others.some(
+  const concernsOneServer = others.some(
     (each) => each.name !== name || each.address !== address || view.servers.some((it) => it.failures > 0),
   );
-  const counts = outcome === 'proven' || (outcome !== 'met' && sentAt > view.provenAt && !isOfOneServer);
+  const isLatest =
+    outcome === 'proven' || (outcome !== 'met' && sentAt > view.provenAt && !concernsOneServer);
   return {
     ...view,
     servers: merged(servers).slice(0, serversMax),
-    latest: counts ? answer : view.latest,
+    latest: isLatest ? answer : view.latest,
     provenAt: outcome === 'proven' ? Math.max(view.provenAt, sentAt) : view.provenAt,
   };
 }
@@ -149,19 +150,19 @@ function afterAnswer(view: View, answer: Answer): View {
 function afterClock(known: Server | undefined, answer: Answer): Server | undefined {
   const { connection, address, name, offsetMs, outcome, at } = answer;
   if (offsetMs === null || name === null) return known;
-  const untried = { outcome, provenAt: -Infinity, proofs: 0, wellAt: Infinity, failures: 0, blamed: null };
-  const server = known ?? { connection, address, name, ...untried };
+  const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
+  const server = known ?? { connection, address, name, outcome, ...untried };
   // A date that contradicts the earlier ones means that a clock has stepped.
-  return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, steadyAt: at, metAt: at };
+  return (known && narrowed(known, offsetMs, at)) ?? { ...server, offsetMs, offsetSince: at, answeredAt: at };
 }
 
 function narrowed(server: Server, sample: Interval, at: number): Server | null {
-  const driftMs = driftMax * Math.abs(at - server.metAt);
+  const driftMs = driftMax * Math.abs(at - server.answeredAt);
   const offsetMs = intersect(
     { min: server.offsetMs.min - driftMs, max: server.offsetMs.max + driftMs },
     sample,
   );
-  return offsetMs && { ...server, offsetMs, metAt: Math.max(at, server.metAt) };
+  return offsetMs && { ...server, offsetMs, answeredAt: Math.max(at, server.answeredAt) };
 }
 
 function afterOutcome(
@@ -171,18 +172,18 @@ function afterOutcome(
 ): Server | undefined {
   if (server === undefined || outcome === 'met') return server;
   if (outcome === 'proven') {
-    const run = { proofs: server.proofs + 1, wellAt: Math.min(server.wellAt, at) };
+    const run = { proofs: server.proofs + 1, workingSince: Math.min(server.workingSince, at) };
     return { ...server, ...run, outcome, provenAt: sentAt, failures: 0, blamed: null };
   }
   if (!isFailedCall(outcome)) return { ...server, outcome };
   const failures = server.failures + 1;
   // Proofs that began after this probe was sent may show only that an outage has ended.
-  const isAlone = others.some(({ proofs, wellAt }) => proofs >= proofsToBlame && wellAt < sentAt);
-  const blamed = server.blamed !== null || (failures >= failuresToBlame && isAlone) ? outcome.cause : null;
-  return { ...server, outcome, proofs: 0, wellAt: Infinity, failures, blamed };
+  const othersWork = others.some((each) => each.proofs >= proofsToBlame && each.workingSince < sentAt);
+  const blamed = server.blamed !== null || (failures >= failuresToBlame && othersWork) ? outcome.cause : null;
+  return { ...server, outcome, proofs: 0, workingSince: Infinity, failures, blamed };
 }
 
-/** Keeps one connection to each server: that to its own address, or else the oldest. One that fails never gives way to one that works. */
+/** Keeps one connection to each server: the one to its own address, or else the oldest. A failing one is never replaced by a working one. */
 function merged(servers: readonly Server[]): readonly Server[] {
   const rank = ({ address, connection }: Server): number =>
     Number(address === null) + Number(connection === null);
@@ -193,7 +194,7 @@ function merged(servers: readonly Server[]): readonly Server[] {
     else {
       const { outcome, provenAt } = server.provenAt > twin.provenAt ? server : twin;
       kept[kept.indexOf(twin)] = {
-        ...(narrowed(twin, server.offsetMs, server.metAt) ?? twin),
+        ...(narrowed(twin, server.offsetMs, server.answeredAt) ?? twin),
         outcome,
         provenAt,
       };
@@ -211,10 +212,10 @@ function isTwin(kept: Server, other: Server): boolean {
 }
 
 function withSpread(view: View): View {
-  // An older date may be from before a step of all clocks. So it can prolong a finding, but not begin one.
-  const steppedAt =
-    view.spread === null ? Math.max(...view.servers.map(({ steadyAt }) => steadyAt)) + tickMs / 2 : -Infinity;
-  const offsets = view.servers.filter(({ metAt }) => metAt > steppedAt).map(({ offsetMs }) => offsetMs);
+  // All clocks may have stepped since an older answer. So such an answer can confirm a known difference, but cannot show a new one.
+  const lastStepAt = Math.max(...view.servers.map(({ offsetSince }) => offsetSince));
+  const validFrom = view.spread === null ? lastStepAt + tickMs / 2 : -Infinity;
+  const offsets = view.servers.filter((each) => each.answeredAt > validFrom).map((each) => each.offsetMs);
   const skewMs = skewOf(offsets);
   return { ...view, spread: skewMs && { offsetMs: offsets.reduce(hull), skewMs } };
 }

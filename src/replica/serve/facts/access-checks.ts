@@ -75,10 +75,7 @@ export function podAccessCheck(options: Uses<'client' | 'failures' | 'logger' | 
   );
 }
 
-/**
- * Removes the made-up namespace from the error. A right that is granted only there would pass the check, and real lookups would still
- * fail.
- */
+/** Removes the made-up namespace from the error, so that nobody grants the right only there. Real lookups would still fail. */
 function rethrowForCluster(error: unknown): never {
   if (!isKind(error, 'forbidden') || error.missing === null) throw error;
   throw new KubeError('forbidden', sentenceOfMissing({ ...error.missing, namespace: null }), {

@@ -30,7 +30,7 @@ interface Known {
   readonly podUid: string;
 }
 
-/** LIMIT: at about 500 bytes each. */
+/** LIMIT: an entry takes about 500 bytes. */
 const knownMax = 10_000;
 /** LIMIT: in a larger cluster, users are looked up only once a policy or a fence asks for them. */
 const inAdvanceMax = 1_000;
@@ -145,7 +145,7 @@ export class Holders extends Loop {
     if (unknown !== null) {
       const { verdict } = expiryOf(unknown.state, null, memories.serverTimeAt(at), 0);
       if (verdict !== 'expired') return this.#search(lock, unknown, signal);
-      // Most clusters have many abandoned locks.
+      // Most clusters have many abandoned locks, so an expired lock gets no request until it is renewed.
       this.#dormant.add(describeLock(lock));
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));

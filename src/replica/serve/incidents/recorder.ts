@@ -166,7 +166,7 @@ export class IncidentRecorder extends Loop {
       // A release that no replica has judged may be a theft.
       if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
       else if (isTaken && causes[0] === 'Released') this.#report(each);
-      else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#look(each, signal));
+      else if (looks.length < looksNow && this.#looks.take(at)) looks.push(this.#lookUp(each, signal));
       else if (isTaken && causes[0] === 'ControlPlaneUnavailable') this.#report(each);
       else if (this.#cases.delete(each)) this.#cases.add(each);
     }
@@ -265,7 +265,7 @@ export class IncidentRecorder extends Loop {
       : 'afterLease';
   }
 
-  async #look(open: LossCase, signal: AbortSignal): Promise<void> {
+  async #lookUp(open: LossCase, signal: AbortSignal): Promise<void> {
     const { nowMs } = this.#options;
     const { pod, next } = open.loss;
     open.dueMs = nowMs() + lookEveryMs;

@@ -67,7 +67,7 @@ const restFactor = 19;
 /** LIMIT: a status is at most this late. */
 const restMsMax = 60_000;
 
-/** LIMIT: never sooner than the next regular pass. */
+/** LIMIT: after an overload, the writer waits at least until the next regular pass. */
 const afterOverload = { baseMs: 10_000, capMs: 30_000 };
 
 export class PolicyStatusWriter {
@@ -255,10 +255,7 @@ export class PolicyStatusWriter {
   }
 }
 
-/**
- * If a floor overrules a team's policy and locks a holder out, the team's policy reports that too, because the team may not see the
- * floor.
- */
+/** A team may not see a floor. So if one overrules the team's policy and locks a holder out, that policy reports it too. */
 function isConcerned(ref: PolicyRef, responsible: string, { overruled = [] }: Effective): boolean {
   return responsible === describePolicy(ref) || overruled.some(({ policy }) => policy.ref === ref);
 }

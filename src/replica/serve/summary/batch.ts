@@ -10,7 +10,7 @@ export interface Batch extends Rows {
   readonly peers: ReadonlyMap<string, Period>;
 }
 
-/** LIMIT: a week of evidence, and room for a decision that is put off. */
+/** LIMIT: users collect a week of evidence before they enforce, and may decide some weeks later. */
 const keptMs = 30 * 86_400_000;
 /** LIMIT: a hundred rollouts of two replicas, in 40 KiB with the usual names. */
 const runsMax = 200;

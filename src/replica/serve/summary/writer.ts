@@ -35,7 +35,7 @@ interface Options extends Uses<
 
 /** LIMIT: the precision of the watched periods, and the longest delay before a first violation or incident is saved. */
 const tickMs = 1_000;
-/** LIMIT: a busy process is late by less. One that stood still for longer has missed calls. */
+/** LIMIT: if a tick is this late, the process was not just busy. It has stood still, and missed calls. */
 const stalledMs = 10_000;
 /** LIMIT: a single theft is saved at once, and a flood causes one write a minute. */
 const earlySaves: RateLimit = { burst: 5, perSecond: 1 / 60 };
@@ -111,20 +111,20 @@ export class SummaryWriter {
   }
 
   #tick(): void {
-    this.#look();
+    this.#observe();
     const isDue = this.#unsaved.hasNews || this.#wasWatchingAtSave !== (this.#watching !== null);
     if (isDue && this.#sent === null && this.#earlySaves.take(this.#options.clock.monotonicMs()))
       this.#loop.wake();
   }
 
-  #look(): void {
+  #observe(): void {
     const { clock, config, controls, readiness, canary, roster } = this.#options;
     const [before, now] = [this.#watching, { at: clock.monotonicMs(), serverMs: this.#nowMs }];
     // During a suspension, API servers skip the entries that fail closed.
     const isWatching = canary.isProven === true && readiness.ready && controls.suspension === null;
     this.#watching = isWatching ? now : null;
     if (isWatching && before !== null && now.at - before.at < stalledMs) {
-      // A step of the API server's clock is no watched time.
+      // If the API server's clock jumps, the skipped time was not watched.
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
@@ -143,7 +143,7 @@ export class SummaryWriter {
 
   #nextBatch(hasEnded: boolean): Batch {
     const { replicaName: replica, logLevel } = this.#options.config;
-    this.#look();
+    this.#observe();
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
     this.#unsaved = new Unsaved(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
