@@ -3,11 +3,14 @@
  *
  * All facts in one object would not fit: the API server takes 1 MiB.
  */
+import type { WatchedResource } from '../api-server/resource.ts';
 import { describedLock, describeLock, type LockRef } from '../core/lock.ts';
 import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
 import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { storedAssertionsMax, lineOf, readLine } from './fact-entry.ts';
+import { presenceName } from './presence.ts';
+import { summaryName } from './summary.ts';
 
 /** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */
 const shardsMax = 64;
@@ -19,10 +22,22 @@ const unknownLockGraceMs = 60_000;
 const namePrefix = 'lockwarden-facts-';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
 
-/** Selects all of the ConfigMaps. */
+/** Earlier releases find the ConfigMaps with this selector. */
 export const factsSelector = Object.entries(labels)
   .map((each) => each.join('='))
   .join(',');
+
+/**
+ * The ConfigMaps of facts, which are recognised by their names, because a mutating webhook may replace their labels. A selector cannot
+ * list names, so it only leaves out lockwarden's other ConfigMaps that are large or often written.
+ */
+export function factsResource(namespace: string): WatchedResource {
+  return {
+    path: `/api/v1/namespaces/${namespace}/configmaps`,
+    fieldSelector: `metadata.name!=${summaryName},metadata.name!=${presenceName}`,
+    passes: (object) => shardNames.includes(textAt(object, 'metadata', 'name')),
+  };
+}
 
 /** A lock and its shared facts. */
 export interface FactsOfLock {

@@ -9,7 +9,6 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import type { Elector } from '../../src/commands/sandbox/demo/elector.ts';
-import { factsSelector } from '../../src/stored/fact-shard.ts';
 import { Namespace } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
@@ -106,7 +105,7 @@ test('elections continue, and only premature takeovers are refused', { timeout: 
   await controlPlane.apiserver.start();
   await untilRenewed();
   await lockwarden.untilLine(restored, ({ path }) => path === '/apis/coordination.k8s.io/v1/leases');
-  await lockwarden.untilLine(restored, ({ labelSelector }) => labelSelector === factsSelector);
+  await lockwarden.untilLine(restored, ({ path }) => /namespaces.*configmaps$/.test(String(path)));
   await lockwarden.untilMetric('lockwarden_watch_connected', { kind: 'Lease' }, (value) => value === 1);
 
   expect(await b.create('deleted', 5)).toBeNull();

@@ -1,9 +1,9 @@
 /** Metrics about decisions. No label takes its value from a write. */
 import type { Decision } from '../../core/decision.ts';
-import { isTimed } from '../../core/expiry.ts';
+import { isTimed, type EvidenceSource } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
-import { reasons } from '../../core/reasons.ts';
-import type { MetricRegistry } from './registry.ts';
+import { allReasons } from '../../core/reasons.ts';
+import { startAtZero, type MetricRegistry } from './registry.ts';
 
 export interface DecisionMetrics {
   record(write: LockWrite, decision: Decision, tookMs: number): void;
@@ -14,6 +14,8 @@ const decisionBuckets = [
   0.00001, 0.000025, 0.00005, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25,
   0.35, 1,
 ];
+
+const sources: readonly EvidenceSource[] = ['observed', 'stamped', 'recorded'];
 
 export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics {
   const decisions = registry.counter(
@@ -41,10 +43,17 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     'Duration of a decision, including any pod lookup.',
     decisionBuckets,
   );
-  // Each series starts at 0, or Prometheus would not see the first refusal as an increase.
-  for (const kind of lockKinds)
-    for (const reason of Object.keys(reasons))
-      decisions.inc({ kind, outcome: 'Deny', reason, enforcement: 'Deny' }, 0);
+  for (const [enforcement, outcome] of Object.entries({ Deny: 'Deny', Warn: 'Warn', Audit: 'Allow' }))
+    startAtZero(decisions, {
+      kind: lockKinds,
+      outcome: [outcome],
+      reason: allReasons,
+      enforcement: [enforcement],
+    });
+  startAtZero(decisions, { kind: lockKinds, outcome: ['Allow'], reason: ['None'], enforcement: ['None'] });
+  startAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
+  startAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
+  startAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
 
   return {
     record: (write, decision, tookMs) => {

@@ -5,13 +5,29 @@
  */
 import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../../runtime/clock.ts';
+import { lockKinds } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import { causes } from '../../reports/diagnosis/evidence.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
-import { MetricRegistry, type ComputedGauge } from './registry.ts';
+import { MetricRegistry, startAtZero, type ComputedGauge } from './registry.ts';
 
-export type MalformedCause =
-  'method' | 'path' | 'contentType' | 'review' | 'size' | 'slow' | 'overload' | 'gone' | 'http';
+const malformedCauses = [
+  'method',
+  'path',
+  'contentType',
+  'review',
+  'size',
+  'slow',
+  'overload',
+  'gone',
+  'http',
+] as const;
+export type MalformedCause = (typeof malformedCauses)[number];
+
+const unsharedCauses = ['size', 'queue', 'room', 'refused', 'unavailable', 'stopped'] as const;
+export type UnsharedCause = (typeof unsharedCauses)[number];
+
+const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLeaf', 'confirm', 'retire'];
 
 export type WebhookMetrics = Metrics['webhook'];
 
@@ -295,13 +311,20 @@ export class Metrics {
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
-    // These series start at 0, so that Prometheus sees the first event as an increase.
-    for (const cause of causes) this.incidents.total.inc({ cause }, 0);
-    for (const cause of ['failed', 'late']) this.webhook.unjudged.inc({ cause }, 0);
-    for (const cause of ['noRoom', 'notWritten']) this.eventsDropped.inc({ cause }, 0);
-    for (const record of ['violation', 'change']) this.reviewsDropped.inc({ record }, 0);
-    for (const outcome of ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'])
-      this.deadHolders.inc({ outcome }, 0);
+    startAtZero(this.webhook.malformed, { cause: malformedCauses });
+    startAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
+    startAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
+    startAtZero(this.locks.nearMisses, { kind: lockKinds });
+    startAtZero(this.protection.bypasses, { kind: lockKinds });
+    startAtZero(this.incidents.total, { cause: causes });
+    startAtZero(this.certificates.steps, { step: rotationSteps });
+    startAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
+    startAtZero(this.deadHolders, {
+      outcome: ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'],
+    });
+    startAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
+    startAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
+    for (const kind of lockKinds) this.watch.lagSeconds.zero({ kind });
   }
 
   /** Exports a time as an age and not as a timestamp, because the local wall clock is not trusted. */

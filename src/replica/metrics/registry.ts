@@ -1,10 +1,24 @@
 /** A prom-client registry that creates its metrics. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 
+type Labels = Readonly<Record<string, string>>;
+
 /** A gauge that is computed at each scrape. */
 export interface ComputedGauge<Value = number> {
   /** Adds a series. It is left out of a scrape if `read` returns null. */
-  follow(read: () => Value | null, labels?: Readonly<Record<string, string>>): void;
+  follow(read: () => Value | null, labels?: Labels): void;
+}
+
+/**
+ * Creates a series with the value 0 for each combination of these label values. Prometheus sees an increase only after an earlier
+ * sample, so it would miss an event that creates its series.
+ */
+export function startAtZero(counter: Counter, values: Readonly<Record<string, readonly string[]>>): void {
+  const combinations = Object.entries(values).reduce<readonly Labels[]>(
+    (before, [label, all]) => before.flatMap((labels) => all.map((value) => ({ ...labels, [label]: value }))),
+    [{}],
+  );
+  for (const labels of combinations) counter.inc(labels, 0);
 }
 
 export class MetricRegistry extends Registry {

@@ -1,6 +1,6 @@
 /** Counts near misses, and names their locks in the log and in Events. */
 import { createHash } from 'node:crypto';
-import { describeLock, lockKinds, type LockRef } from '../../core/lock.ts';
+import { describeLock, type LockRef } from '../../core/lock.ts';
 import { samePair } from '../../core/stored.ts';
 import { mayElect } from '../../reports/diagnosis/elections.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
@@ -29,7 +29,6 @@ export class NearMisses {
 
   constructor(options: Options) {
     this.#options = options;
-    for (const kind of lockKinds) options.metrics.locks.nearMisses.inc({ kind }, 0);
   }
 
   changed({ lock, before, after, tracked }: LockChange): void {

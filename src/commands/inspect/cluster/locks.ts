@@ -17,7 +17,7 @@ import type { JsonObject } from '../../../core/locks/json.ts';
 import { mayBeLock } from '../../../core/locks/registry.ts';
 import { mayBeLeaseless } from '../../../core/locks/leaseless.ts';
 import { counted } from '../../../text/print/words.ts';
-import { factsSelector, readShard, shardOf, type FactsOfLock } from '../../../stored/fact-shard.ts';
+import { factsResource, readShard, shardOf, type FactsOfLock } from '../../../stored/fact-shard.ts';
 import { lockResources } from '../../../api-server/lock-resources.ts';
 import { allClocks } from './clocks.ts';
 import { objectOf, readHeartbeat } from './installation.ts';
@@ -94,8 +94,7 @@ async function listKind(
 export async function readFacts(scope: ClusterScope, only?: LockRef): Promise<readonly FactsOfLock[]> {
   const at = scope.clock.monotonicMs();
   const shards = {
-    path: `/api/v1/namespaces/${scope.ownNamespace}/configmaps`,
-    labelSelector: factsSelector,
+    ...factsResource(scope.ownNamespace),
     ...(only && { fieldSelector: `metadata.name=${shardOf(only)}` }),
   };
   const factsByShard: (readonly FactsOfLock[])[] = [];

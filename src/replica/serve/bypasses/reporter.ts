@@ -1,6 +1,6 @@
 /** Reports a bypass in the log, an Event, the metrics and the summary. */
 import { createHash } from 'node:crypto';
-import { describedLock, lockKinds } from '../../../core/lock.ts';
+import { describedLock } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import {
   bypassAnnotation,
@@ -18,7 +18,6 @@ export function bypassReporter(
   events: Events,
   summary: Pick<SummaryWriter, 'bypassed'>,
 ): ReportBypass {
-  for (const kind of lockKinds) metrics.protection.bypasses.inc({ kind }, 0);
   return (bypass, { uid, id }) => {
     const lock = describedLock(bypass.lock);
     metrics.protection.bypasses.inc({ kind: lock.kind });

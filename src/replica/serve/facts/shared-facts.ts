@@ -15,7 +15,7 @@ import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
 import { Watch, type WatchSink } from '../../../api-server/watch.ts';
 import { storedAssertionsMax, encodable } from '../../../stored/fact-entry.ts';
 import {
-  factsSelector,
+  factsResource,
   marksOf,
   readShard,
   shardObject,
@@ -26,6 +26,7 @@ import {
   type Marks,
   type FactsOfLock,
 } from '../../../stored/fact-shard.ts';
+import type { UnsharedCause } from '../../metrics/metrics.ts';
 import type { Basics, Uses } from '../context.ts';
 import { accessCheck, checkPart, retryMs, tryFactWrites } from './access-checks.ts';
 import { Turns } from './turns.ts';
@@ -109,13 +110,9 @@ export class SharedFacts {
     const { config, client, metrics, sleep } = options;
     this.#options = options;
     this.#metrics = metrics.sharedFacts;
-    this.#path = `/api/v1/namespaces/${config.namespace}/configmaps`;
-    this.#watch = new Watch(
-      client,
-      { path: this.#path, labelSelector: factsSelector, pageObjects },
-      this.#sink(),
-      options,
-    );
+    const resource = { ...factsResource(config.namespace), pageObjects };
+    this.#path = resource.path;
+    this.#watch = new Watch(client, resource, this.#sink(), options);
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
@@ -389,7 +386,7 @@ export class SharedFacts {
     shard.written = null;
   }
 
-  #drop(cause: 'size' | 'queue' | 'room' | 'refused' | 'unavailable' | 'stopped', count: number): void {
+  #drop(cause: UnsharedCause, count: number): void {
     if (count > 0) this.#metrics.dropped.inc({ cause }, count);
   }
 }

@@ -109,9 +109,9 @@ describe('the number of series', () =>
     const text = await target.metrics.registry.metrics();
     expect(text).not.toMatch(/evil|\u202e|lockwarden-system/u);
     expect(seriesIn(text).map(nameOf)).toEqual(after.map(nameOf));
-    // What an attack adds: outcomes that had no series yet, and histograms by kind.
-    expect(after.length - before).toBeGreaterThan(20);
-    expect(after.length).toBeLessThan(300);
+    // Each outcome had its series from the start.
+    expect(after).toHaveLength(before);
+    expect(after.length).toBeLessThan(500);
     expect(text).toMatch(/lockwarden_held_locks\{kind="Lease"\} 3000/u);
   }));
 

@@ -45,6 +45,14 @@ describe('the metrics', () => {
         expect(text).toContain(`{kind="${kind}",outcome="Deny",reason="${reason}",enforcement="Deny"} 0`);
   });
 
+  it('have a series before the first warning and the first audited write', async () => {
+    const text = await create().registry.metrics();
+    for (const reason of Object.keys(reasons)) {
+      expect(text).toContain(`{kind="Endpoints",outcome="Warn",reason="${reason}",enforcement="Warn"} 0`);
+      expect(text).toContain(`{kind="Lease",outcome="Allow",reason="${reason}",enforcement="Audit"} 0`);
+    }
+  });
+
   it('record the evidence and duration of decisions, and allowed takeovers', async () => {
     const metrics = create();
     const early = update(heldByA, takenBy(5_000));

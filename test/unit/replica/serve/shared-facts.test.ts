@@ -69,17 +69,17 @@ async function start(items: readonly object[] = []): Promise<ReturnType<Asked['s
 }
 
 describe('facts of other replicas', () => {
-  it('are listed and watched by label', async () => {
+  it('are found by their names, whatever their labels are', async () => {
     const list = await startUntilList();
     expect(list.url.pathname).toBe(path);
-    const selector = 'app.kubernetes.io/managed-by=lockwarden,lockwarden.dev/component=facts';
-    expect(list.url.searchParams.get('labelSelector')).toBe(selector);
+    expect(list.url.searchParams.get('labelSelector')).toBeNull();
     list.reply(200, {
       metadata: { resourceVersion: '100' },
       items: [configMap(90, [lineOf(lock, facts(5))])],
     });
     const watch = await server.next();
-    expect(watch.url.searchParams.get('labelSelector')).toBe(selector);
+    expect(watch.url.searchParams.get('labelSelector')).toBeNull();
+    expect(watch.url.searchParams.get('fieldSelector')).toContain('metadata.name!=lockwarden-summary');
     expect(received.lines).toEqual(['election 5']);
     expect(context.sync.isDone).toBe(true);
     const stream = watch.stream();
@@ -87,6 +87,14 @@ describe('facts of other replicas', () => {
     stream.event('MODIFIED', configMap(102, [lineOf(lock, facts(7))]));
     await received.until('election 7');
     expect(await metric('shared_facts_received_total')).toBe(3);
+  });
+
+  it('are not looked for in other ConfigMaps', async () => {
+    const stream = await start([configMap(90, ['garbage'], 'kube-root-ca.crt')]);
+    stream.event('ADDED', configMap(101, ['garbage'], 'lockwarden-facts-64'));
+    stream.event('ADDED', configMap(102, [lineOf(lock, facts(6))]));
+    await received.until('election 6');
+    expect(logger.lines).toEqual([]);
   });
 
   it('are ignored with one warning if they are invalid', async () => {
