@@ -61,8 +61,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
-  // In a container, V8 limits the heap to half of the memory limit.
-  const locksMax = locksThatFit(getHeapStatistics().heap_size_limit);
+  const locksMax = locksThatFit(heapBytesMax());
   const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
   const serverTime = new ServerTime(environment.client, memories, environment.clock);
   return {
@@ -80,4 +79,10 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     serverTime,
     sleep,
   };
+}
+
+/** The heap may take half of a container's memory limit. V8 has that rule too, but allows 280 MiB even if the container has less. */
+export function heapBytesMax(): number {
+  const containerBytes = process.constrainedMemory() || Infinity;
+  return Math.min(getHeapStatistics().heap_size_limit, containerBytes / 2);
 }
