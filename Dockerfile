@@ -1,9 +1,9 @@
 # lockwarden as an image. `npm run image` builds it; docs/image.md says what is in it and how to change the base.
 
 # The runtime image: any with Node 24 or later in PATH, or in /nodejs/bin as in distroless images.
-ARG BASE=node:26.12.1-bookworm-slim@sha256:88e480776c6149ff1d098cd304f44bf18057fb5d284a3329b78162d29821e28c
+ARG BASE=node:26.12.1-trixie-slim@sha256:36793bcbb160a6a16cede1e62b93f84e26b78a972a8a4c0b879c1c12f22761ec
 # The build image: any with Node 24 or later and npm. For a `prebuilt` program, a shell is enough.
-ARG BUILDER=node:26.12.1-bookworm-slim@sha256:88e480776c6149ff1d098cd304f44bf18057fb5d284a3329b78162d29821e28c
+ARG BUILDER=node:26.12.1-trixie-slim@sha256:36793bcbb160a6a16cede1e62b93f84e26b78a972a8a4c0b879c1c12f22761ec
 
 FROM ${BUILDER} AS program
 # `built` here, or `prebuilt` by `npm run build:image` outside, if containers cannot reach a registry.
