@@ -1,5 +1,5 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
-import { describeLock, type LockRef, type Requester } from '../../core/lock.ts';
+import { describeLock, type Requester } from '../../core/lock.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
 import { olderKindOf } from '../../enforcement/failover/dual-lock.ts';
 import type { LeaselessProgram } from '../../core/locks/leaseless.ts';
@@ -12,15 +12,10 @@ import type { PolicyStore } from '../../policy/store.ts';
 import { neededPolicy } from './exception.ts';
 import { isProblem } from './finding-codes.ts';
 import { holderOf } from './holder.ts';
-import {
-  findingsAbout,
-  leaselessFindings,
-  type Diagnosed,
-  type Hazards,
-  type LockFinding,
-} from './lock-findings.ts';
+import type { Hazards, LockFinding } from './lock-findings.ts';
+import { findingsAbout, leaselessFindings, type Diagnosed } from './row-findings.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { LockStore } from './lock-store.ts';
+import { byName, type LockStore } from './lock-store.ts';
 import { lockViewOf, printableName, type LockView } from '../../enforcement/judge/lock-view.ts';
 import { onePodPolicy } from './one-pod-policy.ts';
 import type { HolderPod, PodIndex } from './pods.ts';
@@ -176,10 +171,6 @@ function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock 
 function whyNotJudged(view: LockView, { registered, ownNamespace }: RowSources): string | null {
   if (registered === false) return 'lockwarden is not registered in this cluster';
   return view.guarded ? null : whyUnguarded(view, ownNamespace);
-}
-
-export function byName(a: LockRef, b: LockRef): number {
-  return `${a.namespace}/${a.name}/${a.kind}` < `${b.namespace}/${b.name}/${b.kind}` ? -1 : 1;
 }
 
 export function problemsOf({ findings }: LockRow): readonly LockFinding[] {

@@ -86,3 +86,7 @@ export class LockStore extends LockTable<LockHistory> {
     return (entry.notes ??= new LockHistory(entry));
   }
 }
+
+export function byName(a: LockRef, b: LockRef): number {
+  return `${a.namespace}/${a.name}/${a.kind}` < `${b.namespace}/${b.name}/${b.kind}` ? -1 : 1;
+}

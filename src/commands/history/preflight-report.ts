@@ -5,7 +5,7 @@ import { describePolicy } from '../../policy/policy-ref.ts';
 import { counted } from '../../text/print/words.ts';
 import type { History } from './history.ts';
 import { lockReport, type LockReport } from './lock-report.ts';
-import { byName } from './lock-rows.ts';
+import { byName } from './lock-store.ts';
 import { exceptions, strictPolicies } from './suggested-policies.ts';
 import { countWarnings } from './verdicts.ts';
 

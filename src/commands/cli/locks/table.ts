@@ -1,7 +1,7 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../../core/lock.ts';
 import { releaseCommand } from '../../../core/message.ts';
-import { followsFromOutage } from '../../history/lock-findings.ts';
+import { followsFromOutage } from '../../history/row-findings.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
 import { problemsOf, shownFindings, type LockRow } from '../../history/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';

@@ -1,0 +1,163 @@
+/** Finds the problems and anomalies in the row of a lock, each with an explanation. Pure. */
+import { flappingChanges, flappingWindowMs } from '../../core/flapping.ts';
+import type { LockRecord, LockRef } from '../../core/lock.ts';
+import { seconds } from '../../core/message.ts';
+import { isNeighbour, isOwnLock, neighbourAdvice } from '../../core/neighbours.ts';
+import { policyFor, withFloors, type Settings } from '../../core/settings.ts';
+import { span } from '../../core/span.ts';
+import type { Interval, MonotonicMs } from '../../core/time.ts';
+import type { Incident } from '../../reports/diagnosis/incident.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../core/locks/leaseless-holders.ts';
+import { instant } from '../../text/print/words.ts';
+import { printable } from '../../text/print/text.ts';
+import { camelHabit } from './exception.ts';
+import type { FindingCode } from './finding-codes.ts';
+import { findingsOf, foreseenMessages, type Hazards, type LockFinding } from './lock-findings.ts';
+import type { HolderPod } from './pods.ts';
+import type { LockHistory } from './lock-history.ts';
+import type { LockView } from '../../enforcement/judge/lock-view.ts';
+import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
+
+interface FindingInputs {
+  readonly view: LockView;
+  readonly pod: HolderPod | null;
+  readonly history: LockHistory;
+  readonly at: MonotonicMs;
+  readonly serverNow: Interval | null;
+  /** Null if no policy or default covers the lock. */
+  readonly settings: Settings | null;
+  /** Why the lock is not judged; null if it is. */
+  readonly unguardedWhy: string | null;
+  readonly ownNamespace: string;
+  readonly leaseless: LeaselessLock | null;
+  /** The policy without which its program is refused. */
+  readonly policy: string | null;
+  /** Makes the policy that would leave one leader, if its identity is shared. */
+  readonly onePodPolicy?: () => string | null;
+  readonly diagnosed?: Diagnosed | undefined;
+  /** Why nobody needs the lock any more. */
+  readonly abandoned?: string | undefined;
+  readonly hazards?: Hazards | undefined;
+}
+
+/** The findings of a diagnosis about a lock. */
+export interface Diagnosed {
+  /** The incidents after which nobody has led. */
+  readonly open: readonly Incident[];
+  readonly restarts: string | null;
+}
+
+/** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is no finding. */
+const candidateRetryMs = 5_000;
+/** LIMIT: upgrades are hours apart. A lock that changes hands every ten minutes on average does so for another reason. */
+const changeEveryMs = 600_000;
+/** LIMIT: an average over fewer changes is meaningless. */
+const countedChangesMin = 10;
+/** LIMIT: the longest Kubernetes name. */
+const nameMax = 253;
+
+export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
+  const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
+  const unguarded = unguardedWhy && `it is not judged: ${unguardedWhy}`;
+  // The other findings are about an election, and this lock no longer has one. A watch may have shown a new holder meanwhile.
+  if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))
+    return findingsOf({
+      abandoned: `${printable(abandoned)}. This is no outage, and the lock may be deleted`,
+      unguarded,
+    });
+  const held = history.record?.holder == null ? null : history.record;
+  const foreseen = foreseenMessages(history, inputs.ownNamespace, inputs.at, inputs.hazards);
+  const findings = findingsOf({
+    ...foreseen,
+    expired: expired(inputs),
+    'no-candidate': noCandidate(inputs) ?? foreseen['no-candidate'],
+    'pod-gone': leaseless === null ? podGone(inputs) : holdersGone(leaseless),
+    'needs-policy': policy && `${camelHabit}, and lockwarden refuses that while the lease is live`,
+    restarts: inputs.diagnosed?.restarts ?? null,
+    flapping: flapping(inputs),
+    // The heartbeat carries the time of its last proof, and a new label makes any of lockwarden's Leases look late.
+    'clock-off': isOwnLock(view, inputs.ownNamespace) ? null : clockRemark(history, ' (--watch tells)'),
+    durations: settings && held && durations(held, settings, history),
+    untimed: settings !== null && leaseless === null && view.lease === 'untimed' ? untimedRemark(held) : null,
+    unreadable: unreadableRemark(history),
+    'own-namespace': isNeighbour(view, inputs.ownNamespace) ? neighbourAdvice : null,
+    unguarded,
+  });
+  return findings.map((each) => withPolicy(each, inputs));
+}
+
+function withPolicy(finding: LockFinding, { policy, onePodPolicy }: FindingInputs): LockFinding {
+  const { code } = finding;
+  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy?.() : null;
+  return cure == null ? finding : { ...finding, policy: cure };
+}
+
+/** The findings of a ConfigMap that has no election record. */
+export function leaselessFindings(leaseless: LeaselessLock): readonly LockFinding[] {
+  return findingsOf({ 'pod-gone': holdersGone(leaseless) });
+}
+
+/** Each program has its own remedy, so it is part of the message. */
+function holdersGone(leaseless: LeaselessLock): string | null {
+  const all = abandonmentsOf(leaseless);
+  const remedies = new Set(all.map(({ remedy }) => remedy));
+  return all.length === 0
+    ? null
+    : `${all.map(({ evidence }) => evidence).join('; ')}. ${[...remedies].join(' ')}`;
+}
+
+function expired({ view, diagnosed }: FindingInputs): string | null {
+  const { lease, leaseDurationMs, renewedAgoMs } = view;
+  if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
+  const overMs = renewedAgoMs.min - leaseDurationMs;
+  if (overMs < candidateRetryMs) return null;
+  const cause = diagnosed?.open.find(({ cause }) => cause !== 'Unknown' && cause !== 'NoCandidate')?.cause;
+  const why = cause === undefined ? '' : ` (${cause}: see \`lockwarden diagnose\`)`;
+  return `its lease of ${seconds(leaseDurationMs)} ran out ${span(overMs)} ago, and nobody has taken it${why}`;
+}
+
+function noCandidate({ view: { lease }, diagnosed }: FindingInputs): string | null {
+  const incident = diagnosed?.open.find(({ cause }) => cause === 'NoCandidate');
+  if (incident === undefined || (lease !== 'free' && lease !== 'expired')) return null;
+  return `nobody has led since ${instant(Date.parse(incident.time))}, although the pod ${printable(incident.pod ?? '')} runs: see \`lockwarden diagnose\``;
+}
+
+/** An identity may name something other than a pod, so a pod guessed from it is reported only if the lease is not live. */
+function podGone({ pod, view: { lease } }: FindingInputs): string | null {
+  if (pod?.state !== 'gone' || lease === 'free') return null;
+  const name = printable(`${pod.namespace}/${pod.name}`, 2 * nameMax);
+  if (pod.told === 'judged') return `the pod ${name} took it, and does not run any more`;
+  if (lease === 'live') return null;
+  return `by its identity its holder is the pod ${name}, and no such pod runs`;
+}
+
+function flapping({ view, history, at, serverNow }: FindingInputs): string | null {
+  const recent = history.changedAt.filter((changedAt) => at - changedAt <= flappingWindowMs).length;
+  if (recent >= flappingChanges)
+    return `it was seen to change hands ${recent} times in the last ${span(flappingWindowMs)}`;
+  const count = view.transitions ?? 0;
+  const createdAt = history.last?.state.createdAt ?? null;
+  if (serverNow === null || createdAt === null || count < countedChangesMin) return null;
+  const ageMs = serverNow.max - createdAt;
+  if (ageMs / count > changeEveryMs) return null;
+  return `it has changed hands ${count} times in ${span(ageMs)}, as its clients count: every ${span(ageMs / count)} on average`;
+}
+
+function durations(held: LockRecord, settings: Settings, { cadence }: LockHistory): string | null {
+  const leaseMs = held.leaseDurationMs;
+  if (leaseMs === null) return null;
+  for (const each of withFloors(settings)) {
+    const { min, max } = each.leaseDurationMs;
+    const policy = policyFor(each, 'LeaseDurationOutOfBounds');
+    if (min !== null && leaseMs < min)
+      return `its lease of ${seconds(leaseMs)} is shorter than the ${seconds(min)} that ${policy} asks for`;
+    if (max !== null && leaseMs > max)
+      return `its lease of ${seconds(leaseMs)} is longer than the ${seconds(max)} that ${policy} allows`;
+  }
+  return durationRemark(held, settings.toleranceMs) ?? cadenceRemark(cadence, leaseMs);
+}
+
+/** lockwarden's own locks run out when it is down. The outage is then reported as the one cause. */
+export function followsFromOutage(code: FindingCode, lock: LockRef, ownNamespace: string): boolean {
+  return (code === 'expired' || code === 'pod-gone') && isOwnLock(lock, ownNamespace);
+}
