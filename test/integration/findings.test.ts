@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { locks, type LocksOptions } from '../../src/commands/cli/locks/locks.ts';
 import { preflight } from '../../src/commands/cli/preflight/preflight.ts';
-import type { LockRow } from '../../src/commands/history/lock-rows.ts';
+import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { textAt } from '../../src/core/locks/json.ts';
 import { instant } from '../../src/text/print/words.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { locks, type LocksOptions } from '../../src/commands/cli/locks/locks.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { LockRow } from '../../src/commands/history/lock-rows.ts';
+import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import { withRecord } from '../unit/api-server/support/cluster.ts';

@@ -258,7 +258,7 @@ export interface Acquisition {
   readonly isLogged: boolean;
 }
 
-/** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. history/pods.ts explains the answer. */
+/** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. `PodIndex` explains the answer. */
 export type PodFinder = (
   lock: string,
   holder: string,

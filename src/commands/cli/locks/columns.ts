@@ -1,7 +1,7 @@
 /** The columns of `lockwarden locks`. */
 import type { LockRef } from '../../../core/lock.ts';
 import { span } from '../../../core/span.ts';
-import { problemsOf, shownFindings, type LockRow } from '../../history/lock-rows.ts';
+import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { protectionStates } from '../../../enforcement/judge/protection.ts';
 import { clockCell, durationCell, nothing } from '../../../text/print/cells.ts';

@@ -2,7 +2,7 @@
 import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
 import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
 import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
 import { choicesOf } from '../choice.ts';

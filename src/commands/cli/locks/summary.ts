@@ -1,6 +1,6 @@
 /** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import { problemsOf } from '../../history/lock-rows.ts';
+import { problemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
   isUncoveredAddOn,
   type InstallationState,

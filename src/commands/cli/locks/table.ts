@@ -1,9 +1,9 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../../core/lock.ts';
 import { releaseCommand } from '../../../core/message.ts';
-import { followsFromOutage } from '../../history/row-findings.ts';
+import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { problemsOf, shownFindings, type LockRow } from '../../history/lock-rows.ts';
+import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
 import { printData, printItem } from '../../../text/print/data.ts';

@@ -1,6 +1,6 @@
 /** The first and the last line of `status` and `resume`: the verdict, and what to do next. Pure. */
 import { describedLock } from '../../../core/lock.ts';
-import { followsFromOutage } from '../../history/row-findings.ts';
+import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
 import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { blockerOf, headlineOf, worstOf, ownDryRun } from '../../../enforcement/judge/failures.ts';
 import { protectionStates } from '../../../enforcement/judge/protection.ts';

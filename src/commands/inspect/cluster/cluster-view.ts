@@ -7,24 +7,24 @@ import { describeLock, type LockRef, type Requester } from '../../../core/lock.t
 import type { MonotonicMs } from '../../../core/time.ts';
 import { mayElect } from '../../../reports/diagnosis/elections.ts';
 import { isCamel } from '../../history/client-form.ts';
-import { holderOf, holdersIn, type Holder } from '../../history/holder.ts';
+import { holderOf, holdersIn, type Holder } from './pods/holder.ts';
 import type { Hazards } from '../../history/lock-findings.ts';
-import type { Diagnosed } from '../../history/row-findings.ts';
-import { briefOf } from './brief-diagnosis.ts';
-import { rowsAt, type LockRow, type RowSources } from '../../history/lock-rows.ts';
+import type { Diagnosed } from './rows/row-findings.ts';
+import { briefOf } from './rows/brief-diagnosis.ts';
+import { rowsAt, type LockRow, type RowSources } from './rows/lock-rows.ts';
 import { LockStore } from '../../history/lock-store.ts';
-import type { Workloads } from '../../history/lock-workloads.ts';
-import type { PodIndex } from '../../history/pods.ts';
+import type { Workloads } from './pods/workloads.ts';
+import type { PodIndex } from './pods/pod-index.ts';
 import type { LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { readFences, readObject } from './installation.ts';
 import { LeaselessLocks } from './leaseless-locks.ts';
-import { readSharedIdentities } from './lock-events.ts';
+import { readSharedIdentities } from './rows/lock-events.ts';
 import { listLocks, readFacts } from './locks.ts';
 import { readPolicies, type RiskyPolicy } from './policies.ts';
 import { caveatIfDenied, type ClusterScope } from './read.ts';
-import { readHazards } from './hazards.ts';
-import { HolderPods } from './holder-pods.ts';
+import { readHazards } from './rows/hazards.ts';
+import { HolderPods } from './pods/holder-pods.ts';
 
 /** LIMIT: it lists Events, which is too much for every redraw. */
 const diagnoseEveryMs = 30_000;

@@ -1,6 +1,6 @@
 /** Finds the locks that have no leader because of lockwarden. */
 import { describeLock } from '../../../core/lock.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import type { LockRow } from './rows/lock-rows.ts';
 import { lockoutsName, readLockouts } from '../../../enforcement/judge/lockout.ts';
 import type { ClusterView } from './cluster-view.ts';
 import type { GuardReading } from './guard.ts';

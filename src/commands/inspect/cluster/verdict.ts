@@ -3,7 +3,7 @@ import { describeLock } from '../../../core/lock.ts';
 import { emptyMemory } from '../../../core/lock-memory.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
 import { span } from '../../../core/span.ts';
-import { withoutRecord } from '../../history/lock-rows.ts';
+import { withoutRecord } from './rows/lock-rows.ts';
 import { describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
 import {
   causesInLock,

@@ -1,11 +1,11 @@
 /** Finds the Leases that the pods of a namespace hold in other namespaces, as cert-manager does in `kube-system`. */
 import { lockResources } from '../../../api-server/lock-resources.ts';
 import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
-import type { Holder } from '../../history/holder.ts';
+import type { Holder } from '../cluster/pods/holder.ts';
 import type { LockStore } from '../../history/lock-store.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import { nodeNamespace } from '../../../policy/built-in.ts';
-import type { HolderPods } from '../cluster/holder-pods.ts';
+import type { HolderPods } from '../cluster/pods/holder-pods.ts';
 import { caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
 
 /** Adds the Leases of other namespaces to `locks`. Resolves to a caveat if not all may be listed. @throws KubeError */

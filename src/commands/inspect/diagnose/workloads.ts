@@ -1,7 +1,7 @@
 /** Reads the workload that makes a pod. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { Workload } from '../../../reports/diagnosis/remedy/deployed.ts';
-import { workloadNameOf } from '../../history/lock-workloads.ts';
+import { workloadNameOf } from '../cluster/pods/workloads.ts';
 import { textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { getObject } from '../cluster/read.ts';
 

@@ -12,7 +12,7 @@ import { policyPrefix } from '../../../enforcement/fence/objects.ts';
 import { readServed } from '../../../enforcement/fence/served.ts';
 import { unwrittenReasons } from '../../../enforcement/fence/status.ts';
 import { remarksForLock } from '../../../policy/lint/combinations.ts';
-import type { HolderPod } from '../../history/pods.ts';
+import type { HolderPod } from '../cluster/pods/pod-index.ts';
 import { reelectionOf, mayLockOut, type Holding } from '../../../policy/lint/lock-out.ts';
 import { describeRemark } from '../../../policy/lint/policy-remarks.ts';
 import { subjectRemarks } from '../../../policy/lint/subjects.ts';

@@ -9,8 +9,8 @@ import { overridden, withFloors, type Settings } from '../../../core/settings.ts
 import { recordOf } from '../../../core/stamps.ts';
 import { isCamel } from '../../history/client-form.ts';
 import { neededPolicy } from '../../history/exception.ts';
-import { leaselessViewOf, type LeaselessView } from '../../history/lock-rows.ts';
-import type { HolderPod } from '../../history/pods.ts';
+import { leaselessViewOf, type LeaselessView } from '../cluster/rows/lock-rows.ts';
+import type { HolderPod } from '../cluster/pods/pod-index.ts';
 import { leaderAnnotation } from '../../../core/locks/annotation.ts';
 import { abandonmentsOf, type LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { outlookOf, type Outlook } from '../../../enforcement/failover/outlook.ts';

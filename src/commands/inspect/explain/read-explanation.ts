@@ -4,8 +4,8 @@ import type { ProcessState } from '../../../core/process.ts';
 import type { Settings } from '../../../core/settings.ts';
 import { blockerOf, describeFailure, worstOf } from '../../../enforcement/judge/failures.ts';
 import { isHeartbeat } from '../../../reports/diagnosis/elections.ts';
-import { holderOf } from '../../history/holder.ts';
-import type { HolderPod } from '../../history/pods.ts';
+import { holderOf } from '../cluster/pods/holder.ts';
+import type { HolderPod } from '../cluster/pods/pod-index.ts';
 import type { Cause } from '../../../enforcement/judge/gaps.ts';
 import {
   protectionOf,
@@ -16,7 +16,7 @@ import {
 import { waysFor, type Target } from '../../../enforcement/judge/thefts.ts';
 import type { LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { readGuard, type GuardReading } from '../cluster/guard.ts';
-import { HolderPods } from '../cluster/holder-pods.ts';
+import { HolderPods } from '../cluster/pods/holder-pods.ts';
 import { readFences, readObject } from '../cluster/installation.ts';
 import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
 import { findLock, type FoundLock } from '../cluster/one-lock.ts';

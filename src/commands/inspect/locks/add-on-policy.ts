@@ -1,6 +1,6 @@
 /** Builds the policy that protects the locks of add-ons in `kube-system`, and no other lock. Pure. */
 import { policyDocument } from '../../history/exception.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import type { LockRow } from '../cluster/rows/lock-rows.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import type { PolicyRef } from '../../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../../policy/store.ts';

@@ -1,7 +1,7 @@
 /** The rows of `locks`, each with what would happen to a theft of that lock now. */
 import { KubeError } from '../../../api-server/errors.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import type { LockRow } from '../cluster/rows/lock-rows.ts';
 import type { ProtectionGap } from '../../../enforcement/judge/gaps.ts';
 import type { ProtectionState } from '../../../enforcement/judge/protection.ts';
 import { isProtectableAddOn } from '../cluster/add-ons.ts';

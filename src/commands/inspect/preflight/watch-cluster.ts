@@ -7,16 +7,16 @@ import { caveatsOf } from '../../history/caveats.ts';
 import { History } from '../../history/history.ts';
 import { foreseenFindings } from '../../history/lock-findings.ts';
 import { windowSize } from '../../../reports/records/renewal-series.ts';
-import { holdersIn } from '../../history/holder.ts';
+import { holdersIn } from '../cluster/pods/holder.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
 import { counted } from '../../../text/print/words.ts';
 import { readObject } from '../cluster/installation.ts';
 import { readFacts, watchLocks } from '../cluster/locks.ts';
 import { readPolicies } from '../cluster/policies.ts';
 import type { ClusterScope } from '../cluster/read.ts';
-import { briefOf } from '../cluster/brief-diagnosis.ts';
-import { readHazards } from '../cluster/hazards.ts';
-import { HolderPods } from '../cluster/holder-pods.ts';
+import { briefOf } from '../cluster/rows/brief-diagnosis.ts';
+import { readHazards } from '../cluster/rows/hazards.ts';
+import { HolderPods } from '../cluster/pods/holder-pods.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';

@@ -1,7 +1,7 @@
 /** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
 import { describeLock } from '../../../core/lock.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { problemsOf } from '../../history/lock-rows.ts';
+import { problemsOf } from '../cluster/rows/lock-rows.ts';
 import type { Failure } from '../../../enforcement/judge/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';

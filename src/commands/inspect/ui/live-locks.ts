@@ -4,7 +4,7 @@ import { Backoff } from '../../../api-server/backoff.ts';
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import type { LockRow } from '../../history/lock-rows.ts';
+import type { LockRow } from '../cluster/rows/lock-rows.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { Period } from '../../../reports/records/coverage.ts';

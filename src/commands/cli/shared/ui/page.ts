@@ -5,7 +5,7 @@
  */
 import { span } from '../../../../core/span.ts';
 import { findingCodes, isProblem } from '../../../history/finding-codes.ts';
-import { problemsOf as seriousFindings } from '../../../history/lock-rows.ts';
+import { problemsOf as seriousFindings } from '../../../inspect/cluster/rows/lock-rows.ts';
 import { counted, instant } from '../../../../text/print/words.ts';
 import { drawCoverage, drawFigure, drawLegend, drawStrip, escape, spanTable } from '../drawing/html.ts';
 import { lanesOf, visibleRejections } from '../drawing/layout.ts';

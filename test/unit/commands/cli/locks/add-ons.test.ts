@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { locks, type LocksOptions } from '../../../../../src/commands/cli/locks/locks.ts';
 import { status } from '../../../../../src/commands/cli/status/status.ts';
-import type { LockRow } from '../../../../../src/commands/history/lock-rows.ts';
+import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { providersCaveat } from '../../../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';

@@ -4,7 +4,7 @@ import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/
 import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
 import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
 import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
-import type { LockRow } from '../../../../../src/commands/history/lock-rows.ts';
+import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { leaseObject, podObject, timeAt } from '../../../reports/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';

@@ -1,7 +1,7 @@
 /** Whether the pod that took a lock counts as gone. */
 import { expect, it } from 'vitest';
-import { PodIndex } from '../../../../src/commands/history/pods.ts';
-import { record, stored, t0 } from '../../../support/locks.ts';
+import { PodIndex } from '../../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
+import { record, stored, t0 } from '../../../../../support/locks.ts';
 
 const first = { namespace: 'team', name: 'db-1', uid: 'uid-1' };
 const next = { ...first, uid: 'uid-2' };

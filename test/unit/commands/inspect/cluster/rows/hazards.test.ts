@@ -1,15 +1,18 @@
 /** The findings that come from webhooks and pods, each beside the nearest healthy case. */
 import { describe, expect, it } from 'vitest';
-import { webhookHazard, type RenewedLock } from '../../../../src/commands/history/lock-webhooks.ts';
+import {
+  webhookHazard,
+  type RenewedLock,
+} from '../../../../../../src/commands/inspect/cluster/rows/other-webhooks.ts';
 import {
   idleCandidates,
   stuckRollout,
   Workloads,
   type ReadReplica,
-} from '../../../../src/commands/history/lock-workloads.ts';
-import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { instant } from '../../../../src/text/print/words.ts';
-import { lease, orders, t0 } from './support/leases.ts';
+} from '../../../../../../src/commands/inspect/cluster/pods/workloads.ts';
+import type { JsonObject } from '../../../../../../src/core/locks/json.ts';
+import { instant } from '../../../../../../src/text/print/words.ts';
+import { lease, orders, t0 } from '../../../history/support/leases.ts';
 
 describe('a webhook', () => {
   const rule = { operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*'] };

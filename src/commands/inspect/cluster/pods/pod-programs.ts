@@ -1,7 +1,7 @@
 /** Groups pods by the names of their workloads, and finds the workload that a lock is named after. Pure. */
-import type { PodRef } from '../../core/facts.ts';
-import { workloadOf } from '../../core/pod-names.ts';
-import { at, listAt, textAt, timeAt } from '../../core/locks/json.ts';
+import type { PodRef } from '../../../../core/facts.ts';
+import { workloadOf } from '../../../../core/pod-names.ts';
+import { at, listAt, textAt, timeAt } from '../../../../core/locks/json.ts';
 
 export interface IndexedPod extends PodRef {
   /** Its name without the part in which replicas differ. */

@@ -1,18 +1,18 @@
 /** Reads the webhooks, pods and Events that show an election to be at risk. A read that fails becomes a caveat, never an all-clear. */
-import { KubeError } from '../../../api-server/errors.ts';
-import { readPodNamed } from '../../../api-server/pod-reports.ts';
-import { apiVersion } from '../../../enforcement/cel/admission-objects.ts';
-import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
-import { describeLock } from '../../../core/lock.ts';
-import { promisedAt } from '../../../core/stamps.ts';
-import type { Interval } from '../../../core/time.ts';
-import { graceMs } from '../../../reports/diagnosis/classify.ts';
-import { mayElect } from '../../../reports/diagnosis/elections.ts';
-import { holderAt, holderOf } from '../../history/holder.ts';
-import type { Hazards } from '../../history/lock-findings.ts';
-import type { LockHistory } from '../../history/lock-history.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import { webhookHazard, type ForeignWebhook } from '../../history/lock-webhooks.ts';
+import { KubeError } from '../../../../api-server/errors.ts';
+import { readPodNamed } from '../../../../api-server/pod-reports.ts';
+import { apiVersion } from '../../../../enforcement/cel/admission-objects.ts';
+import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { describeLock } from '../../../../core/lock.ts';
+import { promisedAt } from '../../../../core/stamps.ts';
+import type { Interval } from '../../../../core/time.ts';
+import { graceMs } from '../../../../reports/diagnosis/classify.ts';
+import { mayElect } from '../../../../reports/diagnosis/elections.ts';
+import { holderAt, holderOf } from '../pods/holder.ts';
+import type { Hazards } from '../../../history/lock-findings.ts';
+import type { LockHistory } from '../../../history/lock-history.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
+import { webhookHazard, type ForeignWebhook } from './other-webhooks.ts';
 import {
   idleCandidates,
   isSuccessor,
@@ -20,12 +20,12 @@ import {
   type ReadReplica,
   type Replica,
   type Workloads,
-} from '../../history/lock-workloads.ts';
-import type { PodIndex } from '../../history/pods.ts';
-import { isObject, listAt, textAt } from '../../../core/locks/json.ts';
-import type { PolicyStore } from '../../../policy/store.ts';
-import { counted } from '../../../text/print/words.ts';
-import { getObject, listEach, type ClusterScope } from './read.ts';
+} from '../pods/workloads.ts';
+import type { PodIndex } from '../pods/pod-index.ts';
+import { isObject, listAt, textAt } from '../../../../core/locks/json.ts';
+import type { PolicyStore } from '../../../../policy/store.ts';
+import { counted } from '../../../../text/print/words.ts';
+import { getObject, listEach, type ClusterScope } from '../read.ts';
 import { readLockEvents, type LockEvents } from './lock-events.ts';
 
 export interface HazardSources {

@@ -1,22 +1,33 @@
 /** Finds the problems and anomalies in the row of a lock, each with an explanation. Pure. */
-import { flappingChanges, flappingWindowMs } from '../../core/flapping.ts';
-import type { LockRecord, LockRef } from '../../core/lock.ts';
-import { seconds } from '../../core/message.ts';
-import { isNeighbour, isOwnLock, neighbourAdvice } from '../../core/neighbours.ts';
-import { policyFor, withFloors, type Settings } from '../../core/settings.ts';
-import { span } from '../../core/span.ts';
-import type { Interval, MonotonicMs } from '../../core/time.ts';
-import type { Incident } from '../../reports/diagnosis/incident.ts';
-import { abandonmentsOf, type LeaselessLock } from '../../core/locks/leaseless-holders.ts';
-import { instant } from '../../text/print/words.ts';
-import { printable } from '../../text/print/text.ts';
-import { camelHabit } from './exception.ts';
-import type { FindingCode } from './finding-codes.ts';
-import { findingsOf, foreseenMessages, type Hazards, type LockFinding } from './lock-findings.ts';
-import type { HolderPod } from './pods.ts';
-import type { LockHistory } from './lock-history.ts';
-import type { LockView } from '../../enforcement/judge/lock-view.ts';
-import { cadenceRemark, clockRemark, durationRemark, unreadableRemark, untimedRemark } from './remarks.ts';
+import { flappingChanges, flappingWindowMs } from '../../../../core/flapping.ts';
+import type { LockRecord, LockRef } from '../../../../core/lock.ts';
+import { seconds } from '../../../../core/message.ts';
+import { isNeighbour, isOwnLock, neighbourAdvice } from '../../../../core/neighbours.ts';
+import { policyFor, withFloors, type Settings } from '../../../../core/settings.ts';
+import { span } from '../../../../core/span.ts';
+import type { Interval, MonotonicMs } from '../../../../core/time.ts';
+import type { Incident } from '../../../../reports/diagnosis/incident.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
+import { instant } from '../../../../text/print/words.ts';
+import { printable } from '../../../../text/print/text.ts';
+import { camelHabit } from '../../../history/exception.ts';
+import type { FindingCode } from '../../../history/finding-codes.ts';
+import {
+  findingsOf,
+  foreseenMessages,
+  type Hazards,
+  type LockFinding,
+} from '../../../history/lock-findings.ts';
+import type { HolderPod } from '../pods/pod-index.ts';
+import type { LockHistory } from '../../../history/lock-history.ts';
+import type { LockView } from '../../../../enforcement/judge/lock-view.ts';
+import {
+  cadenceRemark,
+  clockRemark,
+  durationRemark,
+  unreadableRemark,
+  untimedRemark,
+} from '../../../history/remarks.ts';
 
 interface FindingInputs {
   readonly view: LockView;

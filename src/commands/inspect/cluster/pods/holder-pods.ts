@@ -1,19 +1,19 @@
 /** Reads as many pods as `PodIndex` needs to find the pods of some holders. Every command finds them through this class. */
-import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, nullIf } from '../../../api-server/errors.ts';
-import { readPodNamed } from '../../../api-server/pod-reports.ts';
-import { scopedToNamespace, watchedObject, type WatchedResource } from '../../../api-server/resource.ts';
-import { podNamesIn } from '../../../core/holder-pod.ts';
-import { emptyMemory } from '../../../core/lock-memory.ts';
-import { describedLock } from '../../../core/lock.ts';
-import type { Interval } from '../../../core/time.ts';
-import type { PodFinder } from '../../../reports/diagnosis/evidence.ts';
-import { holderAt, type Holder } from '../../history/holder.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import { Workloads } from '../../history/lock-workloads.ts';
-import { PodIndex } from '../../history/pods.ts';
-import { setNewest } from '../../../reports/records/lru.ts';
-import { listEach, type ClusterScope } from './read.ts';
+import type { KubeClient } from '../../../../api-server/client.ts';
+import { isKind, nullIf } from '../../../../api-server/errors.ts';
+import { readPodNamed } from '../../../../api-server/pod-reports.ts';
+import { scopedToNamespace, watchedObject, type WatchedResource } from '../../../../api-server/resource.ts';
+import { podNamesIn } from '../../../../core/holder-pod.ts';
+import { emptyMemory } from '../../../../core/lock-memory.ts';
+import { describedLock } from '../../../../core/lock.ts';
+import type { Interval } from '../../../../core/time.ts';
+import type { PodFinder } from '../../../../reports/diagnosis/evidence.ts';
+import { holderAt, type Holder } from './holder.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
+import { Workloads } from './workloads.ts';
+import { PodIndex } from './pod-index.ts';
+import { setNewest } from '../../../../reports/records/lru.ts';
+import { listEach, type ClusterScope } from '../read.ts';
 
 /**
  * Excludes finished pods. Their objects remain, but they hold no locks.

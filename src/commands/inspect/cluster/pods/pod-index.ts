@@ -1,14 +1,14 @@
 /** Finds the pod that holds a lock, and whether it still runs. `resolve` gives that answer to every command. */
-import { podNamesIn, staticPodName } from '../../core/holder-pod.ts';
-import type { PodRef } from '../../core/facts.ts';
-import { isOfOnePod } from '../../core/identity.ts';
-import type { LockState } from '../../core/lock.ts';
-import { hasNodeName, hasPodName, workloadOf } from '../../core/pod-names.ts';
-import { mayBeShared, outlastsPod, tenancyOf } from '../../core/process.ts';
-import { stampResolutionMs } from '../../core/time.ts';
-import { isHeartbeat } from '../../reports/diagnosis/elections.ts';
-import { addOnNamespace } from '../../policy/add-ons.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import { podNamesIn, staticPodName } from '../../../../core/holder-pod.ts';
+import type { PodRef } from '../../../../core/facts.ts';
+import { isOfOnePod } from '../../../../core/identity.ts';
+import type { LockState } from '../../../../core/lock.ts';
+import { hasNodeName, hasPodName, workloadOf } from '../../../../core/pod-names.ts';
+import { mayBeShared, outlastsPod, tenancyOf } from '../../../../core/process.ts';
+import { stampResolutionMs } from '../../../../core/time.ts';
+import { isHeartbeat } from '../../../../reports/diagnosis/elections.ts';
+import { addOnNamespace } from '../../../../policy/add-ons.ts';
+import { setNewest } from '../../../../reports/records/lru.ts';
 import type { Holder } from './holder.ts';
 import { indexedPod, PodPrograms, type IndexedPod } from './pod-programs.ts';
 

@@ -2,21 +2,21 @@
  * Finds the admission webhooks of other programs that can cost a leader its lock. Pure.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/extensible-admission-controllers/#webhook-configuration
  */
-import { labelsOf } from '../../api-server/resource.ts';
-import type { LockRef } from '../../core/lock.ts';
-import { seconds } from '../../core/message.ts';
-import { printableName } from '../../enforcement/judge/lock-view.ts';
-import { at, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
-import { kinds } from '../../core/locks/lock-object.ts';
-import { celVariables, holds } from '../policy-tests/model/expressions.ts';
+import { labelsOf } from '../../../../api-server/resource.ts';
+import type { LockRef } from '../../../../core/lock.ts';
+import { seconds } from '../../../../core/message.ts';
+import { printableName } from '../../../../enforcement/judge/lock-view.ts';
+import { at, listAt, objectAt, textAt, type JsonObject } from '../../../../core/locks/json.ts';
+import { kinds } from '../../../../core/locks/lock-object.ts';
+import { celVariables, holds } from '../../../policy-tests/model/expressions.ts';
 import {
   nameLabel,
   requirementsOf,
   selects,
   type Labels,
   type LabelSelector,
-} from '../../policy/selector.ts';
-import { listed } from '../../text/print/words.ts';
+} from '../../../../policy/selector.ts';
+import { listed } from '../../../../text/print/words.ts';
 
 export interface ForeignWebhook {
   /** As kubectl names it: `validatingwebhookconfiguration/NAME`. */

@@ -1,17 +1,17 @@
 /** Reads what Events remember of the last hour of locks: their near misses, shared identities and last leaders. */
-import { scopedToNamespace, type WatchedResource } from '../../../api-server/resource.ts';
-import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
-import { noEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { textAt } from '../../../core/locks/json.ts';
-import { printable } from '../../../text/print/text.ts';
-import { instant } from '../../../text/print/words.ts';
-import { nearMissReason } from '../../../reports/records/near-miss.ts';
+import { scopedToNamespace, type WatchedResource } from '../../../../api-server/resource.ts';
+import { addEvent } from '../../../../reports/diagnosis/event-facts.ts';
+import { noEvidence } from '../../../../reports/diagnosis/evidence.ts';
+import { textAt } from '../../../../core/locks/json.ts';
+import { printable } from '../../../../text/print/text.ts';
+import { instant } from '../../../../text/print/words.ts';
+import { nearMissReason } from '../../../../reports/records/near-miss.ts';
 import {
   evidenceAnnotation,
   sharedIdentityReason,
   sharedShownMs,
-} from '../../../reports/records/shared-identity.ts';
-import { listEach, type ClusterScope } from './read.ts';
+} from '../../../../reports/records/shared-identity.ts';
+import { listEach, type ClusterScope } from '../read.ts';
 
 /** By lock. */
 export interface LockEvents {

@@ -1,14 +1,14 @@
 /** The knowledge about a holder from which its pod is found. Pure. */
-import { expiryOf } from '../../core/expiry.ts';
-import type { PodRef } from '../../core/facts.ts';
-import { isOfOnePod } from '../../core/identity.ts';
-import type { LockMemory } from '../../core/lock-memory.ts';
-import type { LockRef, LockState } from '../../core/lock.ts';
-import { tenancyOf } from '../../core/process.ts';
-import { holderPodOf } from '../../core/stored.ts';
-import type { Interval } from '../../core/time.ts';
-import { isHeartbeat } from '../../reports/diagnosis/elections.ts';
-import type { LockStore } from './lock-store.ts';
+import { expiryOf } from '../../../../core/expiry.ts';
+import type { PodRef } from '../../../../core/facts.ts';
+import { isOfOnePod } from '../../../../core/identity.ts';
+import type { LockMemory } from '../../../../core/lock-memory.ts';
+import type { LockRef, LockState } from '../../../../core/lock.ts';
+import { tenancyOf } from '../../../../core/process.ts';
+import { holderPodOf } from '../../../../core/stored.ts';
+import type { Interval } from '../../../../core/time.ts';
+import { isHeartbeat } from '../../../../reports/diagnosis/elections.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
 
 export interface Holder {
   readonly lock: LockRef;

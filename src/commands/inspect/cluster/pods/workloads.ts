@@ -1,9 +1,9 @@
 /** Groups pods by their workloads, and finds out from their states whether a rollout is stuck, or nobody stands for a lock. Pure. */
-import { labelsOf, type WatchedObject } from '../../api-server/resource.ts';
-import { areReplicas } from '../../core/pod-names.ts';
-import { span } from '../../core/span.ts';
-import { at, listAt, textAt, type JsonObject } from '../../core/locks/json.ts';
-import { counted, instant } from '../../text/print/words.ts';
+import { labelsOf, type WatchedObject } from '../../../../api-server/resource.ts';
+import { areReplicas } from '../../../../core/pod-names.ts';
+import { span } from '../../../../core/span.ts';
+import { at, listAt, textAt, type JsonObject } from '../../../../core/locks/json.ts';
+import { counted, instant } from '../../../../text/print/words.ts';
 
 /** A pod that is not being deleted, as its metadata shows it. */
 export interface Replica {

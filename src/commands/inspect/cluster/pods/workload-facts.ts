@@ -1,14 +1,14 @@
 /** Finds out what has become of the workloads whose locks have no leader, so that an abandoned lock is not taken for an outage. */
-import type { KubeClient } from '../../../api-server/client.ts';
-import { workloadOf } from '../../../core/pod-names.ts';
-import type { Interval } from '../../../core/time.ts';
-import { at } from '../../../core/locks/json.ts';
-import { storedHolding, workloadKey, workloadResources } from '../../../reports/diagnosis/abandoned.ts';
-import type { Fact, Loss } from '../../../reports/diagnosis/evidence.ts';
-import { holderOf } from '../../history/holder.ts';
-import type { LockStore } from '../../history/lock-store.ts';
+import type { KubeClient } from '../../../../api-server/client.ts';
+import { workloadOf } from '../../../../core/pod-names.ts';
+import type { Interval } from '../../../../core/time.ts';
+import { at } from '../../../../core/locks/json.ts';
+import { storedHolding, workloadKey, workloadResources } from '../../../../reports/diagnosis/abandoned.ts';
+import type { Fact, Loss } from '../../../../reports/diagnosis/evidence.ts';
+import { holderOf } from './holder.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
 import type { HolderPods } from './holder-pods.ts';
-import { getObject } from './read.ts';
+import { getObject } from '../read.ts';
 
 /** LIMIT: one small request each, all at once. The locks that were lost last come first. */
 const workloadsMax = 30;

@@ -1,24 +1,24 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
-import { describeLock, type Requester } from '../../core/lock.ts';
-import type { Interval, MonotonicMs } from '../../core/time.ts';
-import { olderKindOf } from '../../enforcement/failover/dual-lock.ts';
-import type { LeaselessProgram } from '../../core/locks/leaseless.ts';
-import type { FoundHolder, LeaselessLock } from '../../core/locks/leaseless-holders.ts';
-import { mayBeLock } from '../../core/locks/registry.ts';
-import { outlookOf, type Outlook } from '../../enforcement/failover/outlook.ts';
-import { whyUnguarded } from '../../policy/built-in.ts';
-import { waiting } from '../../policy/policy.ts';
-import type { PolicyStore } from '../../policy/store.ts';
-import { neededPolicy } from './exception.ts';
-import { isProblem } from './finding-codes.ts';
-import { holderOf } from './holder.ts';
-import type { Hazards, LockFinding } from './lock-findings.ts';
+import { describeLock, type Requester } from '../../../../core/lock.ts';
+import type { Interval, MonotonicMs } from '../../../../core/time.ts';
+import { olderKindOf } from '../../../../enforcement/failover/dual-lock.ts';
+import type { LeaselessProgram } from '../../../../core/locks/leaseless.ts';
+import type { FoundHolder, LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
+import { mayBeLock } from '../../../../core/locks/registry.ts';
+import { outlookOf, type Outlook } from '../../../../enforcement/failover/outlook.ts';
+import { whyUnguarded } from '../../../../policy/built-in.ts';
+import { waiting } from '../../../../policy/policy.ts';
+import type { PolicyStore } from '../../../../policy/store.ts';
+import { neededPolicy } from '../../../history/exception.ts';
+import { isProblem } from '../../../history/finding-codes.ts';
+import { holderOf } from '../pods/holder.ts';
+import type { Hazards, LockFinding } from '../../../history/lock-findings.ts';
 import { findingsAbout, leaselessFindings, type Diagnosed } from './row-findings.ts';
-import type { LockHistory } from './lock-history.ts';
-import { byName, type LockStore } from './lock-store.ts';
-import { lockViewOf, printableName, type LockView } from '../../enforcement/judge/lock-view.ts';
-import { onePodPolicy } from './one-pod-policy.ts';
-import type { HolderPod, PodIndex } from './pods.ts';
+import type { LockHistory } from '../../../history/lock-history.ts';
+import { byName, type LockStore } from '../../../history/lock-store.ts';
+import { lockViewOf, printableName, type LockView } from '../../../../enforcement/judge/lock-view.ts';
+import { onePodPolicy } from '../../../history/one-pod-policy.ts';
+import type { HolderPod, PodIndex } from '../pods/pod-index.ts';
 
 /** A lock of one of the kinds that have no lease semantics. It is printable. */
 export interface LeaselessView {

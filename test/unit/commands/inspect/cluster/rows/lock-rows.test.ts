@@ -1,22 +1,22 @@
 /** The rows of `lockwarden locks`: their content, findings and order. */
 import { describe, expect, it } from 'vitest';
-import { LocksPrinter, type PrintOptions } from '../../../../src/commands/cli/locks/table.ts';
-import type { LockRef } from '../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../src/core/time.ts';
+import { LocksPrinter, type PrintOptions } from '../../../../../../src/commands/cli/locks/table.ts';
+import type { LockRef } from '../../../../../../src/core/lock.ts';
+import { monotonicMs } from '../../../../../../src/core/time.ts';
 import {
   problemsOf,
   rowsAt,
   type LockRow,
   type RowSources,
-} from '../../../../src/commands/history/lock-rows.ts';
-import { LockStore } from '../../../../src/commands/history/lock-store.ts';
-import { PodIndex } from '../../../../src/commands/history/pods.ts';
-import { watchedWrite } from '../../../../src/commands/history/seen-write.ts';
-import type { ListedLock } from '../../../../src/commands/inspect/locks/lock-listing.ts';
-import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
-import { testIo } from '../cli/support/io.ts';
-import { hourMs, lease, orders, t0, type Written } from './support/leases.ts';
-import { clusterPolicy, storeOf } from './support/reports.ts';
+} from '../../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
+import { LockStore } from '../../../../../../src/commands/history/lock-store.ts';
+import { PodIndex } from '../../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
+import { watchedWrite } from '../../../../../../src/commands/history/seen-write.ts';
+import type { ListedLock } from '../../../../../../src/commands/inspect/locks/lock-listing.ts';
+import { leaderAnnotation } from '../../../../../../src/core/locks/annotation.ts';
+import { testIo } from '../../../cli/support/io.ts';
+import { hourMs, lease, orders, t0, type Written } from '../../../history/support/leases.ts';
+import { clusterPolicy, storeOf } from '../../../history/support/reports.ts';
 
 const start = monotonicMs(0);
 

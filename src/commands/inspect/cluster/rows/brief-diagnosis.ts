@@ -2,24 +2,24 @@
  * A quick diagnosis for the commands that list locks. It reads no logs: only Events, and the pods of the locks that have no leader or have
  * a new one. Unreadable sources are left out, because those commands have another job.
  */
-import { KubeError } from '../../../api-server/errors.ts';
-import { readPodNamed } from '../../../api-server/pod-reports.ts';
-import { scopedToNamespace } from '../../../api-server/resource.ts';
-import { describeLock } from '../../../core/lock.ts';
-import { addStored, mayElect } from '../../../reports/diagnosis/elections.ts';
-import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
-import { noEvidence, type Evidence } from '../../../reports/diagnosis/evidence.ts';
-import { diagnosisOf, type Incident } from '../../../reports/diagnosis/incident.ts';
-import { withPodsCorrected } from '../../../reports/diagnosis/known-pods.ts';
-import { mergedLosses } from '../../../reports/diagnosis/merge.ts';
-import { nodeFacts, podFacts, podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
-import { restartsOf } from '../../../reports/diagnosis/restarts.ts';
-import { holderOf } from '../../history/holder.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import type { JsonObject } from '../../../core/locks/json.ts';
-import type { HolderPods } from './holder-pods.ts';
-import { listEach, readNodeLease, type ClusterScope } from './read.ts';
-import { holdingFacts, readGoneWorkloads } from './workload-facts.ts';
+import { KubeError } from '../../../../api-server/errors.ts';
+import { readPodNamed } from '../../../../api-server/pod-reports.ts';
+import { scopedToNamespace } from '../../../../api-server/resource.ts';
+import { describeLock } from '../../../../core/lock.ts';
+import { addStored, mayElect } from '../../../../reports/diagnosis/elections.ts';
+import { addEvent } from '../../../../reports/diagnosis/event-facts.ts';
+import { noEvidence, type Evidence } from '../../../../reports/diagnosis/evidence.ts';
+import { diagnosisOf, type Incident } from '../../../../reports/diagnosis/incident.ts';
+import { withPodsCorrected } from '../../../../reports/diagnosis/known-pods.ts';
+import { mergedLosses } from '../../../../reports/diagnosis/merge.ts';
+import { nodeFacts, podFacts, podOfHolder } from '../../../../reports/diagnosis/pod-facts.ts';
+import { restartsOf } from '../../../../reports/diagnosis/restarts.ts';
+import { holderOf } from '../pods/holder.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
+import type { JsonObject } from '../../../../core/locks/json.ts';
+import type { HolderPods } from '../pods/holder-pods.ts';
+import { listEach, readNodeLease, type ClusterScope } from '../read.ts';
+import { holdingFacts, readGoneWorkloads } from '../pods/workload-facts.ts';
 
 export interface Brief {
   /** Without orderly handovers, and without old locks that a program has left behind. */
