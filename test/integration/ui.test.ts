@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, inject, test } from 'vitest';
 import { processReviewIo } from '../../src/commands/cli/shared/review-io.ts';
-import { serveUi } from '../../src/commands/cli/shared/ui/server.ts';
+import { serveUi } from '../../src/commands/cli/ui/server.ts';
 import { refusalLine } from '../unit/commands/inspect/support/log-lines.ts';
 import { startChromium } from '../support/chromium.ts';
 import { createTestNamespace } from '../support/identities.ts';

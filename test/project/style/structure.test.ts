@@ -97,6 +97,8 @@ describe('the source', () => {
     const program = 'src/commands/cli/program.ts';
     const crossings = files('src/commands/cli/**/*.ts').flatMap((path) =>
       imports(path)
+        // `start` shows its demo on the page.
+        .filter((next) => folderOf(path) !== 'serve' || next !== 'src/commands/cli/ui/server.ts')
         .filter((next) =>
           next.startsWith('src/replica/serve/')
             ? folderOf(path) !== 'serve'

@@ -19,7 +19,7 @@ import { DemoLog } from '../../sandbox/demo/demo-log.ts';
 import { runDemo } from '../../sandbox/demo/embedded.ts';
 import { diagnosisText } from '../shared/diagnosis-text.ts';
 import { processReviewIo } from '../shared/review-io.ts';
-import { serveUi } from '../shared/ui/server.ts';
+import { serveUi } from '../ui/server.ts';
 import { serve } from './serve.ts';
 import { abortOnSignal } from '../signals.ts';
 

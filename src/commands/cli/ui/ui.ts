@@ -1,6 +1,6 @@
 /** `lockwarden ui`: serves a live page of a cluster's locks, with the permissions of the user's kubeconfig. */
 import { processReviewIo, type ReviewIo } from '../shared/review-io.ts';
-import { serveUi, type UiOptions } from '../shared/ui/server.ts';
+import { serveUi, type UiOptions } from './server.ts';
 
 /** Serves the page until Ctrl-C. Resolves to the exit code. */
 export async function ui(options: UiOptions, io: ReviewIo = processReviewIo()): Promise<number> {

@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
 import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { lockPage, locksPage } from '../../../../../src/commands/cli/shared/ui/page.ts';
+import { lockPage, locksPage } from '../../../../../src/commands/cli/ui/page.ts';
 import { status } from '../../../../../src/commands/cli/status/status.ts';
 import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';

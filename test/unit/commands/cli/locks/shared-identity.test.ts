@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
 import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { lockPage } from '../../../../../src/commands/cli/shared/ui/page.ts';
+import { lockPage } from '../../../../../src/commands/cli/ui/page.ts';
 import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { status } from '../../../../../src/commands/cli/status/status.ts';
 import { microTime } from '../../../../../src/core/locks/recorded-time.ts';

@@ -1,6 +1,6 @@
 /** The text of `review` and `ui` in each state of a cluster. Read the files in texts/ when they change. */
 import { expect, test } from 'vitest';
-import { serveUi } from '../../../../../src/commands/cli/shared/ui/server.ts';
+import { serveUi } from '../../../../../src/commands/cli/ui/server.ts';
 import { summaryPlace } from '../../../../../src/stored/summary.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import {

@@ -1,5 +1,5 @@
 /** The style and the script of the pages. */
-import { drawingStyles } from '../drawing/html.ts';
+import { drawingStyles } from '../shared/drawing/html.ts';
 
 export const style = `${drawingStyles}
 :root { --accent: #2f6f9f; } @media (prefers-color-scheme: dark) { :root { --accent: #7db7e0; } }

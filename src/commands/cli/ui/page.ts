@@ -3,19 +3,26 @@
  *
  * INVARIANT: every text goes through `escape`: names and identities are untrusted.
  */
-import { span } from '../../../../core/span.ts';
-import { findingCodes, isProblem } from '../../../history/finding-codes.ts';
-import { problemsOf as seriousFindings } from '../../../inspect/cluster/rows/lock-rows.ts';
-import { counted, instant } from '../../../../text/print/words.ts';
-import { drawCoverage, drawFigure, drawLegend, drawStrip, escape, spanTable } from '../drawing/html.ts';
-import { lanesOf, visibleRejections } from '../drawing/layout.ts';
-import type { LockName, Rejection } from '../../../inspect/logs/entry.ts';
-import { outcomeOf, outcomes, writerOf } from '../../../inspect/logs/rejections.ts';
-import { storyOf } from '../story.ts';
-import type { Timeline } from '../../../inspect/logs/timeline.ts';
-import { coverageOf, type Period } from '../../../../reports/records/coverage.ts';
+import { span } from '../../../core/span.ts';
+import { findingCodes, isProblem } from '../../history/finding-codes.ts';
+import { problemsOf as seriousFindings } from '../../inspect/cluster/rows/lock-rows.ts';
+import { counted, instant } from '../../../text/print/words.ts';
+import {
+  drawCoverage,
+  drawFigure,
+  drawLegend,
+  drawStrip,
+  escape,
+  spanTable,
+} from '../shared/drawing/html.ts';
+import { lanesOf, visibleRejections } from '../shared/drawing/layout.ts';
+import type { LockName, Rejection } from '../../inspect/logs/entry.ts';
+import { outcomeOf, outcomes, writerOf } from '../../inspect/logs/rejections.ts';
+import { storyOf } from '../shared/story.ts';
+import type { Timeline } from '../../inspect/logs/timeline.ts';
+import { coverageOf, type Period } from '../../../reports/records/coverage.ts';
 import { banner, withCode } from './banner.ts';
-import type { ShownLock, Snapshot } from '../../../inspect/ui/live-locks.ts';
+import type { ShownLock, Snapshot } from '../../inspect/ui/live-locks.ts';
 import { periodOf, redrawEveryMs, timelineIn, windowDefault, windowMs, windows } from './period.ts';
 
 /** LIMIT: a few screens; the next page has more. */

@@ -1,8 +1,8 @@
 /** The state of protection, at the top of each page, in the words of `lockwarden status`. Pure. */
-import { describeCounts } from '../../../../enforcement/judge/protection.ts';
-import type { Verdict } from '../../../inspect/cluster/verdict.ts';
-import type { ShownProtection } from '../../../inspect/ui/live-locks.ts';
-import { escape } from '../drawing/html.ts';
+import { describeCounts } from '../../../enforcement/judge/protection.ts';
+import type { Verdict } from '../../inspect/cluster/verdict.ts';
+import type { ShownProtection } from '../../inspect/ui/live-locks.ts';
+import { escape } from '../shared/drawing/html.ts';
 
 const headlines: Readonly<Record<Verdict['answer'], readonly [style: string, text: string]>> = {
   yes: ['good', 'Protected'],

@@ -1,7 +1,7 @@
 /** The time range that a page draws. Pure. */
-import { timelineOf, type Timeline } from '../../../inspect/logs/timeline.ts';
-import type { Period } from '../../../../reports/records/coverage.ts';
-import { pastMs, type ShownLock } from '../../../inspect/ui/live-locks.ts';
+import { timelineOf, type Timeline } from '../../inspect/logs/timeline.ts';
+import type { Period } from '../../../reports/records/coverage.ts';
+import { pastMs, type ShownLock } from '../../inspect/ui/live-locks.ts';
 
 /** By their name in the address. `auto` is at most an hour, and begins with the oldest event in it. */
 export const windows: Readonly<Record<string, readonly [ms: number, name: string]>> = {

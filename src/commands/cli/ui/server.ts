@@ -1,12 +1,12 @@
 /** Serves the live page of `ui` and `start`, with the permissions of the user's kubeconfig. */
 import { createServer, type IncomingMessage } from 'node:http';
-import { portOf } from '../../../../replica/config.ts';
-import { messageOf } from '../../../../runtime/errors.ts';
-import { printable } from '../../../../text/print/text.ts';
-import { listenOn } from '../../../../replica/webhook/listen.ts';
-import { sourceIoOf, sourcesOf, type ReviewIo, type ReviewSourceOptions } from '../review-io.ts';
+import { portOf } from '../../../replica/config.ts';
+import { messageOf } from '../../../runtime/errors.ts';
+import { printable } from '../../../text/print/text.ts';
+import { listenOn } from '../../../replica/webhook/listen.ts';
+import { sourceIoOf, sourcesOf, type ReviewIo, type ReviewSourceOptions } from '../shared/review-io.ts';
 import { script, style } from './assets.ts';
-import { LiveLocks } from '../../../inspect/ui/live-locks.ts';
+import { LiveLocks } from '../../inspect/ui/live-locks.ts';
 import { lockPage, locksPage, notFoundPage } from './page.ts';
 
 export interface UiOptions extends Omit<ReviewSourceOptions, 'cluster' | 'previous' | 'since'> {
