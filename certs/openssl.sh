@@ -60,8 +60,9 @@ authorityKeyIdentifier = keyid
 subjectAltName = $names
 CONFIG
 
+# LibreSSL, as on macOS, writes explicit curve parameters by default, which API servers refuse.
 new_key() {
-  openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"
+  openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -pkeyopt ec_param_enc:named_curve -out "$1"
 }
 
 new_key "$work/ca.key"

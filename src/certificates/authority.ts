@@ -4,6 +4,7 @@
  * X.509 by @peculiar/x509 on WebCrypto. node-forge, the usual choice, has no ECDSA, and generating its RSA key blocks the event loop for
  * 140 ms. A P-256 key takes almost no time, and a handshake with it costs the least server time.
  */
+// @peculiar/x509 fails on import without the metadata of decorators. Keep this line first.
 import 'reflect-metadata';
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';

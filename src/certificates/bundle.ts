@@ -11,18 +11,29 @@ const extraAuthoritiesMax = 16;
 const blocksMax = 1024;
 
 /**
- * The bundle that every webhook entry should have; null if the source has no valid CA. Other CAs are kept until all replicas serve the
- * offered leaf. After that, they are old CAs or manual edits.
+ * The bundle that every webhook entry should have: the leader's CAs, and those published ones that a living replica needs. Null if the
+ * leader's source has no valid CA.
  *
- * INVARIANT: only this function computes it. Two writers with different bundles would erase each other's CAs.
+ * INVARIANT: only this function removes a CA. Two writers with different bundles would erase each other's CAs.
  */
-export function bundleToPublish({ leaf, caPem, isUnconfirmed }: Offer, facts: ClusterFacts): string | null {
+export function bundleToPublish(offer: Offer, facts: ClusterFacts): string | null {
+  const { caPem } = offer;
   if (caPem === '') return null;
-  const { replicas, bundles } = facts;
-  if (!isUnconfirmed && replicas.length > 0 && notServing(leaf, replicas).length === 0) return caPem;
-  const wide = widened(caPem, facts);
+  const needed = neededByReplicas(offer, facts);
+  const extra = extraAuthorities(caPem, facts).filter((each) => needed?.includes(each.fingerprint) ?? true);
+  if (needed !== null && extra.length === 0) return caPem;
+  const wide = caPem + pemOf(extra.slice(0, extraAuthoritiesMax));
   // An existing order is kept. It has no meaning, and changing it would restart the wait for API servers.
-  return bundles.find((each) => trustsAll(each, wide) && trustsAll(wide, each)) ?? wide;
+  return facts.bundles.find((each) => trustsAll(each, wide) && trustsAll(wide, each)) ?? wide;
+}
+
+/** The fingerprints of the CAs that replicas need. Null if that is not known, so that any published CA may be needed. */
+function neededByReplicas({ leaf, isUnconfirmed }: Offer, { replicas }: ClusterFacts): string[] | null {
+  // Earlier releases report only their leaf.
+  const silent = replicas.filter(({ needs }) => needs === undefined);
+  if (leaf === null || isUnconfirmed || replicas.length === 0 || notServing(leaf, silent).length > 0)
+    return null;
+  return replicas.flatMap(({ needs }) => needs ?? []);
 }
 
 /** The names of the replicas that do not serve `leaf`. */
@@ -30,9 +41,9 @@ export function notServing(leaf: Leaf | null, replicas: ClusterFacts['replicas']
   return replicas.filter((each) => each.servesLeaf !== leaf?.certificate.fingerprint).map(({ name }) => name);
 }
 
-/** `caPem` plus the published CAs. This only adds trust, so any replica may write it at any time. */
-export function widened(caPem: string, published: Published): string {
-  return caPem + pemOf(extraAuthorities(caPem, published).slice(0, extraAuthoritiesMax));
+/** `bundle` plus the CAs in `caPem`. This only adds trust, so any replica may write it at any time. */
+export function widened(bundle: string, caPem: string): string {
+  return pemOf(splitBundle(`${bundle}\n${caPem}`));
 }
 
 /** The published CAs that have not expired and are not in `caPem`. */

@@ -1,6 +1,6 @@
 /**
- * Repairs a CA bundle that no longer trusts the serving certificate, when there is no leader to do it. Any replica may add a missing
- * CA, since that removes nothing. Otherwise every call would fail until the next leader is elected.
+ * Adds the CA of a follower to the bundle, if there is no leader or the leader has another certificate. Any replica may add a missing
+ * CA, since that removes nothing.
  */
 import { splitBundle, widened } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
@@ -17,7 +17,7 @@ interface CaBundleRepairOptions {
   readonly logger: Logger;
 }
 
-/** LIMIT: a leader reverts an edit within a second. After two seconds, assume that there is no leader. */
+/** LIMIT: a leader reverts an edit within a second. After two seconds, assume that no leader will add the CA. */
 const delayMs = 2_000;
 
 export class CaBundleRepair {
@@ -29,8 +29,8 @@ export class CaBundleRepair {
     this.#options = options;
   }
 
-  /** Called about once a second. `missing`: the required CAs in PEM, if API servers reject this replica's certificate. */
-  check(missing: string | null, nowMs: number): void {
+  /** Called about once a second. `missing`: the required CAs in PEM, if the bundle lacks them. */
+  check(missing: string | null): void {
     const at = this.#options.clock.monotonicMs();
     if (missing === null || missing === '') {
       this.#missingSince = null;
@@ -39,7 +39,7 @@ export class CaBundleRepair {
     this.#missingSince ??= at;
     if (at - this.#missingSince < delayMs) return;
     this.#missingSince = at;
-    this.#writing ??= this.#add(missing, nowMs).finally(() => {
+    this.#writing ??= this.#add(missing).finally(() => {
       this.#writing = null;
     });
   }
@@ -49,13 +49,13 @@ export class CaBundleRepair {
     await this.#writing;
   }
 
-  async #add(needed: string, nowMs: number): Promise<void> {
+  async #add(needed: string): Promise<void> {
     const { client, logger } = this.#options;
     try {
       const { body: stored } = await client.request({ method: 'GET', path: configurationPath });
       const entries = listAt(stored, 'webhooks') as readonly JsonObject[];
       const webhooks = entries.map((entry) => {
-        const caBundle = btoa(widened(needed, { bundles: [bundleOf(entry)], nowMs }));
+        const caBundle = btoa(widened(bundleOf(entry), needed));
         return { ...entry, clientConfig: { ...objectAt(entry, 'clientConfig'), caBundle } };
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;

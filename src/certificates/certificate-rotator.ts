@@ -8,7 +8,7 @@ import { messageOf } from '../runtime/errors.ts';
 import type { Issuer } from './issuer.ts';
 import type { ClusterView } from './observed-bundle.ts';
 import { plan, type Plan, type SecretAction } from './plan.ts';
-import { requestIn, type SecretStore } from './secret-store.ts';
+import { fenceIn, requestIn, type SecretStore, type WriteTerm } from './secret-store.ts';
 
 interface CertificateRotatorOptions {
   readonly store: SecretStore;
@@ -31,6 +31,7 @@ export class CertificateRotator implements LeaderTask {
   #loop: Loop | null = null;
   /** Whether the Secret has to be read before the next step: the watch may not have shown what others have written. */
   #mustRead = true;
+  #stepping: Promise<unknown> | null = null;
 
   constructor(options: CertificateRotatorOptions) {
     this.#options = options;
@@ -44,15 +45,28 @@ export class CertificateRotator implements LeaderTask {
     this.#mustRead = true;
     this.#loop = new Loop({
       ...this.#options,
-      check: () => this.#check(term),
+      check: () => this.#check(term, this.#options.onPlan),
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       backoff: { baseMs: 200, capMs: retryCapMs },
     });
     await this.#loop.run(term.signal);
   }
 
-  async #check(term: Term): Promise<number> {
-    const { store, view, issuer, onPlan, onStep, logger } = this.#options;
+  /** Takes a due step at a follower. That is safe beside any other writer, because a write replaces only the version that it was planned from. */
+  stepAsFollower(): void {
+    const fence = Math.max(0, fenceIn(this.#options.store.secret ?? null));
+    this.#stepping ??= this.#check({ fence, guard: () => undefined, remainingMs: () => Infinity })
+      .catch((error: unknown) => this.#failed(error, tickMs))
+      .finally(() => (this.#stepping = null));
+  }
+
+  /** Resolves when no follower's step is under way. */
+  async stop(): Promise<void> {
+    await this.#stepping;
+  }
+
+  async #check(term: WriteTerm, onPlan?: (plan: Plan) => void): Promise<number> {
+    const { store, view, issuer, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
 
@@ -62,7 +76,7 @@ export class CertificateRotator implements LeaderTask {
     if (secret === undefined || facts === null) return tickMs;
     const authority = store.authority(facts.nowMs);
     const planned = plan({ ...facts, authority, request: requestIn(secret) });
-    onPlan(planned);
+    onPlan?.(planned);
     const action = planned.actions.find((each) => each.writes === 'secret');
     if (action === undefined) return tickMs;
 

@@ -1,11 +1,8 @@
 /** Parses certificates and verifies signatures. Results are cached, because replicas check the same few every second. */
-// @peculiar/x509 fails on import without the metadata of decorators. Keep this line first.
-import 'reflect-metadata';
-import { createPrivateKey, hash, X509Certificate } from 'node:crypto';
+import { createPrivateKey, hash, X509Certificate, type AsymmetricKeyDetails } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { BasicConstraintsExtension, X509Certificate as ParsedCertificate } from '@peculiar/x509';
 import { messageOf } from '../runtime/errors.ts';
-import { namesOf, type CertificateNames } from './name-constraints.ts';
+import { detailsOf, type Details } from './details.ts';
 
 /** LIMIT: a certificate with an RSA key of 8192 bits takes 3 KB; anything much larger is not a certificate. */
 const pemMax = 16 * 1024;
@@ -22,9 +19,8 @@ export class Certificate {
   readonly fingerprint: string;
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** How many intermediates may come below it. */
-  readonly pathLength: number;
-  readonly names: CertificateNames;
+  readonly key: AsymmetricKeyDetails & { readonly type: string };
+  readonly details: Details;
 
   /** @throws if `pem` cannot be parsed */
   constructor(pem: string) {
@@ -34,10 +30,8 @@ export class Certificate {
     this.notBeforeMs = Date.parse(this.x509.validFrom);
     this.notAfterMs = Date.parse(this.x509.validTo);
     if (Number.isNaN(this.notAfterMs - this.notBeforeMs)) throw new Error('invalid validity period');
-    // node:crypto exposes neither the path length nor the name constraints.
-    const parsed = new ParsedCertificate(this.x509.raw);
-    this.pathLength = parsed.getExtension(BasicConstraintsExtension)?.pathLength ?? Infinity;
-    this.names = namesOf(parsed);
+    this.key = keyOf(this.x509);
+    this.details = detailsOf(this.x509);
   }
 
   isValidAt(nowMs: number): boolean {
@@ -48,9 +42,9 @@ export class Certificate {
     return this.notAfterMs <= nowMs;
   }
 
-  /** Checks names, key identifiers, key usage and the signature. False if OpenSSL does not support the key type. */
+  /** Checks only the signature. False if OpenSSL does not support the key type. */
   isSignedBy({ x509: issuer, fingerprint }: Certificate): boolean {
-    const verify = (): boolean => this.x509.checkIssued(issuer) && this.x509.verify(issuer.publicKey);
+    const verify = (): boolean => this.x509.verify(issuer.publicKey);
     return cached(`signature ${this.fingerprint} ${fingerprint}`, verify) === true;
   }
 
@@ -58,6 +52,22 @@ export class Certificate {
     const check = (): boolean => this.x509.checkPrivateKey(createPrivateKey(keyPem));
     return cached(`key ${this.fingerprint} ${keyPem}`, check) === true;
   }
+}
+
+function keyOf(x509: X509Certificate): Certificate['key'] {
+  try {
+    return { ...x509.publicKey.asymmetricKeyDetails, type: x509.publicKey.asymmetricKeyType ?? 'unknown' };
+  } catch {
+    // A key that OpenSSL does not know does no harm in a certificate that is not needed.
+    return { type: 'unknown' };
+  }
+}
+
+/** The common name, or the whole subject if there is none. */
+export function nameOf({ x509 }: Certificate): string {
+  // Despite its type, an empty subject is undefined in Node 22.
+  const parts = (x509.subject as string | undefined)?.split('\n') ?? [];
+  return parts.find((part) => part.startsWith('CN='))?.slice('CN='.length) ?? parts.join(', ');
 }
 
 export interface KeyPair {

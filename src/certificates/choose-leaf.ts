@@ -60,11 +60,14 @@ export function chooseLeaf(offer: Offer, servedLeaf: Leaf | null, facts: Cluster
 
 function assess(leaf: Leaf, facts: ClusterFacts): Candidate {
   const bundles = facts.bundles.length === 0 ? [null] : [...new Set(facts.bundles)];
-  const problems = bundles.map((bundle) => whyNotServable(leaf, bundle, facts));
-  const leftMs = leaf.certificate.notAfterMs - facts.nowMs;
-  const expiring = leftMs <= expiryMarginMs ? 'the certificate expires within seconds' : null;
-  const problem = problems.find((each) => each !== null) ?? expiring;
-  return { leaf, leftMs, problem, works: expiring === null && problems.includes(null) };
+  const soon = { ...facts, nowMs: facts.nowMs + expiryMarginMs };
+  const problems = bundles.map(
+    (bundle) =>
+      whyNotServable(leaf, bundle, facts) ??
+      (whyNotServable(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
+  );
+  const problem = problems.find((each) => each !== null) ?? null;
+  return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
 }
 
 /** Prefers a leaf that all entries verify, then the one that expires later. */
@@ -92,6 +95,12 @@ function usableIssuer({ issuer, leaf }: Offer, minimumMs: number, facts: Cluster
   const { bundles, nowMs, lifetimes } = facts;
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
   if (Math.min(lifetimes.leafValidityMs, issuer.certificate.notAfterMs - nowMs) < minimumMs) return null;
-  const chainPem = pemOf([issuer.certificate, ...(leaf?.intermediates ?? [])]);
-  return bundles.every((bundle) => anchorsOf(chainPem, bundle, nowMs).length > 0) ? issuer : null;
+  const intermediates = leaf?.intermediates ?? [];
+  // An entry trusts the CA itself, or an earlier one that has cross-signed its key.
+  const chains = [issuer.certificate, ...intermediates]
+    .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
+    .map((each) => pemOf([each, ...intermediates]));
+  const trusts = (bundle: string): boolean =>
+    chains.some((each) => anchorsOf(each, bundle, nowMs).length > 0);
+  return bundles.every(trusts) ? issuer : null;
 }

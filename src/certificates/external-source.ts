@@ -11,7 +11,7 @@ import type { Logger } from '../api-server/ports.ts';
 import { messageOf, systemCodeOf } from '../runtime/errors.ts';
 import { externalNames, readExternal, textMax, type ExternalFiles } from './read-external.ts';
 import { observeSecret, type SourceOptions } from './secret-store.ts';
-import { noOffer, type Source } from './source.ts';
+import { noOffer, type Offer, type Source } from './source.ts';
 
 /**
  * LIMIT: a kubelet takes a minute or two to update a mounted Secret, so a few more seconds do not matter. Reading three small files takes a
@@ -35,7 +35,10 @@ export function secretSource(name: string, options: SourceOptions): Source {
   });
 }
 
-export function folderSource(path: string, { onChange, sleep, logger }: SourceOptions): Source {
+export function folderSource(
+  path: string,
+  { onChange, sleep, logger }: Pick<SourceOptions, 'onChange' | 'sleep' | 'logger'>,
+): Source {
   let files: ExternalFiles | null = null;
   let lastFailure = '';
   const loop = new Loop({
@@ -46,7 +49,6 @@ export function folderSource(path: string, { onChange, sleep, logger }: SourceOp
       if (!isDeepStrictEqual(files, before)) onChange();
       return pollMs;
     },
-    // After a read error, the previous files stay in use.
     onError: (error) => {
       const reason = messageOf(error);
       if (reason !== lastFailure) logger.warn({ folder: path, reason }, 'certificate files not read');
@@ -55,7 +57,9 @@ export function folderSource(path: string, { onChange, sleep, logger }: SourceOp
     retryMs: pollMs,
     sleep,
   });
-  return externalSource(loop, logger, (facts) => files && readExternal(files, facts));
+  return externalSource(loop, logger, (facts) =>
+    lastFailure === '' ? files && readExternal(files, facts) : noOffer(`it cannot be read: ${lastFailure}`),
+  );
 }
 
 async function readFolder(path: string): Promise<ExternalFiles> {
@@ -71,11 +75,11 @@ async function readFolder(path: string): Promise<ExternalFiles> {
   return files;
 }
 
-/** Logs each problem once. Nothing else would report it while the old leaf still works. */
+/** Keeps the last good leaf and CAs while the source has a problem, and logs each problem once. */
 function externalSource(watch: Pick<Source, 'start' | 'stop'>, logger: Logger, read: Source['read']): Source {
   let lastProblem: string | undefined;
+  let lastGood: Offer | null = null;
   return {
-    isExternal: true,
     start: () => watch.start(),
     stop: () => watch.stop(),
     read: (facts) => {
@@ -84,7 +88,8 @@ function externalSource(watch: Pick<Source, 'start' | 'stop'>, logger: Logger, r
       if (reason !== undefined && reason !== lastProblem)
         logger.warn({ reason }, 'certificate that was brought cannot be used');
       lastProblem = reason;
-      return offer;
+      if (reason === undefined) return (lastGood = offer);
+      return { ...(lastGood ?? noOffer(reason)), problem: reason };
     },
   };
 }

@@ -5,29 +5,37 @@
  * that is called. SOURCE: https://github.com/golang/go/blob/master/src/crypto/x509/constraints.go
  */
 import { BlockList, isIPv6 } from 'node:net';
-import { AsnConvert } from '@peculiar/asn1-schema';
-import { id_ce_nameConstraints, NameConstraints, type GeneralSubtree } from '@peculiar/asn1-x509';
-import { SubjectAlternativeNameExtension, type X509Certificate } from '@peculiar/x509';
+import type { GeneralName, GeneralSubtree, NameConstraints } from '@peculiar/asn1-x509';
 
-/** A DNS name or an IP address. LIMIT: constraints on other kinds are not checked, since a webhook is not called by them. */
 interface Name {
-  readonly type: 'dns' | 'ip';
+  readonly type: 'dns' | 'ip' | 'email' | 'uri';
   readonly value: string;
 }
 
 /** A certificate's own names, and its constraints on the certificates below it. */
-export type CertificateNames = Readonly<Record<'own' | 'permitted' | 'excluded', readonly Name[]>>;
+export interface CertificateNames extends Readonly<
+  Record<'own' | 'permitted' | 'excluded', readonly Name[]>
+> {
+  /** Whether it constrains a kind of name that Go does not check, such as directory names. */
+  readonly hasOtherConstraints: boolean;
+}
 
-/** @throws if the constraints cannot be parsed */
-export function namesOf(certificate: X509Certificate): CertificateNames {
-  const items = certificate.getExtension(SubjectAlternativeNameExtension)?.names.items ?? [];
-  const extension = certificate.getExtension(id_ce_nameConstraints);
-  const constraints = extension && AsnConvert.parse(extension.value, NameConstraints);
+export function namesOf(own: Iterable<GeneralName> = [], constraints?: NameConstraints): CertificateNames {
+  const bases = (subtrees: Iterable<GeneralSubtree> = []) => [...subtrees].map(({ base }) => base);
+  const [permitted, excluded] = [bases(constraints?.permittedSubtrees), bases(constraints?.excludedSubtrees)];
   return {
-    own: items.flatMap(({ type, value }) => (type === 'dns' || type === 'ip' ? [{ type, value }] : [])),
-    permitted: subtrees(constraints?.permittedSubtrees),
-    excluded: subtrees(constraints?.excludedSubtrees),
+    own: [...own].flatMap(checkedName),
+    permitted: permitted.flatMap(checkedName),
+    excluded: excluded.flatMap(checkedName),
+    hasOtherConstraints: [...permitted, ...excluded].some((each) => checkedName(each).length === 0),
   };
+}
+
+function checkedName(name: GeneralName): readonly Name[] {
+  const { dNSName: dns, iPAddress: ip, rfc822Name: email, uniformResourceIdentifier: uri } = name;
+  return Object.entries({ dns, ip, email, uri }).flatMap(([type, value]) =>
+    value === undefined ? [] : { type: type as Name['type'], value },
+  );
 }
 
 /** The first of `names` that an issuer's constraints forbid, or null. */
@@ -39,23 +47,25 @@ export function forbiddenName(
     const ofType = permitted.filter(({ type }) => type === name.type);
     return (
       (ofType.length > 0 && !ofType.some((each) => contains(each, name))) ||
-      excluded.some((each) => contains(each, name))
+      excluded.some((each) => contains(each, name) || mayMatch(name, each))
     );
   };
   return names.find(isForbidden)?.value ?? null;
 }
 
-function subtrees(found: Iterable<GeneralSubtree> = []): readonly Name[] {
-  return [...found].flatMap(({ base: { dNSName, iPAddress } }): readonly Name[] => {
-    if (dNSName !== undefined) return [{ type: 'dns', value: dNSName.toLowerCase() }];
-    return iPAddress === undefined ? [] : [{ type: 'ip', value: iPAddress }];
-  });
+/** A wildcard is forbidden if it could stand for an excluded name. */
+function mayMatch(name: Name, { type, value }: Name): boolean {
+  return type === 'dns' && name.value.toLowerCase() === value.toLowerCase().replace(/^[^.]*\./, '*.');
 }
 
 function contains(subtree: Name, name: Name): boolean {
   if (subtree.type !== name.type) return false;
   if (subtree.type === 'ip') return isInNetwork(name.value, subtree.value);
-  const [domain, host] = [subtree.value, name.value.toLowerCase()];
+  const domain = subtree.value.toLowerCase();
+  if (domain.includes('@')) return name.value.toLowerCase() === domain;
+  const named =
+    name.type === 'uri' ? (URL.parse(name.value)?.hostname ?? '') : name.value.replace(/^.*@/, '');
+  const host = named.toLowerCase();
   // With a leading dot, only names below the domain are meant.
   return domain === '' || host === domain || host.endsWith(domain.startsWith('.') ? domain : `.${domain}`);
 }

@@ -15,8 +15,12 @@ export interface ClusterFacts {
   readonly bundles: readonly string[];
   /** Since when this replica has seen exactly these bundles. */
   readonly bundleSinceMs: number;
-  /** The live replicas, each with the fingerprint of the leaf that it serves. */
-  readonly replicas: readonly { readonly name: string; readonly servesLeaf: string | null }[];
+  /** The live replicas, each with the fingerprints of the leaf that it serves and of the CAs that it needs. */
+  readonly replicas: readonly {
+    readonly name: string;
+    readonly servesLeaf: string | null;
+    readonly needs?: readonly string[] | undefined;
+  }[];
   /** The replicas that have stopped reporting without taking leave. They may be dead, or only cut off. */
   readonly unheard?: ClusterFacts['replicas'];
   /** The DNS names and IP addresses that API servers call. */

@@ -32,14 +32,14 @@ export function readExternal(files: ExternalFiles, handshake: Handshake): Offer 
   if (certificate === undefined) return noOffer('`tls.key` is not the key of `tls.crt`');
   const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
 
-  if (readChain(ca) === null)
-    return noOffer(`\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`);
+  // API servers skip what they cannot parse in a bundle.
   const authorities = splitBundle(ca);
-  if (authorities.some(({ pem, x509 }) => !x509.ca && pem !== certificate.pem))
-    return noOffer('`ca.crt` holds a certificate that is not an authority');
+  if (authorities.length === 0)
+    return noOffer(`\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`);
 
-  const problem = whyNotServable(leaf, ca, handshake);
-  if (problem === null) return { leaf, caPem: pemOf(authorities) };
+  const caPem = pemOf(authorities);
+  const problem = whyNotServable(leaf, caPem, handshake);
+  if (problem === null) return { leaf, caPem };
   return noOffer(problem === untrusted ? '`tls.crt` was not signed by what is in `ca.crt`' : problem);
 }
 

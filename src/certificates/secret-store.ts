@@ -20,13 +20,14 @@ export interface SourceOptions extends Omit<ObservedObjectOptions, 'what'> {
   readonly namespace: string;
 }
 
+export type WriteTerm = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
+
 interface StoreOptions extends SourceOptions {
   readonly isStandalone: boolean;
   readonly identity: { readonly cluster: string | null };
 }
 
 export class SecretStore implements Source {
-  readonly isExternal = false;
   readonly #options: StoreOptions;
   /** Null in a standalone process, which keeps the Secret in memory. */
   readonly #observed: ObservedObject | null;
@@ -83,7 +84,7 @@ export class SecretStore implements Source {
   }
 
   /** Replaces `before` while leadership is certain. @throws KubeError `conflict` or `already-exists` after a concurrent write */
-  async write(state: AuthorityState, before: JsonObject | null, term: Term): Promise<void> {
+  async write(state: AuthorityState, before: JsonObject | null, term: WriteTerm): Promise<void> {
     const body = secretFor(state, before, term.fence);
     term.guard();
     if (this.#observed === null) {

@@ -9,7 +9,7 @@ import { bundleToPublish } from './bundle.ts';
 import { chainOf, type Certificate, type Leaf } from './certificate.ts';
 import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';
 import type { Issuer } from './issuer.ts';
-import type { ClusterView } from './observed-bundle.ts';
+import type { ClusterFacts, ClusterView } from './observed-bundle.ts';
 import type { Offer, Source } from './source.ts';
 
 export interface CertificateServer {
@@ -23,7 +23,8 @@ interface ServingCertificateOptions {
   readonly view: ClusterView;
   readonly issuer: Issuer;
   readonly servers: readonly CertificateServer[];
-  readonly onChecked: (served: Certificate | null, status: LeafStatus, offer: Offer) => void;
+  readonly isStandalone?: boolean;
+  readonly onChecked: (served: Leaf | null, status: LeafStatus, offer: Offer, facts: ClusterFacts) => void;
   readonly onReload: () => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
@@ -59,13 +60,15 @@ export class ServingCertificate extends Loop {
 
   /** The bundle that every webhook entry should have; null if that is unknown. */
   caBundle(): string | null {
-    const { source, view } = this.#options;
+    const { source, view, isStandalone } = this.#options;
     const facts = view.facts();
     const offer = facts && source.read(facts);
-    if (facts !== null && offer !== null) return bundleToPublish(offer, facts);
-    // A leader that cannot read its Secret still applies policies. But if the entries differ, any of them could be a manual edit.
+    const bundle = facts && offer && bundleToPublish(offer, facts);
+    // What a standalone process finds published was left by another process.
+    if (bundle !== null || isStandalone) return bundle;
+    // A leader without a usable source still applies policies. But if the entries differ, any of them could be a manual edit.
     const [published = null, ...others] = new Set(view.bundles);
-    return source.isExternal || others.length > 0 ? null : published;
+    return others.length > 0 ? null : published;
   }
 
   async #check(signal: AbortSignal): Promise<number> {
@@ -90,7 +93,7 @@ export class ServingCertificate extends Loop {
 
     this.#serve(choice.leaf, choice.why);
     this.#logProblem([choice.problem, failure].filter((each) => each !== null).join('; '));
-    onChecked(this.served, choice, offer);
+    onChecked(this.#served, choice, offer, facts);
     return tickMs;
   }
 

@@ -3,7 +3,6 @@ import type { KeyPair, Leaf } from './certificate.ts';
 import type { ClusterFacts } from './observed-bundle.ts';
 
 export interface Source {
-  readonly isExternal: boolean;
   /** Starts watching. The API server need not be reachable yet. */
   start(): void;
   stop(): Promise<void>;
@@ -14,7 +13,7 @@ export interface Source {
 /** The current content of a source. */
 export interface Offer {
   readonly leaf: Leaf | null;
-  /** Why there is no leaf. */
+  /** Why the source has no usable leaf. An external source then offers its last good leaf and CAs, if it has had any. */
   readonly problem?: string;
   /** The CAs that API servers must trust, in PEM; empty if there are none. */
   readonly caPem: string;

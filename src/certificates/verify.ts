@@ -1,84 +1,162 @@
 /**
- * Whether an API server would accept a certificate in a handshake.
+ * Whether an API server would accept a certificate in a handshake, and until when.
  *
- * The rules are those of Go's verifier. Each certificate of the path is valid now. Each issuer is a CA whose path length and name
- * constraints allow it. Each CA in the bundle is trusted, self-signed or not. Host names are compared with the alternative names only.
+ * The rules are those of Go's crypto/x509 and crypto/tls, and a test compares the two. One path from the leaf to any certificate in the
+ * bundle must be without a problem. LIMIT: a CA's demand for an explicit certificate policy is not checked.
  */
 import { isIP } from 'node:net';
 import { splitBundle } from './bundle.ts';
-import { chainOf, readChain, whyNotLoadable, type Certificate, type Leaf } from './certificate.ts';
+import { chainOf, nameOf, readChain, whyNotLoadable, type Certificate, type Leaf } from './certificate.ts';
+import { sha1Flaw } from './details.ts';
 import { forbiddenName } from './name-constraints.ts';
 import type { ClusterFacts } from './observed-bundle.ts';
 
 export type Handshake = Pick<ClusterFacts, 'hosts' | 'nowMs'>;
 
+/** A leaf, and then the issuer of each certificate. */
+type Path = readonly [Certificate, ...Certificate[]];
+
 export const untrusted = 'no authority that the webhook configuration trusts vouches for the certificate';
 
-/** LIMIT: leaf, root, and an intermediate for each of the CAs that may be retired at once. */
-const pathMax = 20;
+/** LIMIT: Go gives up after so many signatures. */
+const signaturesMax = 100;
+/** LIMIT: Go refuses shorter RSA keys everywhere, and longer ones if a server sends them. */
+const [rsaBitsMin, rsaBitsMax] = [1024, 8192];
+const unusableKey = 'has a key of a type or size that API servers refuse';
 const serverAuth = '1.3.6.1.5.5.7.3.1';
 const anyUsage = '2.5.29.37.0';
 
 /** Why a client that trusts `bundle` would reject `leaf`, or null. Without a bundle, only the leaf itself is checked. */
 export function whyNotServable(leaf: Leaf, bundle: string | null, handshake: Handshake): string | null {
   const { hosts, nowMs } = handshake;
-  const { notBeforeMs, notAfterMs } = leaf.certificate;
-  const refusal = whyNotLoadable(leaf);
-  if (refusal !== null) return `it cannot be served: ${refusal}`;
-  if (nowMs < notBeforeMs) return `the certificate is valid only from ${instant(notBeforeMs)}`;
-  if (nowMs >= notAfterMs) return `the certificate expired at ${instant(notAfterMs)}`;
+  const problem = handshakeProblem(leaf) ?? pathProblem([leaf.certificate], nowMs);
+  if (problem !== null) return problem;
   const missing = uncoveredHosts(leaf.certificate, hosts);
   if (missing.length > 0) return `the certificate does not name ${missing.join(', ')}`;
-  if (!allowsServerAuth(leaf.certificate)) return 'the certificate may not be used by servers';
-  if (bundle === null || anchorsOf(chainOf(leaf), bundle, nowMs).length > 0) return null;
-  return whyUntrusted(leaf, splitBundle(bundle));
+  if (bundle !== null) {
+    if (splitBundle(bundle).length === 0) return 'the webhook configuration trusts no authority';
+    const path = bestPath(leaf, bundle, nowMs);
+    const why = path === undefined ? untrusted : pathProblem(path, nowMs);
+    if (why !== null) return why;
+  }
+  const refusal = whyNotLoadable(leaf);
+  return refusal === null ? null : `it cannot be served: ${refusal}`;
 }
 
-function whyUntrusted({ certificate, intermediates }: Leaf, anchors: readonly Certificate[]): string {
-  if (anchors.length === 0) return 'the webhook configuration trusts no authority';
-  const chain = [certificate, ...intermediates];
-  for (const issuer of [...intermediates, ...anchors]) {
-    if (!chain.some((each) => each.isSignedBy(issuer))) continue;
-    const below = chain.flatMap(({ pem, names }) => (pem === issuer.pem ? [] : names.own));
-    const name = forbiddenName(issuer.names, below);
-    if (name !== null) return `the name constraints of an authority forbid ${name}`;
-  }
-  return untrusted;
+/** The certificate whose expiry ends the use of `leaf`: the leaf itself, or a CA that it depends on. */
+export function firstToExpire(leaf: Leaf, bundle: string, nowMs: number): Certificate {
+  return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
 
 /** The fingerprints of the CAs in `bundle` that verify the first certificate of `chainPem`. */
 export function anchorsOf(chainPem: string, bundle: string, nowMs: number): readonly string[] {
-  const [leaf, ...intermediates] = readChain(chainPem) ?? [];
-  if (!leaf?.isValidAt(nowMs)) return [];
-
-  /** `path` goes from the certificate that needs an issuer down to the leaf. */
-  const leadsTo = (anchor: Certificate, path: readonly [Certificate, ...Certificate[]]): boolean => {
-    const isIssuer = (issuer: Certificate): boolean =>
-      issuer.x509.ca &&
-      issuer.pathLength >= path.length - 1 &&
-      issuer.isValidAt(nowMs) &&
-      allowsServerAuth(issuer) &&
-      path[0].isSignedBy(issuer) &&
-      path.every(({ names }) => forbiddenName(issuer.names, names.own) === null);
-    if (isIssuer(anchor)) return true;
-    const unused = intermediates.filter((each) => !path.includes(each));
-    return path.length < pathMax && unused.some((each) => isIssuer(each) && leadsTo(anchor, [each, ...path]));
-  };
-  const anchors = splitBundle(bundle).filter((anchor) => anchor.pem === leaf.pem || leadsTo(anchor, [leaf]));
-  return anchors.map(({ fingerprint }) => fingerprint);
+  const paths = pathsOf(chainPem, bundle).filter((path) => pathProblem(path, nowMs) === null);
+  return [...new Set(paths.flatMap((path) => path.at(-1)?.fingerprint ?? []))];
 }
 
-export function uncoveredHosts({ x509 }: Certificate, hosts: readonly string[]): readonly string[] {
+/** Only alternative names count, and a wildcard stands for the whole first label. */
+export function uncoveredHosts({ x509, details }: Certificate, hosts: readonly string[]): readonly string[] {
+  const names = details.names.own.flatMap(({ type, value }) => (type === 'dns' ? value.toLowerCase() : []));
   return hosts.filter((host) => {
-    const match = isIP(host) === 0 ? x509.checkHost(host, { subject: 'never' }) : x509.checkIP(host);
-    return match === undefined;
+    if (isIP(host) !== 0) return x509.checkIP(host) === undefined;
+    const name = host.toLowerCase().replace(/\.$/, '');
+    return !names.includes(name) && !names.includes(name.replace(/^[^.]+\./, '*.'));
   });
 }
 
-function allowsServerAuth({ x509 }: Certificate): boolean {
+/** The path that works for longest. If none works, the one that would last longest explains why. */
+function bestPath(leaf: Leaf, bundle: string, nowMs: number): Path | undefined {
+  const endMs = (path: Path): number => earliestOf(path).notAfterMs;
+  const paths = pathsOf(chainOf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
+  return paths.find((path) => pathProblem(path, nowMs) === null) ?? paths[0];
+}
+
+function earliestOf(path: Path): Certificate {
+  return path.reduce((earliest, each) => (each.notAfterMs < earliest.notAfterMs ? each : earliest));
+}
+
+/** Every path of signatures from the first certificate of `chainPem` into `bundle`, valid or not. */
+function pathsOf(chainPem: string, bundle: string): readonly Path[] {
+  const [leaf, ...intermediates] = readChain(chainPem) ?? [];
+  if (leaf === undefined) return [];
+  const anchors = splitBundle(bundle);
+  if (anchors.some(({ pem }) => pem === leaf.pem)) return [[leaf]];
+  let signatures = 0;
+  const extend = (path: Path, last: Certificate): readonly Path[] => {
+    const signs = (issuer: Certificate): boolean =>
+      issuer.details.subject === last.details.issuer &&
+      (signatures += 1) <= signaturesMax &&
+      !path.some((each) => isSameEntity(each, issuer)) &&
+      last.isSignedBy(issuer);
+    return [
+      ...anchors.filter(signs).map((anchor): Path => [...path, anchor]),
+      ...intermediates.filter(signs).flatMap((issuer) => extend([...path, issuer], issuer)),
+    ];
+  };
+  return extend([leaf], leaf);
+}
+
+function isSameEntity({ details: one, x509 }: Certificate, other: Certificate): boolean {
+  const { subject, publicKey } = other.details;
+  const hasSameNames = x509.subjectAltName === other.x509.subjectAltName;
+  return one.subject === subject && one.publicKey === publicKey && hasSameNames;
+}
+
+/** A client parses every certificate that it is sent, even one that it does not need. */
+function handshakeProblem({ certificate: leaf, intermediates }: Leaf): string | null {
+  for (const each of [leaf, ...intermediates]) {
+    const isTooLong = (each.key.modulusLength ?? 0) > rsaBitsMax;
+    const flaw = isTooLong ? `has an RSA key of more than ${rsaBitsMax} bits` : each.details.flaws.parsing;
+    if (flaw !== null) return `${describe(each, leaf)} ${flaw}`;
+  }
+  // Even a self-signed leaf is sent only if the client announces its kind of signature. Go announces SHA-1 too.
+  const { signature } = leaf.details.flaws;
+  if (signature !== null && signature !== sha1Flaw) return `the certificate ${signature}`;
+  // Go verifies the signature of a certificate with P-224, but not that of a handshake.
+  return leaf.key.namedCurve === 'secp224r1' ? `the certificate ${unusableKey}` : null;
+}
+
+function pathProblem(path: Path, nowMs: number): string | null {
+  for (const [index, each] of path.entries()) {
+    const isAnchor = index === path.length - 1;
+    const flaw =
+      flawAt(each, nowMs) ??
+      // Nobody checks the signature of a certificate that is trusted.
+      (isAnchor ? null : each.details.flaws.signature) ??
+      (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
+    if (flaw !== null) return `${describe(each, path[0])} ${flaw}`;
+    const below = path.slice(0, index).flatMap(({ details }) => details.names.own);
+    const name = forbiddenName(each.details.names, below);
+    if (name !== null) return `the name constraints of an authority forbid ${name}`;
+  }
+  return null;
+}
+
+/** What makes a certificate useless in any place of a path. */
+function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
+  const flaw = details.flaws.parsing ?? details.flaws.extension;
+  if (flaw !== null) return flaw;
+  if (!['rsa', 'ec', 'ed25519'].includes(key.type) || (key.modulusLength ?? Infinity) < rsaBitsMin)
+    return unusableKey;
+  if (nowMs < notBeforeMs) return `is valid only from ${instant(notBeforeMs)}`;
+  if (nowMs >= notAfterMs) return `expired at ${instant(notAfterMs)}`;
   // Despite its type, `keyUsage` is null if the certificate has no extended key usage.
-  const usages = x509.keyUsage as readonly string[] | null | undefined;
-  return usages == null || usages.includes(serverAuth) || usages.includes(anyUsage);
+  const usages = (x509.keyUsage as readonly string[] | null | undefined) ?? [anyUsage];
+  return usages.includes(serverAuth) || usages.includes(anyUsage) ? null : 'may not be used by servers';
+}
+
+function flawAsIssuer({ details }: Certificate, intermediatesBelow: number, isAnchor: boolean) {
+  if (!details.isVersion3 && !isAnchor) return 'is of X.509 version 1, which only a root may be';
+  const isTooDeep = intermediatesBelow > details.pathLength;
+  return isTooDeep
+    ? `has more CAs below it than its path length of ${details.pathLength} allows`
+    : details.flaws.asIssuer;
+}
+
+/** `the certificate` for the leaf, and otherwise the name of the CA. */
+export function describe(certificate: Certificate, leaf: Certificate): string {
+  // LIMIT: a common name has at most 64 characters, and a subject without one may be very long.
+  return certificate === leaf ? 'the certificate' : `the authority \`${nameOf(certificate).slice(0, 64)}\``;
 }
 
 function instant(ms: number): string {

@@ -1,7 +1,7 @@
 /**
  * The replicas' reports to each other, in one ConfigMap with a line for each.
  *
- * The leader removes an old authority only when every living replica has reported the new certificate. This needs no connection from pod to
+ * The leader removes an old authority only when no living replica needs it. This needs no connection from pod to
  * pod, and no rights on pods.
  */
 import { z } from 'zod';
@@ -29,7 +29,12 @@ const lineSchema = z.object({
   saidAtMs: z.number(),
   /** SHA-256 of the leaf that it serves, in hexadecimal; null: none. */
   servesLeaf: text.nullable().catch(null),
+  /** The earliest end in that leaf's chain. Earlier releases report the end of the leaf itself. */
   leafNotAfterMs: time,
+  /** The certificate that has this end: `the certificate`, or `the authority` with its name. */
+  endsWith: z.object({ what: text, notBeforeMs: z.number() }).optional().catch(undefined),
+  /** SHA-256 of each CA that it needs in the bundle; absent if that is not known. */
+  needs: z.array(text).optional().catch(undefined),
   /** The problem with its certificate, or why it serves none, as a clause; null: no problem. */
   hesitates: text.nullable().catch(null),
   version: z.string().catch(''),

@@ -18,6 +18,13 @@ interface Issued {
   readonly key: webcrypto.CryptoKey;
 }
 
+interface Renewal {
+  readonly isBroken?: boolean;
+  /** The Secret to store it in. */
+  readonly name?: string;
+  readonly isNewCa?: boolean;
+}
+
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
 export class BroughtCertificates {
@@ -26,16 +33,18 @@ export class BroughtCertificates {
   readonly #cluster: Cluster;
   /** The root first. */
   #authorities: readonly Issued[] = [];
+  readonly #name: string;
   #count = 0;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, name = broughtSecretName) {
+    this.#name = name;
     this.#cluster = cluster;
   }
 
-  /** Stores a new leaf, in half of the cases under a new CA. With `isBroken`, the key does not fit. */
-  async renew({ isBroken = false } = {}): Promise<void> {
+  /** Stores a new leaf, by default in half of the cases under a new CA. With `isBroken`, the key does not fit. */
+  async renew({ isBroken = false, name = this.#name, isNewCa }: Renewal = {}): Promise<void> {
     const { random, api } = this.#cluster;
-    if (this.#authorities.length === 0 || random.chance(0.5)) {
+    if (this.#authorities.length === 0 || (isNewCa ?? random.chance(0.5))) {
       const depth = random.pick([0, 1]);
       // A company's CAs often allow exactly the chain that they have.
       const isLimited = random.chance(0.5);
@@ -63,7 +72,7 @@ export class BroughtCertificates {
       }),
     };
     const data = Object.fromEntries(Object.entries(files).map(([name, text]) => [name, btoa(text)]));
-    api.store({ kind: 'Secret', metadata: { namespace: ownNamespace, name: broughtSecretName }, data });
+    api.store({ kind: 'Secret', metadata: { namespace: ownNamespace, name }, data });
   }
 
   /** Simulated time stands still meanwhile. */

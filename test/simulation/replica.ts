@@ -69,6 +69,8 @@ export class Replica {
   readonly server: Server;
   readonly metrics: Metrics;
   readonly lifetimes: Lifetimes;
+  /** Whether its certificate comes from somebody else. */
+  readonly isExternal: boolean;
   readonly log: LogLine[] = [];
   /** The chain that it serves; null: it turns connections away. */
   certPem: string | null = null;
@@ -84,6 +86,7 @@ export class Replica {
     const { clock } = this.process;
     const config = serveConfigOf({ ...flags, ...options, replicaName: name });
     this.lifetimes = config.certificates.kind === 'own' ? config.certificates.lifetimes : defaultLifetimes;
+    this.isExternal = config.certificates.kind !== 'own';
     this.metrics = new Metrics(clock);
     this.server = new Server(config, {
       log: this.#logger(),

@@ -25,6 +25,7 @@ const tasks = {
   Heartbeat: { words: 'renew the heartbeat', blocks: 'proof' },
   Canary: { words: 'use the canary', blocks: 'proof' },
   Certificates: { words: 'keep the Secret with the certificates', blocks: 'calls' },
+  CertificateSource: { words: 'use the certificate from its Secret or folder', blocks: 'calls' },
   WebhookConfiguration: { words: 'keep the webhook configuration', blocks: 'calls' },
   Election: { words: 'take part in lockwarden’s own election', blocks: 'calls' },
   StandIn: { words: 'keep the stand-in' },

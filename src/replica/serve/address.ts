@@ -19,9 +19,13 @@ export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port:
   return { kind: 'url', url: url.href };
 }
 
-/** The names for the certificate. The API server asks a Service for `<name>.<namespace>.svc`. */
-export function webhookHosts({ webhookUrl, namespace }: Config): readonly string[] {
-  if (webhookUrl !== null) return [webhookUrl.hostname.replace(/^\[(.*)\]$/, '$1')];
-  const service = `${serviceName}.${namespace}.svc`;
-  return [service, `${service}.cluster.local`];
+/** The only name that API servers look for in the certificate. They ask a Service for `<name>.<namespace>.svc`. */
+export function calledHost({ webhookUrl, namespace }: Config): string {
+  return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
+}
+
+/** The names in lockwarden's own certificates. Replicas of earlier releases refuse one that lacks the Service's full name. */
+export function webhookHosts(config: Config): readonly string[] {
+  const host = calledHost(config);
+  return config.webhookUrl === null ? [host, `${host}.cluster.local`] : [host];
 }

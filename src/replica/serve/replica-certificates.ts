@@ -3,29 +3,31 @@ import { nullIf } from '../../api-server/errors.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../../certificates/certificate-rotator.ts';
-import type { Certificate } from '../../certificates/certificate.ts';
+import { isPublished } from '../../certificates/bundle.ts';
+import { pemOf, type Leaf } from '../../certificates/certificate.ts';
 import type { LeafStatus } from '../../certificates/choose-leaf.ts';
 import type { Issuer } from '../../certificates/issuer.ts';
 import { externalLifetimes } from '../../certificates/lifetimes.ts';
 import { folderSource, secretSource } from '../../certificates/external-source.ts';
 import { FirstTrust } from '../../certificates/first-trust.ts';
-import { ClusterView } from '../../certificates/observed-bundle.ts';
+import { needsOf, requiredBy } from '../../certificates/needs.ts';
+import { ClusterView, type ClusterFacts } from '../../certificates/observed-bundle.ts';
 import type { Offer, Source } from '../../certificates/source.ts';
 import type { Plan } from '../../certificates/plan.ts';
 import { authoritySecretName, SecretStore } from '../../certificates/secret-store.ts';
 import { ServingCertificate, type CertificateServer } from '../../certificates/serving-certificate.ts';
-import type { CertificateSource } from '../config.ts';
+import { describe, firstToExpire } from '../../certificates/verify.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { version } from '../../runtime/version.ts';
-import { webhookHosts } from './address.ts';
+import { calledHost, webhookHosts } from './address.ts';
 import type { Basics, Events, Uses } from './context.ts';
 import type { Leadership } from './leadership.ts';
 import { reportedPlan, type ReplicaState, type ReportedPlan } from '../../stored/presence.ts';
 import type { Roster } from './roster.ts';
 
 interface Options extends Uses<
-  Basics | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
+  Basics | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
   'certificates' | 'namespace' | 'webhookUrl'
 > {
   /** The listeners that serve the certificate. */
@@ -42,7 +44,7 @@ export class ReplicaCertificates implements LeaderTask {
   readonly #version = version();
   readonly #view: ClusterView;
   /** Null: the certificate is external. */
-  readonly #rotator: LeaderTask | null;
+  readonly #rotator: CertificateRotator | null;
   readonly #source: Source;
   readonly #repair: CaBundleRepair;
   readonly #firstTrust: FirstTrust;
@@ -59,7 +61,7 @@ export class ReplicaCertificates implements LeaderTask {
     this.#firstTrust = new FirstTrust(clock);
     this.#view = new ClusterView({
       clock,
-      hosts: webhookHosts(config),
+      hosts: source.kind === 'own' ? webhookHosts(config) : [calledHost(config)],
       lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
       replicas: () => roster.living(),
@@ -72,7 +74,8 @@ export class ReplicaCertificates implements LeaderTask {
       servers,
       issuer,
       sleep,
-      onChecked: (served, status, offer) => this.#checked(served, status, offer),
+      isStandalone: options.isStandalone,
+      onChecked: (...result) => this.#checked(...result),
       onReload: () => metrics.certificates.reloads.inc(),
       onFailure: () => metrics.certificates.failures.inc(),
       logger,
@@ -90,7 +93,7 @@ export class ReplicaCertificates implements LeaderTask {
 
   async stop(): Promise<void> {
     await this.serving.stop();
-    await Promise.all([this.#repair.stop(), this.#source.stop()]);
+    await Promise.all([this.#repair.stop(), this.#rotator?.stop(), this.#source.stop()]);
   }
 
   async run(term: Term): Promise<void> {
@@ -118,7 +121,7 @@ export class ReplicaCertificates implements LeaderTask {
     this.#changed();
   }
 
-  #createSource(): readonly [Source, LeaderTask | null] {
+  #createSource(): readonly [Source, CertificateRotator | null] {
     const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
     const { namespace, certificates: source } = config;
     const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
@@ -143,27 +146,46 @@ export class ReplicaCertificates implements LeaderTask {
     this.#options.leadership.wakeTasks();
   }
 
-  #checked(served: Certificate | null, { problem, works }: LeafStatus, offer: Offer): void {
-    const { config, readiness, metrics, serverTime } = this.#options;
+  #checked(served: Leaf | null, { problem, works }: LeafStatus, offer: Offer, facts: ClusterFacts): void {
+    const { failures, leadership, readiness, metrics } = this.#options;
     const { expiry } = metrics.certificates;
-    const isEarly = this.#firstTrust.isAwaited(served !== null, serverTime.atLeastMs ?? 0);
+    const isEarly = this.#firstTrust.isAwaited(served !== null, facts.nowMs);
     const why = problem ?? (isEarly ? 'API servers are given time to load its CA' : 'ok');
     // The replica is ready if any webhook entry trusts it. One entry with a wrong CA must not stop the calls of the others.
     readiness.set('certificate', served !== null && works && !isEarly, why);
-    if (served !== null) expiry.set({ certificate: 'leaf' }, served.notAfterMs / 1000);
+    // The leader repairs lockwarden's own Secret, but only a person can repair an external source.
+    if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
+    else failures.failed('CertificateSource', offer.problem);
+    const last = served && firstToExpire(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
+    if (last !== null) expiry.set({ certificate: 'leaf' }, last.notAfterMs / 1000);
     const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
     this.#state = {
-      servesLeaf: served?.fingerprint ?? null,
-      leafNotAfterMs: served?.notAfterMs ?? null,
+      servesLeaf: served?.certificate.fingerprint ?? null,
+      leafNotAfterMs: last?.notAfterMs ?? null,
+      endsWith: last
+        ? { what: describe(last, served.certificate), notBeforeMs: last.notBeforeMs }
+        : undefined,
+      needs: needsOf(offer, served, facts),
       hesitates: problem,
       version: this.#version,
-      brought: describeExternal(config.certificates),
     };
     this.#report();
-    // Only followers repair the CA bundle. The leader writes the whole configuration.
-    const needsRepair = problem !== null && !this.#options.leadership.leads;
-    this.#repair.check(needsRepair ? offer.caPem : null, serverTime.atLeastMs ?? 0);
+    // The leader writes the whole configuration.
+    if (leadership.leads) this.#repair.check(null);
+    else this.#follow(served, problem, offer, facts);
+  }
+
+  /** A follower does for itself what no leader does for it. In a rollout, the leader may have another source of certificates. */
+  #follow(served: Leaf | null, problem: string | null, offer: Offer, facts: ClusterFacts): void {
+    const required = pemOf(requiredBy(offer, facts.nowMs));
+    const isWaiting = problem !== null || served?.certificate.pem !== offer.leaf?.certificate.pem;
+    this.#repair.check(isWaiting && !isPublished(facts.bundles, required) ? required : null);
+    if (served !== null) return;
+    const replicas = this.#options.roster.living();
+    // Only a leader that uses lockwarden's own CA reports a plan.
+    if (replicas.some(({ brought }) => brought) && !replicas.some(({ plan }) => plan))
+      this.#rotator?.stepAsFollower();
   }
 
   #planned(plan: Plan | null): void {
@@ -192,9 +214,4 @@ export class ReplicaCertificates implements LeaderTask {
       note: `${step}: ${why}`,
     });
   }
-}
-
-function describeExternal(source: CertificateSource): string | undefined {
-  if (source.kind === 'own') return undefined;
-  return source.kind === 'secret' ? `secret/${source.name}` : `the folder ${source.path}`;
 }

@@ -4,6 +4,7 @@ import { ObservedObject } from '../../api-server/observed-object.ts';
 import { abortAfter, untilAborted } from '../../api-server/ports.ts';
 import type { Failure } from '../../enforcement/judge/failures.ts';
 import { messageOf } from '../../runtime/errors.ts';
+import type { CertificateSource } from '../config.ts';
 import type { Uses } from './context.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 import type { Leadership } from './leadership.ts';
@@ -26,9 +27,10 @@ const forgottenMs = 5 * 60_000;
 /** LIMIT: the whole shutdown has only a few seconds. */
 const removeTimeoutMs = 1_000;
 
-interface Options extends PublisherOptions, Uses<'clock' | 'failures' | 'isStandalone' | 'serverTime'> {
-  readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
-}
+type Options = PublisherOptions &
+  Uses<'clock' | 'failures' | 'isStandalone' | 'serverTime', 'certificates'> & {
+    readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
+  };
 
 /** A standalone process has a roster of one, in memory. */
 export class Roster extends Publisher<Options> {
@@ -176,6 +178,12 @@ export class Roster extends Publisher<Options> {
     // A replica that cannot read its certificate has no state, and must still say why.
     const state = failures.length > 0 ? { ...this.#state, failures } : this.#state;
     if (state === null || saidAtMs === null) return null;
-    return { ...state, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
+    const brought = describeExternal(this.options.config.certificates);
+    return { ...state, brought, saidAtMs, ...(this.#isLeaving && { leaves: true }) };
   }
+}
+
+function describeExternal(source: CertificateSource): string | undefined {
+  if (source.kind === 'own') return undefined;
+  return source.kind === 'secret' ? `secret/${source.name}` : `the folder ${source.path}`;
 }

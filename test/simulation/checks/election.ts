@@ -46,12 +46,13 @@ export class Election implements Check {
     else this.#renewedAt.set(actor.process, scheduler.now);
   }
 
-  /** Only the leader writes the Secret, and releases locks. */
+  /** Only the leader releases locks. It alone writes the Secret, unless it uses an external certificate. */
   sent(actor: Actor, request: KubeRequest): void {
     const { method, path } = request;
     if (this.#cluster.releasedBy(actor, request) !== undefined)
       this.#checkLeader(actor.process, 'releases a lock');
-    if (actor.role === 'lockwarden' && method !== 'GET' && path.includes('/secrets'))
+    if (actor.role !== 'lockwarden' || method === 'GET' || !path.includes('/secrets')) return;
+    if (!this.#cluster.replicas.some(({ leads, isExternal }) => leads && isExternal))
       this.#checkLeader(actor.process, 'writes the Secret');
   }
 

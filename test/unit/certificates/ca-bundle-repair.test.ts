@@ -7,7 +7,7 @@ import { isObject } from '../../../src/core/locks/json.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
-import { bundle, configuration, stable, t0 as nowMs } from './support/rotation.ts';
+import { bundle, configuration, stable } from './support/rotation.ts';
 
 const [ours, theirs] = [bundle(await stable()), bundle(await stable())];
 
@@ -26,18 +26,18 @@ beforeEach(async () => {
 afterEach(() => server.close());
 
 function startRepair(): void {
-  repair.check(ours, nowMs);
+  repair.check(ours);
   time.advance(2_000);
-  repair.check(ours, nowMs);
+  repair.check(ours);
 }
 
 test('gives the leader two seconds first', async () => {
-  repair.check(ours, nowMs);
+  repair.check(ours);
   time.advance(1_999);
-  repair.check(ours, nowMs);
-  repair.check(null, nowMs);
+  repair.check(ours);
+  repair.check(null);
   time.advance(1_999);
-  repair.check(ours, nowMs);
+  repair.check(ours);
   await repair.stop();
   expect(server.waiting).toBe(0);
 });

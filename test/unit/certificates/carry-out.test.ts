@@ -11,7 +11,7 @@ describe('a rotation step', () => {
     expect(current!.certificate).toMatchObject({ notBeforeMs: t0 - hour, notAfterMs: t0 + 365 * day });
     expect(leaf!.certificate).toMatchObject({ notBeforeMs: t0 - hour, notAfterMs: t0 + 30 * day });
     expect(first).toMatchObject({ createdAtMs: t0, switchedAtMs: t0, confirmedAtMs: t0, next: null });
-    expect([first.retired, current!.certificate.pathLength]).toEqual([[], Infinity]);
+    expect([first.retired, current!.certificate.details.pathLength]).toEqual([[], Infinity]);
   });
 
   it('issues a leaf for its hosts, and for servers only', async () => {

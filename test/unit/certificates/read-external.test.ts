@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,11 +10,12 @@ import { timerSleep } from '../../../src/api-server/ports.ts';
 import { readExternal, type ExternalFiles } from '../../../src/certificates/read-external.ts';
 import { noOffer } from '../../../src/certificates/source.ts';
 import { secretData } from '../../../src/certificates/authority-state.ts';
-import { secretSource } from '../../../src/certificates/external-source.ts';
+import { folderSource, secretSource } from '../../../src/certificates/external-source.ts';
 import { startFakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { bundle, day, factsOf, stable, t0 } from './support/rotation.ts';
+import * as chains from '../../support/chains.ts';
 import { patience } from '../../support/patience.ts';
 
 const run = promisify(execFile);
@@ -44,6 +45,54 @@ describe('an external certificate', () => {
     expect(read({ 'tls.crt': bundle(other) + certificate.pem }).leaf).toEqual({ ...own.leaf, intermediates });
   });
 
+  it('may have more in ca.crt than authorities, as API servers allow', () => {
+    const junk = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
+    const both = caPem + other.leaf!.certificate.pem;
+    expect(read({ 'ca.crt': junk + both })).toEqual({ leaf: own.leaf, caPem: both });
+  });
+
+  it.each<[string, chains.Spec, chains.Spec]>([
+    ['the certificate is signed with SHA-1, which API servers refuse', {}, { hash: 'sha1' }],
+    ['the authority `middle` is signed with SHA-1', { hash: 'sha1' }, {}],
+    ['the authority `middle` expired at 2026-05-31T00:00:00Z', { days: [-9, -1] }, {}],
+    ['the authority `middle` has a negative serial number', { serial: -1 }, {}],
+    ['the certificate has a key with explicit curve parameters', {}, { key: 'explicit P-256' }],
+    ['the certificate has a key of a type or size that API servers refuse', {}, { key: 'Ed448' }],
+  ])('is rejected with the flaw of its chain: %s', (problem, ofMiddle, ofLeaf) => {
+    const root = chains.authority('root', null);
+    const middle = chains.authority('middle', root, ofMiddle);
+    const files = chains.filesOf([chains.leaf(middle, ofLeaf), middle], [root]);
+    expect(readExternal(files, { hosts, nowMs: chains.nowMs }).problem).toContain(problem);
+  });
+
+  it('stays on offer, with the problem, while its folder is incomplete or cannot be read', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'lockwarden-tls-'));
+    const files = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem };
+    for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
+    const time = new ManualTime();
+    const source = folderSource(folder, {
+      sleep: time.sleep,
+      logger: new RecordingLogger(),
+      onChange: vi.fn(),
+    });
+    onTestFinished(() => source.stop().then(() => rm(folder, { recursive: true })));
+    const poll = async () => {
+      time.advance(2_000);
+      await time.asleep(2_000, 2_000);
+      return source.read(factsOf(own, t0));
+    };
+    source.start();
+    expect(await poll()).toEqual({ leaf: own.leaf, caPem });
+    await rm(join(folder, 'tls.key'));
+    expect(await poll()).toEqual({ leaf: own.leaf, caPem, problem: '`tls.key` missing' });
+    await mkdir(join(folder, 'tls.key'));
+    expect(await poll()).toEqual({
+      leaf: own.leaf,
+      caPem,
+      problem: expect.stringMatching(/^it cannot be read: EISDIR/) as string,
+    });
+  });
+
   const passphrase = { cipher: 'aes-256-cbc', passphrase: 'secret' };
   const encrypted =
     '`tls.key` is encrypted, and lockwarden has no passphrase: decrypt it, for example with `openssl pkey`';
@@ -70,10 +119,6 @@ describe('an external certificate', () => {
     [`${noKey} (it holds: CERTIFICATE)`, { 'tls.key': certificate.pem }],
     ['`tls.key` is not the key of `tls.crt`', { 'tls.key': other.leaf!.keyPem }],
     ['`ca.crt` is cut short or is not a certificate', { 'ca.crt': caPem.slice(0, 200) }],
-    [
-      '`ca.crt` holds a certificate that is not an authority',
-      { 'ca.crt': caPem + other.leaf!.certificate.pem },
-    ],
     ['`tls.crt` was not signed by what is in `ca.crt`', { 'ca.crt': bundle(other) }],
   ])('is rejected: %s', (problem, changed) => expect(read(changed)).toEqual(noOffer(problem)));
 

@@ -3,7 +3,7 @@ import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { chainOf } from '../../../src/certificates/certificate.ts';
 import { ClusterView } from '../../../src/certificates/observed-bundle.ts';
 import { ServingCertificate, type CertificateServer } from '../../../src/certificates/serving-certificate.ts';
-import type { Offer } from '../../../src/certificates/source.ts';
+import { noOffer, type Offer } from '../../../src/certificates/source.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import {
@@ -24,7 +24,7 @@ const switched = await rotated(first);
 const replacement = await step(null, 'replaceBroken', t0, { serveAtOnce: false });
 const problemLine = 'error serving certificate not in order';
 const reload = vi.fn<CertificateServer['reload']>();
-const source = { isExternal: false, start: vi.fn(), stop: vi.fn(), read: vi.fn<() => Offer | null>() };
+const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => Offer | null>() };
 const time = new ManualTime();
 
 let events: string[];
@@ -137,6 +137,7 @@ it.each([
     bundle(replacement, first),
   ],
   ['stays while the Secret cannot be read', null, ['published', 'published'], 'published'],
+  ['stays while the source has no CA', noOffer('junk'), ['published'], 'published'],
   ['is unknown if the entries differ too', null, ['published', 'edited'], null],
   ['is unknown without Secret and entries', null, [], null],
 ])('the CA bundle %s', async (_, offered, bundles, expected) => {

@@ -118,15 +118,18 @@ describe('a leaf', () => {
 
   it('is rejected if the path is too long, an issuer is no CA, or a signature is forged', async () => {
     const tight = await make('root', ca(0), null);
-    expect(verify(await below(tight, ca()), tight.pem)).toBe(untrusted);
+    expect(verify(await below(tight, ca()), tight.pem)).toBe(
+      'the authority `root` has more CAs below it than its path length of 0 allows',
+    );
     const room = await make('root', ca(1), null);
     expect(verify(await below(room, ca()), room.pem)).toBeNull();
-    expect(verify(await below(room, [san()]), room.pem)).toBe(untrusted);
+    const noSigner = 'the authority `middle` may not sign certificates';
+    expect(verify(await below(room, [san()]), room.pem)).toBe(noSigner);
     const cannotSign = [
       new BasicConstraintsExtension(true, undefined, true),
       new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
     ];
-    expect(verify(await below(room, cannotSign), room.pem)).toBe(untrusted);
+    expect(verify(await below(room, cannotSign), room.pem)).toBe(noSigner);
     const impostor = await make('root', ca(1), null);
     expect(verify(await below(impostor, ca()), room.pem)).toBe(untrusted);
   });
@@ -135,7 +138,10 @@ describe('a leaf', () => {
     const root = await generateIdentity('CN=root');
     const { pem } = await sign(root, root, { ...validity, notAfterMs: t0 }, ca());
     const leaf = await make('leaf', [san()], root);
-    expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([null, untrusted]);
+    expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([
+      null,
+      'the authority `root` expired at 2026-01-02T03:04:05Z',
+    ]);
   });
 
   it.each<[string, Subtrees, readonly string[], string | null]>([

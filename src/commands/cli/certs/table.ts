@@ -122,7 +122,13 @@ function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
     ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
     [
       'NOTE',
-      (row) => notes(row.leads && 'leads', !row.lives && 'no recent report; presumed dead', row.hesitates),
+      ({ leads, lives, hesitates, endsWith = '' }) =>
+        notes(
+          leads && 'leads',
+          !lives && 'no recent report; presumed dead',
+          hesitates,
+          endsWith.startsWith('the authority') && `ends with ${endsWith}`,
+        ),
     ],
   ]);
 }

@@ -40,7 +40,8 @@ export function factsOf(installation: Installation): CertsFacts {
   const alive = living(replicas ?? [], nowMs);
   const leader = parse(lease, (object) => leaderOf(object, nowMs));
   const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
-  const external = alive.find((each) => each.brought !== undefined)?.brought ?? null;
+  const latest = alive.length > 0 ? alive : (replicas ?? []);
+  const external = latest.find((each) => each.brought !== undefined)?.brought ?? null;
   const authority =
     external === null ? parse(secret, (object) => readAuthority(objectAt(object, 'data'), nowMs)) : null;
   return {

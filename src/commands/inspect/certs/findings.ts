@@ -1,6 +1,7 @@
 /** Finds problems with a cluster's certificates. Each finding is a sentence with advice. Pure. */
 import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
 import { missingFrom, notServing, splitBundle } from '../../../certificates/bundle.ts';
+import { nameOf } from '../../../certificates/certificate.ts';
 import { whyNotServable } from '../../../certificates/verify.ts';
 import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
 import { blockerOf, describeFailure } from '../../../enforcement/judge/failures.ts';
@@ -9,7 +10,7 @@ import { presenceName, type Replica } from '../../../stored/presence.ts';
 import { authoritySecretName } from '../../../certificates/secret-store.ts';
 import type { CertsFacts, WebhookEntry } from './facts.ts';
 import { span } from '../../../core/span.ts';
-import { nameOf, quotedList, short } from './words.ts';
+import { quotedList, short } from './words.ts';
 import { instant, listed } from '../../../text/print/words.ts';
 
 /** LIMIT: replicas load a new leaf within a second. A minute allows for one that is busy or briefly disconnected. */
@@ -18,6 +19,8 @@ const catchUpMs = 60_000;
 const overdueMs = 60_000;
 /** LIMIT: after a switch, replicas report the new leaf within seconds unless one of them is stuck. */
 const confirmMs = 5 * 60_000;
+/** LIMIT: the alert's week, or a quarter of a shorter life. Issuers renew when a third is left, or earlier. */
+const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
 
 /** `NotStarted`: no replica has ever reported. `Down`: none has lately. `Unread`: the user may not read everything. */
 export type CertsState = 'NotInstalled' | 'NotStarted' | 'Unread' | 'Down' | 'Running';
@@ -130,12 +133,37 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
     yield `no replica has told of itself in \`configmap/${presenceName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
   }
   for (const replica of alive) {
-    const failure = blockerOf(replica.failures ?? [], 'calls');
-    const problem = replicaProblem(replica, facts);
-    const isHindered = problem !== null || facts.authority?.kind === 'missing';
-    const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
-    if (why !== null) yield `the replica \`${replica.name}\` ${why}`;
+    const problems = replica.brought === undefined ? aboutOwn(replica, facts) : aboutExternal(replica, nowMs);
+    for (const why of problems) yield `the replica \`${replica.name}\` ${why}`;
   }
+}
+
+function* aboutOwn(replica: Replica, facts: CertsFacts): Generator<string> {
+  const failure = blockerOf(replica.failures ?? [], 'calls');
+  const problem = replicaProblem(replica, facts);
+  const isHindered = problem !== null || facts.authority?.kind === 'missing';
+  const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
+  if (why !== null) yield why;
+}
+
+/** A restart is no remedy here, because the last good certificate is only in the replica's memory. */
+function* aboutExternal(replica: Replica, nowMs: number): Generator<string> {
+  const { brought: source = '', servesLeaf, leafNotAfterMs, endsWith, hesitates, failures = [] } = replica;
+  const failure = failures.find(({ task }) => task === 'CertificateSource' || task === 'Certificates');
+  const isRefused = servesLeaf === null || hesitates !== null;
+  if (failure !== undefined) {
+    const advice = isRefused ? '' : '; it serves the last good one, so correct that before any restart';
+    yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
+  } else if (isRefused) {
+    const blocker = blockerOf(failures, 'calls');
+    const why =
+      blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
+    yield `has no certificate from ${source} that API servers accept: ${why}`;
+  }
+  if (isRefused || leafNotAfterMs === null) return;
+  const lifeMs = leafNotAfterMs - (endsWith?.notBeforeMs ?? -Infinity);
+  if (leafNotAfterMs - nowMs < Math.min(nearEndMs, lifeMs * nearEndShare))
+    yield `can be called only until ${instant(leafNotAfterMs)}, when ${endsWith?.what ?? 'the certificate'} expires: have its issuer renew ${source}`;
 }
 
 function replicaProblem(

@@ -1,12 +1,11 @@
 /** Builds the report of `lockwarden certs status`. Its keys are a public interface. Pure. */
 import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
 import { missingFrom, splitBundle } from '../../../certificates/bundle.ts';
-import type { Certificate } from '../../../certificates/certificate.ts';
+import { nameOf, type Certificate } from '../../../certificates/certificate.ts';
 import { instant } from '../../../text/print/words.ts';
 import type { Replica } from '../../../stored/presence.ts';
 import type { CertsFacts, WebhookEntry } from './facts.ts';
 import { findingsIn, stateOf, type CertsState } from './findings.ts';
-import { nameOf } from './words.ts';
 
 /** `other`: the CA is not known from the Secret. */
 type Role = 'current' | 'next' | 'retired' | 'other';
@@ -24,6 +23,8 @@ export interface CertsStatus {
   readonly rotation: ReturnType<typeof rotationOf>;
   readonly authorities: ReturnType<typeof authoritiesOf> | null;
   readonly leaf: ReturnType<typeof leafOf> | null;
+  /** The end of the leaf in lockwarden's Secret, or the earliest end in the external chains that replicas serve. */
+  readonly notAfter: string | null;
   readonly entries: readonly ReturnType<typeof entryOf>[] | null;
   readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;
 }
@@ -42,9 +43,16 @@ export function statusOf(facts: CertsFacts): CertsStatus {
     rotation: rotationOf(facts),
     authorities: state && authoritiesOf(state, nowMs),
     leaf: state?.leaf ? leafOf(state.leaf.certificate, nowMs) : null,
+    notAfter: optionalInstant(endOf(facts)),
     entries: entries?.map((entry) => entryOf(entry, facts)) ?? null,
     replicas: replicas?.map((replica) => replicaOf(replica, facts)) ?? null,
   };
+}
+
+function endOf({ state, external, alive }: CertsFacts): number | null {
+  if (external === null) return state?.leaf?.certificate.notAfterMs ?? null;
+  const ends = alive.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
+  return ends.length === 0 ? null : Math.min(...ends);
 }
 
 function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<CertsFacts['leader']>) {
@@ -97,6 +105,7 @@ function replicaOf(replica: Replica, { state, alive, leading }: CertsFacts) {
     name: replica.name,
     serves: replica.servesLeaf,
     notAfter: optionalInstant(replica.leafNotAfterMs),
+    ...(replica.endsWith && { endsWith: replica.endsWith.what }),
     isInSecret: state?.leaf ? state.leaf.certificate.fingerprint === replica.servesLeaf : null,
     hesitates: replica.hesitates,
     saidAt: instant(replica.saidAtMs),

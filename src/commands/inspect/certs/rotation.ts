@@ -1,12 +1,12 @@
 /** Follows a requested rotation. It remembers earlier polls, so that a later rotation is not mistaken for this one. */
 import type { AuthorityState } from '../../../certificates/authority-state.ts';
 import { notServing, trustsAll } from '../../../certificates/bundle.ts';
-import type { Certificate } from '../../../certificates/certificate.ts';
+import { nameOf, type Certificate } from '../../../certificates/certificate.ts';
 import type { RotationRequest } from '../../../certificates/plan.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { instant } from '../../../text/print/words.ts';
 import type { CertsFacts } from './facts.ts';
-import { nameOf, quotedList, short } from './words.ts';
+import { quotedList, short } from './words.ts';
 
 export interface Progress {
   /** One line for each step that is complete, even if no poll saw it happen. */

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
-import { webhookAddress, webhookHosts } from '../../../../src/replica/serve/address.ts';
+import { calledHost, webhookAddress, webhookHosts } from '../../../../src/replica/serve/address.ts';
 import { testConfig } from './context.ts';
 
 test('the Service is registered by default, and named in the certificate', () => {
   const service = { kind: 'service', namespace: 'own', name: 'lockwarden', port: 443, path: '/validate' };
   expect(webhookAddress(testConfig(), 9443)).toEqual(service);
   expect(webhookHosts(testConfig())).toContain('lockwarden.own.svc');
+  expect(calledHost(testConfig())).toBe('lockwarden.own.svc');
 });
 
 test.each([

@@ -15,6 +15,7 @@ import {
   state,
   status,
   switched,
+  type Report,
 } from '../support/certificates.ts';
 
 describe('the state of certificates', () => {
@@ -135,5 +136,36 @@ describe('the state of certificates', () => {
     });
     expect(external).toMatchObject({ source: 'secret/lockwarden-tls', rotation: { phase: null } });
     expect(external.findings).toEqual([]);
+    expect(external.notAfter).toBe('2026-02-01T03:04:05Z');
+  });
+
+  const ending = (what: string, leftMs: number, lifeMs: number): Report => ({
+    leafNotAfterMs: nowMs + leftMs,
+    endsWith: { what, notBeforeMs: nowMs + leftMs - lifeMs },
+  });
+  const failures = (task: string) => [{ replica: 'a', task, reason: 'why' }];
+
+  it.each<[string, Report, RegExp | null]>([
+    ['is about to be renewed', ending('the certificate', 8 * day, 30 * day), null],
+    ['has a short life', ending('the certificate', day / 3, day), null],
+    [
+      'was not renewed',
+      ending('the certificate', 6 * day, 90 * day),
+      /until 2026-01-08T04:04:05Z, when the certificate expires/,
+    ],
+    ['ends with its CA', ending('the authority `root`', day, 900 * day), /when the authority `root` expires/],
+    [
+      'was renewed badly',
+      { failures: failures('CertificateSource') },
+      /from secret\/x: why; it serves the last good one/,
+    ],
+    ['may not be read', { servesLeaf: null, failures: failures('Certificates') }, /from secret\/x: why$/],
+    ['has expired', { servesLeaf: null, hesitates: 'it expired' }, /that API servers accept: it expired$/],
+    ['is served by no replica any more', { agoMs: 120 * second }, /^no replica has told of itself/],
+  ])('has only the right finding if an external certificate %s', (_, report, finding) => {
+    const replicas = replicasOf({ a: { brought: 'secret/x', ...report } });
+    expect(status({ secret: missing, replicas }).findings).toEqual(
+      finding ? [expect.stringMatching(finding)] : [],
+    );
   });
 });

@@ -39,13 +39,15 @@ export function secretOf(held: AuthorityState, rotate?: string): ObjectReadResul
 export const configurationOf = (...bundles: readonly string[]): ObjectReadResult =>
   found(configuration(...bundles));
 
-interface Report {
+export interface Report {
   readonly failures?: readonly object[];
   readonly servesLeaf?: string | null;
   readonly agoMs?: number;
   readonly hesitates?: string;
   readonly plan?: object;
   readonly brought?: string;
+  readonly leafNotAfterMs?: number;
+  readonly endsWith?: object;
 }
 
 export function replicasOf(reports: Readonly<Record<string, Report>>): ObjectReadResult {

@@ -1,0 +1,21 @@
+/** The CAs that one replica needs in the bundle. Replicas may have different sources, so each tells the leader what it needs. */
+import { splitBundle } from './bundle.ts';
+import { chainOf, type Certificate, type Leaf } from './certificate.ts';
+import type { ClusterFacts } from './observed-bundle.ts';
+import type { Offer } from './source.ts';
+import { anchorsOf } from './verify.ts';
+
+/** All of lockwarden's own CAs. An external `ca.crt` may hold hundreds, of which the leaf needs one or two. */
+export function requiredBy({ leaf, caPem, issuer }: Offer, nowMs: number): readonly Certificate[] {
+  if (leaf === null || issuer !== undefined) return splitBundle(caPem);
+  const anchors = anchorsOf(chainOf(leaf), caPem, nowMs);
+  return splitBundle(caPem).filter(({ fingerprint }) => anchors.includes(fingerprint));
+}
+
+/** The fingerprints of the CAs for the offered leaf, and for an older leaf that is still served. */
+export function needsOf(offer: Offer, served: Leaf | null, facts: ClusterFacts): string[] {
+  const { bundles, nowMs } = facts;
+  const isOlder = served !== null && served.certificate.pem !== offer.leaf?.certificate.pem;
+  const older = isOlder ? bundles.flatMap((bundle) => anchorsOf(chainOf(served), bundle, nowMs)) : [];
+  return [...new Set([...requiredBy(offer, nowMs).map(({ fingerprint }) => fingerprint), ...older])];
+}

@@ -1,0 +1,3 @@
+module lockwarden.dev/test/handshake
+
+go 1.26.0

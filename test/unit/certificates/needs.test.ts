@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { bundleToPublish } from '../../../src/certificates/bundle.ts';
+import { needsOf } from '../../../src/certificates/needs.ts';
+import { noOffer, type Offer } from '../../../src/certificates/source.ts';
+import { bundle, factsOf, offer, stable, step, t0 } from './support/rotation.ts';
+
+const [ours, theirs, stray] = [await stable(), await stable(), await stable()];
+const [ourCa, theirCa] = [ours.current!.certificate.fingerprint, theirs.current!.certificate.fingerprint];
+const bundles = [bundle(ours, theirs, stray)];
+const external: Offer = { leaf: ours.leaf, caPem: bundle(stray, ours) };
+const prepared = await step(ours, 'prepare', t0);
+
+test.each([
+  ['the CA of its leaf, and not the rest of ca.crt', external, ours, [ourCa]],
+  ['the CA of a leaf that it does not serve yet', external, null, [ourCa]],
+  ['the CA of an older leaf that it still serves', external, theirs, [ourCa, theirCa]],
+  ['that CA while its source is unusable', noOffer('junk'), theirs, [theirCa]],
+  ['nothing without any certificate', noOffer('junk'), null, []],
+  ['all of lockwarden’s own CAs', offer(prepared), ours, [ourCa, prepared.next!.certificate.fingerprint]],
+])('a replica needs %s', (_, offered, served, expected) =>
+  expect(needsOf(offered, served?.leaf ?? null, factsOf(ours, t0, { bundles }))).toEqual(expected),
+);
+
+test.each([
+  ['has its own leaf of the same CA', { needs: [ourCa] }, bundle(ours)],
+  ['needs another CA', { needs: [theirCa] }, bundle(ours, theirs)],
+  ['names a CA that is not published', { needs: ['ff'] }, bundle(ours)],
+  ['is of an earlier release, and serves another leaf', {}, bundle(ours, theirs, stray)],
+])('the leader keeps the right CAs if a replica %s', (_, line, expected) => {
+  const replicas = [{ name: 'a', servesLeaf: 'another', ...line }];
+  expect(bundleToPublish(offer(ours), factsOf(ours, t0, { bundles, replicas }))).toBe(expected);
+});
