@@ -12,5 +12,5 @@ if (major < 22 || (major === 22 && minor < 19)) {
 
 // A package holds the bundled program, a checkout its sources.
 const bundled = new URL('../dist/lockwarden.js', import.meta.url);
-const source = new URL('../tools/image/entry.ts', import.meta.url);
+const source = new URL('../tools/image/checkout.js', import.meta.url);
 await import((existsSync(source) ? source : bundled).href);

@@ -1,7 +1,9 @@
 /** A connection to a port of a pod, through the API server, as `kubectl port-forward` makes one. */
 import { Duplex, PassThrough, Writable } from 'node:stream';
 import type { ReadableWritablePair } from 'node:stream/web';
-import { PortForward, type KubeConfig } from '@kubernetes/client-node';
+import type { KubeConfig } from '@kubernetes/client-node';
+// Imported from its own file, so that other commands need not load a library for WebSockets.
+import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { messageOf } from '../runtime/errors.ts';
 import { Deadline } from './deadline.ts';
 import { KubeError } from './errors.ts';

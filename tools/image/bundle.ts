@@ -2,6 +2,7 @@
 import { fileURLToPath } from 'node:url';
 
 import { build, type Metafile, type Plugin } from 'esbuild';
+import { replacements } from './replacements.ts';
 
 /** The checkout. */
 export const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -10,12 +11,13 @@ export const root = fileURLToPath(new URL('../..', import.meta.url));
 const requireForCommonJs =
   "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);";
 
-const noModels: Plugin = {
-  name: 'no generated models of client-node',
-  setup: (builder) => {
-    const path = fileURLToPath(new URL('no-models.ts', import.meta.url));
-    builder.onResolve({ filter: /^\.\/gen\/index\.js$/ }, () => ({ path }));
-  },
+const replacing: Plugin = {
+  name: 'replacements',
+  setup: (builder) =>
+    builder.onResolve({ filter: /./ }, ({ path }) => {
+      const file = replacements.get(path);
+      return file && { path: fileURLToPath(file) };
+    }),
 };
 
 /** Writes `lockwarden.js`, its chunks and their source maps to `folder`. Resolves to esbuild's list of inputs and outputs. */
@@ -33,11 +35,7 @@ export async function bundle(folder: string, { isOneFile = false } = {}): Promis
     target: 'node22',
     // The `main` of jsonc-parser is a UMD module, whose imports a bundler cannot follow.
     mainFields: ['module', 'main'],
-    alias: {
-      '@kubernetes/client-node': './tools/image/client-node.ts',
-      undici: './tools/image/no-undici.ts',
-    },
-    plugins: [noModels],
+    plugins: [replacing],
     banner: { js: requireForCommonJs },
     // Not minified: names in a stack trace are worth a megabyte on a disk. `NODE_OPTIONS=--enable-source-maps` gives lines, too.
     sourcemap: 'linked',

@@ -1,3 +1,2 @@
-/** The parts of client-node that lockwarden uses. Its index imports a thousand generated models, which would dominate the build time. */
+/** Replaces the index of client-node, which imports a thousand generated models. */
 export { KubeConfig } from '../../node_modules/@kubernetes/client-node/dist/config.js';
-export { PortForward } from '../../node_modules/@kubernetes/client-node/dist/portforward.js';

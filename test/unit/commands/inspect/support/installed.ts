@@ -18,7 +18,7 @@ export const standIn = standInObjects({
   username: 'lockwarden',
 });
 
-export function install({ objects }: Cluster): void {
+export function install({ objects }: Pick<Cluster, 'objects'>): void {
   objects.set(own, { metadata: metadataOf(ownNamespace) }).set(heartbeat, proof(2));
   const webhooks = webhooksFor(new PolicyStore(ownNamespace), ownNamespace);
   objects.set(configurationPath, { metadata: metadataOf('lockwarden'), webhooks });

@@ -1,0 +1,58 @@
+/**
+ * Measures the CPU time of short commands: `node bench/commands.ts`. It compares a checkout and the bundle with kubectl, and with a Node
+ * that does nothing. The API server is the model of the tests, with 200 Leases. Needs kubectl.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { ServedModel } from '../test/simulation/api-server/http.ts';
+import { kubeconfigText } from '../test/unit/api-server/support/fake-api-server.ts';
+import { lease, orders, t0 } from '../test/unit/commands/history/support/leases.ts';
+import { install, metadataOf } from '../test/unit/commands/inspect/support/installed.ts';
+import { root } from '../tools/image/bundle.ts';
+import { buildProgram } from '../tools/image/program.ts';
+import { cpuSecondsOfChildren } from './support/processes.ts';
+import { printRow, writeResult } from './support/result.ts';
+import { inRounds } from './support/rounds.ts';
+
+const folder = await mkdtemp(join(tmpdir(), 'lockwarden-bench-'));
+const program = join(folder, 'program');
+const leases = '/apis/coordination.k8s.io/v1/namespaces/team/leases';
+const commands: Record<string, readonly string[]> = {
+  // `--raw`, because the model has no discovery.
+  kubectl: ['kubectl', 'get', '--raw', leases],
+  floor: [process.execPath, '--eval', ''],
+};
+for (const [form, home] of Object.entries({ checkout: root, packed: program }))
+  for (const args of [['status'], ['explain', 'lease/lock-0'], ['lint', join(root, 'policies')]] as const)
+    commands[`${args[0]}, ${form}`] = [process.execPath, join(home, 'bin/lockwarden.js'), ...args];
+
+await buildProgram(program);
+const cluster = await ServedModel.start({ nowMs: () => t0 });
+install(cluster);
+cluster.objects.set('/api/v1/namespaces/team', { metadata: metadataOf('team') });
+cluster.objects.setList(
+  leases,
+  Array.from({ length: 200 }, (_, index) => lease({ ...orders, name: `lock-${index}` }, { holder: 'a-0' })),
+);
+const env = { ...process.env, KUBECONFIG: join(folder, 'kubeconfig') };
+
+async function measure([command = '', ...args]: readonly string[]): Promise<object> {
+  const before = await cpuSecondsOfChildren();
+  const child = spawn(command, args, { env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const [code] = (await once(child, 'exit')) as [number | null];
+  if (code !== 0) throw new Error(`${[command, ...args].join(' ')} ended with ${String(code)}`);
+  return { cpuSeconds: (await cpuSecondsOfChildren()) - before };
+}
+
+try {
+  await writeFile(env.KUBECONFIG, kubeconfigText(cluster.server.url, 'team'));
+  const results = await inRounds(commands, measure);
+  await writeResult('commands', { rows: results.map(([name, figures]) => printRow({ name, ...figures })) });
+} finally {
+  await cluster.server.close();
+  await rm(folder, { recursive: true });
+}
