@@ -19,6 +19,9 @@ export const canaryThieves = {
   unlessSuspended: 'lockwarden-canary-probe-unless-suspended',
 } as const;
 
+/** The holder that `suspend` and `resume` write in their dry runs, and the name of the Lease that they pretend to create. */
+export const probeIdentity = 'lockwarden-probe';
+
 export const probeWarning = 'lockwarden was called, and would refuse this takeover of its canary';
 
 export function isRoutineProbe({ after }: LockWrite): boolean {

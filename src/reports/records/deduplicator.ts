@@ -61,7 +61,7 @@ export class Deduplicator {
     const { writer, attempt } = keysOf(record);
     const isOverflow = !this.#groups.has(attempt) && this.#countOf(writer) >= groupsPerWriterMax;
     const key = isOverflow ? writer : attempt;
-    const group = this.#groups.get(key) ?? this.#createGroup(writer);
+    const group = this.#groups.get(key) ?? this.#createGroup(writer, record);
     if (group === null) return false;
     if (group.first === null) {
       group.first = record;
@@ -112,11 +112,11 @@ export class Deduplicator {
     return reports;
   }
 
-  /** If there is no room, evicts the least recently seen group that has no pending report. Null if there is none. */
-  #createGroup(writer: string): Group | null {
+  /** If there is no room, evicts the least recently seen group that has no pending report. Dry runs also give way to real writes. */
+  #createGroup(writer: string, { dryRun }: RejectionRecord): Group | null {
     for (const [key, group] of this.#groups) {
       if (this.#groups.size < this.#groupsMax) break;
-      if (group.unreported === null) this.#forget(key, group);
+      if (group.unreported === null || (group.unreported.dryRun && !dryRun)) this.#forget(key, group);
     }
     if (this.#groups.size >= this.#groupsMax) return null;
     this.#groupsOfWriter.set(writer, this.#countOf(writer) + 1);
@@ -137,9 +137,10 @@ export class Deduplicator {
 /** Who wrote to which lock, and what they tried. The time, the review and what was left of the lease differ with every attempt. */
 function keysOf(record: RejectionRecord): Record<'writer' | 'attempt', string> {
   const { lockKind, namespace, name, requester, podUid } = record;
-  // An overflow group has one outcome, or a write that passed would be reported as refused.
-  const writer = JSON.stringify([lockKind, namespace, name, requester, podUid, record.enforcement]);
-  const write = [record.lockUid, record.operation, record.holder, record.wouldBeHolder, record.dryRun];
+  // An overflow group has one outcome, or a write that passed would be reported as refused, and a real write as a dry run.
+  const outcome = [record.enforcement, record.dryRun];
+  const writer = JSON.stringify([lockKind, namespace, name, requester, podUid, outcome]);
+  const write = [record.lockUid, record.operation, record.holder, record.wouldBeHolder];
   const verdict = [record.transition, record.rule, record.reason, record.policy];
   return { writer, attempt: writer + JSON.stringify([write, verdict]) };
 }

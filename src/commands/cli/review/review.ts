@@ -74,17 +74,20 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   const newest = new NewestEntries();
   // A flood may push a finding out of the newest entries.
   const found = new Set<string>();
+  const note = ({ record }: Rejection): void => {
+    if (!record.dryRun) found.add(record.enforcement);
+  };
   // A gate must see as much as it can.
   const sources = { ...sourcesOf(options), previous: options.previous || failOn.length > 0 };
   const reading = await readPeriod(sources, sourceIoOf(io), {
     onEntry(entry) {
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
       newest.add(entry);
-      found.add(entry.record.enforcement);
+      note(entry);
     },
   });
   const matches = groupRejections([...newest.entries(), ...reading.summarised.filter(isMatch)]);
-  for (const { record } of matches) found.add(record.enforcement);
+  matches.forEach(note);
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;

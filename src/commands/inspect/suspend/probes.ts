@@ -2,6 +2,7 @@
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import { collectionOfLocks, lockResources, pathOfLock } from '../../../api-server/lock-resources.ts';
+import { probeIdentity as identity } from '../../../core/canary.ts';
 import { expiryOf } from '../../../core/expiry.ts';
 import { emptyMemory, next } from '../../../core/lock-memory.ts';
 import type { LockRef } from '../../../core/lock.ts';
@@ -33,7 +34,6 @@ export interface ProbeResult extends Probe {
 
 /** LIMIT: locks with the same policies meet the same checks, and a few such groups cover each kind of webhook entry. */
 const takeoversMax = 6;
-const identity = 'lockwarden-probe';
 
 const query = { dryRun: 'All', fieldManager: identity };
 

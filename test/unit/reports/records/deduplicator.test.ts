@@ -96,6 +96,20 @@ describe('a storm', () => {
     expect(deduplicator.due(monotonicMs(60_000))).toEqual([{ group: 21, record: seen(60_000, thief(99)) }]);
   });
 
+  it('does not hide a real write among the dry runs of the same writer', () => {
+    for (let each = 0; each < 20; each += 1) add(each, { ...thief(each), dryRun: true });
+    expect(add(20, thief(20))).toMatchObject([{ dryRun: false, count: 1 }]);
+  });
+
+  it('of dry runs leaves room for a real write', () => {
+    deduplicator = new Deduplicator(2);
+    const isAdded = (name: string, dryRun: boolean): boolean =>
+      deduplicator.add(seen(0, { name, dryRun }), monotonicMs(0));
+    expect(['a', 'b', 'c'].map((name) => isAdded(name, true))).toEqual([true, true, false]);
+    expect(isAdded('d', false)).toBe(true);
+    expect(due(0).map(({ name }) => name)).toEqual(['b', 'd']);
+  });
+
   it('does not hide a write that passed among the refused ones', () => {
     for (let each = 0; each < 20; each += 1) add(each, thief(each));
     expect(add(20, { ...thief(20), enforcement: 'Audit' })).toMatchObject([

@@ -1,3 +1,4 @@
+import { probeIdentity } from '../../../../core/canary.ts';
 import { piecesByChunk } from '../../../../text/input/log-pieces.ts';
 import { FormatDetector } from '../../../../text/input/looks-like.ts';
 import { counted } from '../../../../text/print/words.ts';
@@ -76,7 +77,10 @@ export class Collector {
     return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
   }
 
+  /** Leaves out the probes of `suspend` and `resume`. Anybody can use their name, but a dry run takes no lock. */
   add(entry: LockLogEntry): void {
+    if (entry.kind === 'rejection' && entry.record.dryRun && entry.record.wouldBeHolder === probeIdentity)
+      return;
     if (entry.kind === 'rejection') this.rejections += 1;
     this.#onEntry(entry);
   }
