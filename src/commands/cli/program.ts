@@ -34,8 +34,8 @@ const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     certs: 'Show or rotate the certificates',
   },
   'Check before you enforce:': {
-    preflight: 'Watch a cluster, and say who would be refused',
-    replay: 'Say the same from an audit log',
+    preflight: 'Say who would be refused, and recommend policies',
+    replay: 'Try policies that you have written on an audit log',
   },
   'Write policies and fences:': {
     lint: 'Find mistakes in policies',

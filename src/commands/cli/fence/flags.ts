@@ -58,4 +58,5 @@ const proveExamples = `
 Example:
   lockwarden fence prove fence.yaml --server https://10.0.0.1:6443 --server https://10.0.0.2:6443
 
-It needs the right to impersonate the candidates. The exit code is 0 if the holder may write and the others were refused, else 3.`;
+It needs the right to impersonate the ServiceAccount and its pods, which the role admin of a namespace does not include.
+The exit code is 0 if the holder may write and the others were refused, else 3.`;

@@ -9,6 +9,7 @@ Examples:
   lockwarden preflight -o policies                write recommended policies and their tests to lockwarden-policies
   ssh control-plane cat audit.log | lockwarden preflight --audit-log - -o json | jq .conclusion
 
+Choose \`preflight\` to get recommended policies, and \`replay\` to try your own on an audit log.
 Nothing is written to the cluster. The exit code is 0 if no observed write would be denied, 3 if one would be,
 1 if nothing could be checked (no permission, no API server, an unusable audit log), 2 for wrong usage.`;
 

@@ -72,13 +72,13 @@ Examples:
   lockwarden review --cluster --since 7d --fail-on Deny
   lockwarden review --cluster -f -n team             as it happens
   lockwarden review --live -n team --service-account reader
-                                                     from the read API, if you may not read logs
   lockwarden review a.log b.log -o wide              files, merged by time; with the UIDs
   kubectl logs deploy/lockwarden -n lockwarden-system | lockwarden review --reason PrematureTakeover
   lockwarden review --cluster --since 7d -o csv > refused.csv
 
+Choose --cluster if you may read lockwarden’s logs, and --live if not; it knows only the time since the replicas started.
 Lines that other programs wrote are skipped; lines that were cut are counted. ${exitCodes}
-With --fail-on or --may-enforce, it is 3 for a finding, and 1 if part of the period was not seen.`;
+With --fail-on or --may-enforce, it is 3 for a finding, and 1 if part of the period was not seen. A dry run is no finding.`;
 
 const showExamples = `
 Examples:
