@@ -86,6 +86,7 @@ export const answerBytesMax = 10 * 1024 * 1024;
 export interface Impersonation {
   readonly user: string;
   readonly uid?: string;
+  /** Leave it empty for a ServiceAccount: the API server adds its groups, and naming them would need the right to impersonate groups. */
   readonly groups: readonly string[];
   readonly extra?: Readonly<Record<string, string | readonly string[]>>;
 }
@@ -171,7 +172,13 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
       return open(request, deadline, true);
     }
     const refusal = await readJson(response, request);
-    throw errorOfStatus(status, refusal, retryAfterMsOf(response), warningsOf(response));
+    throw errorOfStatus(
+      status,
+      refusal,
+      retryAfterMsOf(response),
+      warningsOf(response),
+      options.impersonate?.user,
+    );
   }
 
   return {

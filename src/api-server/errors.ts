@@ -100,10 +100,11 @@ export function errorOfStatus(
   body: unknown,
   retryAfterMs = 0,
   warnings: readonly string[] = [],
+  impersonated?: string,
 ): KubeError {
   const reason = textAt(body, 'reason');
   const serverMessage = textAt(body, 'message');
-  const missing = status === 403 ? parseForbidden(serverMessage) : null;
+  const missing = status === 403 ? parseForbidden(serverMessage, impersonated) : null;
   const kind = kindOf(status, reason);
   const message = missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
@@ -183,11 +184,16 @@ export function sentenceOfMissing(missing: MissingPermission): string {
 const forbiddenForm =
   /User "(?<user>.*?)" cannot (?<verb>\S+) resource "(?<resource>[^"]+)" in API group "(?<group>[^"]*)"(?: in the namespace "(?<namespace>[^"]*)")?/u;
 
-function parseForbidden(message: string): MissingPermission | null {
+function parseForbidden(message: string, impersonated?: string): MissingPermission | null {
   const groups = forbiddenForm.exec(message)?.groups;
   if (groups === undefined) return null;
   const { user = '', verb = '', resource = '', group = '', namespace } = groups;
-  return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
+  // Newer API servers name a verb of constrained impersonation, such as `impersonate-on:serviceaccount:patch`. It is not enough by itself.
+  if (impersonated === undefined || !/^impersonate[-:]/u.test(verb))
+    return { user, verb, resource, apiGroup: group, namespace: namespace ?? null };
+  const [, home = null] = /^system:serviceaccount:([^:]+):/u.exec(impersonated) ?? [];
+  const kind = home === null ? 'users' : 'serviceaccounts';
+  return { user, verb: 'impersonate', resource: kind, apiGroup: '', namespace: home };
 }
 
 const untrusted = 'its certificate is not trusted; check the certificate authority of the cluster';

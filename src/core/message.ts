@@ -2,7 +2,7 @@
  * Builds the message for a violation: the lock, its holder, the age of the last renewal and the evidence for it, the time left to wait, the
  * rule and the policy.
  */
-import type { Context } from './context.ts';
+import { isPermitted, type Context } from './context.ts';
 import { isTimed, type EvidenceSource, type PromiseExpiry } from './expiry.ts';
 import { describeLock, type LockRef } from './lock.ts';
 import { reasons } from './reasons.ts';
@@ -43,7 +43,10 @@ export function releaseCommand({ kind, namespace, name }: LockRef): string {
 /** LIMIT: a lease that ends sooner is over by the time that somebody has read the refusal and typed the command. */
 const worthReleasingMs = 60_000;
 
-function releaseAdvice({ clause }: Finding, { write, expiry }: Context): readonly string[] {
+function releaseAdvice({ clause }: Finding, context: Context): readonly string[] {
+  const { write, expiry } = context;
+  // The writer is running that command already, or its write has passed.
+  if ((write.releaseReason ?? '') !== '' || isPermitted(context)) return [];
   const command = releaseCommand(write.lock);
   if (clause === 'U11' && write.requester.pod === null) return [`to free it by hand: ${command}`];
   if (clause !== 'U15' || !isTimed(expiry)) return [];

@@ -258,7 +258,7 @@ async function tryWrite(
   const client = createKubeClient(config, {
     impersonate: {
       user: `system:serviceaccount:${namespace}:${candidates.serviceAccount}`,
-      groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'],
+      groups: [],
       extra: { 'authentication.kubernetes.io/pod-name': pod },
     },
   });

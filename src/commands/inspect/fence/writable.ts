@@ -1,7 +1,7 @@
 /** Suggests the entries of a fence without an audit log: the custom resources that a ServiceAccount may write. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { isKind, sentenceOfMissing } from '../../../api-server/errors.ts';
+import { isKind } from '../../../api-server/errors.ts';
 import { asText, at, listAt, textAt } from '../../../core/locks/json.ts';
 import { readServed, type ServedResource } from '../../../enforcement/fence/served.ts';
 import { rareWrites } from '../../../enforcement/fence/suggest.ts';
@@ -53,7 +53,6 @@ async function readRules(
   user: string,
   namespace: string,
 ): Promise<{ readonly rules: readonly Rule[]; readonly isIncomplete: boolean }> {
-  // The API server adds the groups of a ServiceAccount by itself. Naming them would need the right to impersonate groups.
   const client = createKubeClient(config, { impersonate: { user, groups: [] } });
   try {
     const path = '/apis/authorization.k8s.io/v1/selfsubjectrulesreviews';
@@ -65,13 +64,7 @@ async function readRules(
     return { rules, isIncomplete: at(body, 'status', 'incomplete') === true };
   } catch (cause) {
     if (!isKind(cause, 'forbidden')) throw cause;
-    // Newer API servers name a verb of constrained impersonation, which is not enough by itself.
-    const right = { verb: 'impersonate', apiGroup: '', resource: 'serviceaccounts', namespace };
-    const why =
-      cause.missing?.verb.startsWith(right.verb) === true
-        ? sentenceOfMissing({ ...cause.missing, ...right })
-        : cause.message;
-    const message = `the rights of \`${user}\` cannot be read: ${why}. With --audit-log, that is not needed`;
+    const message = `the rights of \`${user}\` cannot be read: ${cause.message}. With --audit-log, that is not needed`;
     throw new LockwardenError('PermissionMissing', message, { cause });
   } finally {
     client.close();

@@ -6,6 +6,7 @@ import type { ProcessState } from '../../../core/process.ts';
 import { span } from '../../../core/span.ts';
 import { recordOf } from '../../../core/stamps.ts';
 import { leaseOf, type LockView } from '../../../enforcement/judge/lock-view.ts';
+import { printable } from '../../../text/print/text.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
 /** A held lock. Unknown or absent values are null. */
@@ -14,18 +15,21 @@ export interface Holding extends Pick<LockView, 'lease' | 'renewedAgoMs' | 'leas
   /** The pod that lockwarden saw take the lock. */
   readonly pod: PodRef | null;
   readonly process: ProcessState;
+  /** Why the pod is not known, if the shared facts could not be read. */
+  readonly caveat: string | null;
   /** The raw value from the lock. */
   readonly renewTime: string | null;
 }
 
 /** Null if nobody holds the lock. */
-export function holdingOf({ state, holderPod, holderProcess, now }: FoundLock): Holding | null {
+export function holdingOf({ state, holderPod, holderProcess, now, caveat }: FoundLock): Holding | null {
   const record = recordOf(state);
   if (record?.holder == null) return null;
   return {
     holder: record.holder,
     pod: holderPod,
     process: holderProcess,
+    caveat,
     ...leaseOf(expiryOf(state, null, now, 0)),
     leaseDurationMs: record.leaseDurationMs,
     renewTime: record.renewTime?.raw ?? null,
@@ -57,9 +61,10 @@ const processes: Readonly<Record<ProcessState, string>> = {
 };
 
 /** Formats the holder, its process and its last renewal for display. */
-export function describeHolding({ holder, pod, process, renewedAgoMs, leaseDurationMs }: Holding): string {
-  const where =
-    pod === null ? 'lockwarden has not seen which pod took the lock' : `pod ${pod.namespace}/${pod.name}`;
+export function describeHolding(holding: Holding): string {
+  const { holder, pod, process, caveat, renewedAgoMs, leaseDurationMs } = holding;
+  const whyUnknown = printable(caveat ?? 'lockwarden has not seen which pod took the lock');
+  const where = pod === null ? whyUnknown : `pod ${pod.namespace}/${pod.name}`;
   const lease =
     leaseDurationMs === null ? 'its lease has no duration' : `its lease is ${seconds(leaseDurationMs)}`;
   return [

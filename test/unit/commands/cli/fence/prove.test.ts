@@ -130,6 +130,15 @@ describe('fence prove', () => {
     await expect(transcripts.join('\n')).toMatchFileSnapshot('../snapshots/fence-prove.txt');
   });
 
+  it('advises the verb `impersonate` if the API server names one of constrained impersonation', async () => {
+    const message =
+      'User "eve" cannot impersonate-on:serviceaccount:patch resource "configmaps" in API group "" in the namespace "shop"';
+    cluster.answer = ({ method }) =>
+      method === 'PATCH' ? { status: 403, body: failure(403, 'Forbidden', message) } : null;
+    expect(await prove()).toBe(3);
+    expect(io.text).toContain('namespace `team`; grant it the verb `impersonate` on `serviceaccounts`');
+  });
+
   it('says why nothing can be proven', async () => {
     cluster.objects.set(lease, { metadata: {}, spec: { holderIdentity: '' } });
     await expect(prove()).rejects.toThrow('held by nobody');

@@ -133,20 +133,34 @@ describe('lockwarden release', () => {
     expect(writes[0]?.headers).not.toHaveProperty('impersonate-user');
   });
 
-  it('retries without impersonation if that is denied, and names the missing permission', async () => {
-    const missing =
-      'users "jane" is forbidden: User "jane" cannot impersonate resource "users" in API group "" at the cluster scope';
-    const forbidden = [403, failure(403, 'Forbidden', missing)] as const;
+  it('says so if it may not read what lockwarden has seen', async () => {
     store(live);
-    answers = [forbidden];
-    expect((await run({ force: true })).exitCode).toBe(0);
-    expect(writes[1]?.headers).not.toHaveProperty('impersonate-user');
-
-    answers = [forbidden, [403, refusal]];
-    const { exitCode, text } = await run({ force: true });
+    cluster.forbidden.add('/api/v1/namespaces/lockwarden-system/configmaps');
+    const { exitCode, text } = await run();
     expect(exitCode).toBe(3);
-    expect(text).toContain('right to impersonate your own user and the group `lockwarden:releasers`');
+    expect(text).toMatch(/process {2}is not known \(.*may not list configmaps/);
+    expect(text).not.toContain('lockwarden has not seen');
   });
+
+  it.each([
+    'impersonate resource "users" in API group "" at the cluster scope',
+    'impersonate-on:user-info:update resource "leases" in API group "coordination.k8s.io" in the namespace "team"',
+  ])(
+    'retries without impersonation if the user cannot %s, and names the missing permission',
+    async (denied) => {
+      const missing = `users "jane" is forbidden: User "jane" cannot ${denied}`;
+      const forbidden = [403, failure(403, 'Forbidden', missing)] as const;
+      store(live);
+      answers = [forbidden];
+      expect((await run({ force: true })).exitCode).toBe(0);
+      expect(writes[1]?.headers).not.toHaveProperty('impersonate-user');
+
+      answers = [forbidden, [403, refusal]];
+      const { exitCode, text } = await run({ force: true });
+      expect(exitCode).toBe(3);
+      expect(text).toContain('right to impersonate your own user and the group `lockwarden:releasers`');
+    },
+  );
 
   it('stores nothing, and records nothing, in a dry run', async () => {
     store(expired);
