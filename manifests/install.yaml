@@ -1392,6 +1392,7 @@ rules:
   - lockwarden.dev
   resources:
   - clusterlockpolicies
+  - lockfences
   - lockpolicies
   verbs:
   - get

@@ -110,6 +110,7 @@ rules:
       - lockwarden.dev
     resources:
       - clusterlockpolicies
+      - lockfences
       - lockpolicies
     verbs:
       - get
@@ -244,6 +245,7 @@ kind: ClusterRole
 metadata:
   labels:
     app.kubernetes.io/part-of: lockwarden
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
   name: lockwarden-review-reader
 rules:
   - apiGroups:

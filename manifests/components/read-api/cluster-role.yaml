@@ -32,13 +32,14 @@ subjects:
     namespace: lockwarden-system
 ---
 # Bind this to readers: with a RoleBinding for one namespace, or a ClusterRoleBinding for all. The resources are virtual. They exist only in
-# lockwarden's SubjectAccessReviews.
+# lockwarden's SubjectAccessReviews. The `admin` role includes this one, because RBAC lets users bind only rights that they have.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: lockwarden-review-reader
   labels:
     app.kubernetes.io/part-of: lockwarden
+    rbac.authorization.k8s.io/aggregate-to-admin: 'true'
 rules:
   - apiGroups: [review.lockwarden.dev]
     resources: [rejections]
