@@ -147,7 +147,7 @@ export function clusterStatus({
     certificates: {
       ok: findings.length === 0,
       isKnown: certs.state !== 'Unread' && !isUnreported,
-      notAfter: certs.leaf?.notAfter ?? null,
+      notAfter: certs.notAfter,
       findings,
     },
     switch: reading.standIn,
