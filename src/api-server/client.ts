@@ -350,7 +350,7 @@ async function readJson(response: AsyncIterable<Buffer>, request: KubeRequest): 
 }
 
 function warningsOf({ headersDistinct }: http.IncomingMessage): readonly string[] {
-  return (headersDistinct['warning'] ?? []).flatMap(warningIn);
+  return (headersDistinct['warning'] ?? []).flatMap(warningsIn);
 }
 
 function retryAfterMsOf({ headers }: http.IncomingMessage): number {
@@ -359,10 +359,12 @@ function retryAfterMsOf({ headers }: http.IncomingMessage): number {
 }
 
 /**
- * Parses `299 - "text"`, in which quotes and backslashes are escaped. Node decodes headers as Latin-1, but this one is UTF-8.
- * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (NewWarningHeader)
+ * Parses `299 - "text"`, in which quotes and backslashes are escaped. A proxy may add a date, and join several warnings with commas. Node
+ * decodes headers as Latin-1, but this one is UTF-8.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/net/http.go (ParseWarningHeaders)
  */
-function warningIn(header: string): readonly string[] {
-  const text = /^\d{3} \S+ "((?:[^"\\]|\\.)*)"/u.exec(Buffer.from(header, 'latin1').toString())?.[1];
-  return text === undefined ? [] : [text.replaceAll(/\\(.)/gu, '$1')];
+function warningsIn(header: string): readonly string[] {
+  const warning = /\d{3} \S+ "((?:[^"\\]|\\.)*)"(?: "[^"]*")?[\s,]*/guy;
+  const found = Buffer.from(header, 'latin1').toString().matchAll(warning);
+  return [...found].map(([, text = '']) => text.replaceAll(/\\(.)/gu, '$1'));
 }

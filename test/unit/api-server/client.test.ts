@@ -77,6 +77,14 @@ describe('a request', () => {
     expect((await answering).warnings).toEqual(['the holder’s "lease", a \\ and more']);
   });
 
+  test('finds each warning in a header that a proxy has joined', async () => {
+    const answering = server.client.request(get);
+    const joined =
+      '299 - "a, 299 - \\"b\\"", 299 proxy "c" "Sat, 25 Aug 2012 23:34:45 GMT",299 - "d", broken "e"';
+    (await server.next()).reply(200, {}, { warning: joined });
+    expect((await answering).warnings).toEqual(['a, 299 - "b"', 'c', 'd']);
+  });
+
   test('impersonates a user and groups', async () => {
     const impersonate = { user: 'jane', groups: ['ops', 'dev'] };
     const client = createKubeClient(configFor(server.url), { impersonate });
