@@ -14,8 +14,8 @@ rules:
   - apiGroups: ['']
     resources: [secrets]
     verbs: [create]
-  # The certificate that each replica serves (`lockwarden-replicas`), and the facts about locks (`lockwarden-facts-*`). They are found by
-  # label. Their names are not known in advance, so the rule cannot list them.
+  # The certificate that each replica serves (`lockwarden-replicas`), and the facts about locks (`lockwarden-facts-*`). RBAC cannot limit
+  # a list or a watch to names with a prefix.
   - apiGroups: ['']
     resources: [configmaps]
     verbs: [get, list, watch, create, update, patch]
