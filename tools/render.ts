@@ -38,16 +38,25 @@ export async function renderedInstall(): Promise<string> {
   return header + (await rendered(join(root, 'manifests/base')));
 }
 
+/** An operation of a JSON patch on each object of a kind. */
+export interface Patch {
+  readonly kind: string;
+  readonly op: 'add' | 'replace';
+  readonly path: string;
+  readonly value: unknown;
+}
+
 /** The components that a user may add to the base. */
 export interface Overlay {
   readonly components: readonly string[];
   readonly namespace?: string;
   readonly image?: { readonly newName: string; readonly newTag: string };
+  readonly patches?: readonly Patch[];
 }
 
 /** The YAML of the base with an overlay, as a user's kustomization would combine them. */
 export async function renderedWith(
-  { components, namespace, image }: Overlay,
+  { components, namespace, image, patches = [] }: Overlay,
   build = rendered,
 ): Promise<string> {
   const folder = await realpath(await mkdtemp(join(tmpdir(), 'lockwarden-')));
@@ -59,6 +68,10 @@ export async function renderedWith(
       sortOptions: { order: 'fifo' },
       resources: [path('base')],
       components: components.map((each) => path(`components/${each}`)),
+      patches: patches.map(({ kind, ...operation }) => ({
+        target: { kind },
+        patch: JSON.stringify([operation]),
+      })),
       ...(namespace !== undefined && { namespace, transformers: [path('transformers/certificate-names')] }),
       ...(image !== undefined && { images: [{ name: 'ghcr.io/lockwarden/lockwarden', ...image }] }),
     };

@@ -13,7 +13,10 @@ export interface DeployOptions {
   readonly context: string | null;
   /** Null: where lockwarden is installed, else lockwarden-system. */
   readonly namespace: string | null;
+  /** Relative to manifests/components. */
   readonly components: readonly string[];
+  /** Null: those of the installed pods. */
+  readonly pullSecret: string | null;
   readonly print: boolean;
 }
 
@@ -23,13 +26,14 @@ interface Flags {
   readonly context?: string;
   readonly namespace?: string;
   readonly component?: readonly string[];
+  readonly pullSecret?: string;
   readonly auditOnly?: true;
   readonly print?: true;
 }
 
 /** @throws CommanderError after printing the help or what is wrong; LockwardenError `UsageInvalid` */
 export function deployOptionsOf(args: readonly string[]): DeployOptions {
-  const components = readdirSync(join(root, 'manifests/components'));
+  const components = [...readdirSync(join(root, 'manifests/components')), 'monitoring'];
   const command = new Command('npm run deploy --')
     .description('Build the image of this checkout, bring it to a cluster, and install lockwarden with it.')
     .option('--registry <prefix>', 'push the image as PREFIX/lockwarden', registryOf)
@@ -38,8 +42,17 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
         .preset('kind')
         .conflicts('registry'),
     )
+    .option(
+      '--pull-secret <name>',
+      'the Secret in lockwarden’s namespace with which pods pull the image',
+      secretOf,
+    )
     .option('--audit-only', 'record violations, and refuse none')
-    .addOption(new Option('--component <names...>', 'folders of manifests/components').choices(components))
+    .addOption(
+      new Option('--component <names...>', 'folders of manifests/components, or monitoring').choices(
+        components,
+      ),
+    )
     .option('-n, --namespace <name>', 'by default where lockwarden is installed, else lockwarden-system')
     .option('--context <name>', 'by default the current one, or that of the kind cluster')
     .option('--print', 'ship the image, and print the manifests instead of applying them')
@@ -48,7 +61,11 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
   const flags = command.opts<Flags>();
   const { registry, kind = null } = flags;
   if (registry === undefined && kind === null) command.error('error: give --registry PREFIX or --kind');
-  const chosen = [...(flags.component ?? []), ...(flags.auditOnly ? ['audit-only'] : [])];
+  // The alerts and the dashboard are useless without the metrics.
+  const named = (flags.component ?? []).flatMap((each) =>
+    each === 'monitoring' ? ['../monitoring', 'service-monitor'] : each,
+  );
+  const chosen = [...named, ...(flags.auditOnly ? ['audit-only'] : [])];
   return {
     repository: `${registry ?? 'localhost'}/lockwarden`,
     kind,
@@ -56,6 +73,7 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
     namespace: flags.namespace === undefined ? null : namespaceOf(flags.namespace),
     // host-network replaces the list of ports, so it must come after gke and before read-api. The alphabet ensures that.
     components: [...new Set(chosen)].sort(),
+    pullSecret: flags.pullSecret ?? null,
     print: flags.print ?? false,
   };
 }
@@ -63,4 +81,9 @@ export function deployOptionsOf(args: readonly string[]): DeployOptions {
 function registryOf(value: string): string {
   if (/^[\w][\w.-]*(:\d+)?(\/[a-z0-9][a-z0-9._-]*)*\/?$/.test(value)) return value.replace(/\/$/, '');
   throw new InvalidArgumentError('Give a host and a path without a tag, such as registry.example/team.');
+}
+
+function secretOf(value: string): string {
+  if (/^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$/.test(value)) return value;
+  throw new InvalidArgumentError('Give the name of a Secret, such as registry.');
 }

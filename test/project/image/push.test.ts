@@ -1,8 +1,10 @@
 /** The image that crane builds without Docker, in a registry on loopback. */
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Worker } from 'node:worker_threads';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { version } from '../../../src/runtime/version.ts';
 import { entrypointOf, ownDockerfile } from '../../../tools/image/dockerfile.ts';
 import { imagesIn, pushImage, type PushedImage } from '../../../tools/image/push.ts';
@@ -68,6 +70,23 @@ describe.skipIf(!isInstalled('crane'))('the image without Docker', { timeout: 60
 
     utimesSync(join(folder, 'program/bin/lockwarden.js'), 1_000, 1_000);
     expect(push('all').index).toBe(index);
+  });
+
+  it('reaches a registry with a password after `crane auth login`', async () => {
+    const workerData = { registry: registry.host, login: 'team:only-for-this-test' };
+    const proxy = new Worker(new URL('password-proxy.ts', import.meta.url), { workerData });
+    vi.stubEnv('DOCKER_CONFIG', folder);
+    onTestFinished(async () => {
+      vi.unstubAllEnvs();
+      await proxy.terminate();
+    });
+    const host = `127.0.0.1:${String(await once(proxy, 'message'))}`;
+    const options = { program: join(folder, 'program'), repository: `${host}/private`, base: base('all') };
+    expect(() => pushImage(options)).toThrow('failed');
+    run('crane', ['auth', 'login', host, '--username=team', '--password-stdin'], {
+      input: 'only-for-this-test',
+    });
+    expect(imagesIn(pushImage(options).index).size).toBe(2);
   });
 
   it('claims only the architectures that its base has', () => {

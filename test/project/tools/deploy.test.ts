@@ -5,6 +5,10 @@ import { webhooksFor } from '../../../src/commands/policy-tests/model/webhooks.t
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { deployOptionsOf } from '../../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../../tools/deploy/namespace.ts';
+import { prometheusPatches, pullSecretPatches } from '../../../tools/deploy/patches.ts';
+import { choosePullSecrets } from '../../../tools/deploy/pull-secret.ts';
+import { deploymentPath } from '../../../tools/deploy/rollout.ts';
+import { memoryClient } from '../../unit/api-server/support/memory-client.ts';
 import { clusterPerTest, type Cluster } from '../../unit/commands/inspect/support/cluster.ts';
 
 describe('the flags of `npm run deploy`', () => {
@@ -19,6 +23,12 @@ describe('the flags of `npm run deploy`', () => {
       components: ['audit-only', 'host-network', 'read-api'],
     }));
 
+  it('add the ServiceMonitor to the alerts, once', () =>
+    expect(deployOptionsOf('--kind --component service-monitor monitoring'.split(' ')).components).toEqual([
+      '../monitoring',
+      'service-monitor',
+    ]));
+
   it('use the context of a kind cluster, whatever the current one is', () => {
     expect(deployOptionsOf(['--kind'])).toMatchObject({ kind: 'kind', context: 'kind-kind' });
     expect(deployOptionsOf(['--kind', 'lab'])).toMatchObject({ kind: 'lab', context: 'kind-lab' });
@@ -30,6 +40,7 @@ describe('the flags of `npm run deploy`', () => {
     ['--registry https://a.example', 'without a tag'],
     ['--registry a.example/lockwarden:1', 'without a tag'],
     ['--kind --component fence', 'Allowed choices'],
+    ['--kind --pull-secret user:password', 'name of a Secret'],
     ['--kind -n Team', 'name of a namespace'],
   ])('reject `%s`', (line, message) => {
     const written = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
@@ -63,4 +74,52 @@ describe('the namespace of `npm run deploy`', () => {
     expect(await choose(null)).toBe('guard');
     await expect(choose('other')).rejects.toThrow('uninstall it');
   });
+});
+
+function clientWith(objects: Readonly<Record<string, object>>) {
+  return memoryClient(({ url, reply }) =>
+    reply(url.pathname in objects ? 200 : 404, objects[url.pathname] ?? {}),
+  );
+}
+
+describe('the pull secrets of `npm run deploy`', () => {
+  const client = clientWith({
+    '/api/v1/namespaces/own/secrets/registry': { type: 'kubernetes.io/dockerconfigjson' },
+    '/api/v1/namespaces/own/secrets/generic': { type: 'Opaque' },
+    [deploymentPath('own')]: { spec: { template: { spec: { imagePullSecrets: [{ name: 'earlier' }] } } } },
+  });
+
+  it('are the named one, or else those of the installation', async () => {
+    expect(await choosePullSecrets(client, 'own', 'registry')).toEqual(['registry']);
+    expect(await choosePullSecrets(client, 'own', null)).toEqual(['earlier']);
+    expect(pullSecretPatches(await choosePullSecrets(client, 'new', null))).toEqual([]);
+  });
+
+  it('must be usable before anything is installed', async () => {
+    await expect(choosePullSecrets(client, 'new', 'registry')).rejects.toThrow('does not exist');
+    await expect(choosePullSecrets(client, 'own', 'generic')).rejects.toThrow('is not of the type');
+  });
+});
+
+describe('the Prometheus of `npm run deploy`', () => {
+  const among = (...items: readonly object[]) =>
+    prometheusPatches(clientWith({ '/apis/monitoring.coreos.com/v1/prometheuses': { items } }));
+
+  it('is not guessed', async () =>
+    expect([await prometheusPatches(clientWith({})), await among(), await among({}, {})]).toEqual([
+      null,
+      null,
+      null,
+    ]));
+
+  it('gets the labels that it selects, and access to the metrics', async () =>
+    expect(
+      await among({
+        metadata: { namespace: 'watch' },
+        spec: { serviceMonitorSelector: {}, ruleSelector: { matchLabels: { release: 'a' } } },
+      }),
+    ).toMatchObject([
+      { kind: 'PrometheusRule', value: { release: 'a' } },
+      { kind: 'NetworkPolicy', value: { 'kubernetes.io/metadata.name': 'watch' } },
+    ]));
 });

@@ -1,0 +1,160 @@
+/** Waits for the new pods. `kubectl rollout status` would wait ten minutes for pods that cannot start, and name no reason. */
+import type { KubeClient } from '../../src/api-server/client.ts';
+import { isRefusal, KubeError } from '../../src/api-server/errors.ts';
+import type { MonotonicClock } from '../../src/api-server/ports.ts';
+import { isOlder } from '../../src/api-server/resource.ts';
+import { getObject } from '../../src/commands/inspect/cluster/read.ts';
+import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { replicaSelector } from '../../src/stored/names.ts';
+import { printable } from '../../src/text/print/text.ts';
+
+/** Why the rollout does not advance. */
+export interface Obstacle {
+  readonly reason: string;
+  /** Null if no pod is to blame. */
+  readonly pod: string | null;
+  /** An error seldom ends by itself. Other obstacles often do, such as a node that is still being added. */
+  readonly isError: boolean;
+}
+
+interface Progress {
+  readonly isDone: boolean;
+  /** The new pods that are ready. */
+  readonly ready: number;
+  readonly obstacle: Obstacle | null;
+}
+
+interface Environment {
+  readonly client: KubeClient;
+  readonly clock: MonotonicClock;
+  readonly sleep: (ms: number) => Promise<unknown>;
+  readonly say: (line: string) => void;
+}
+
+const pollMs = 1_000;
+/** LIMIT: the kubelet tries to pull or start a container three times in about 30 s. */
+const errorMs = 45_000;
+/** LIMIT: an autoscaler adds a node, and that pulls the image, within some minutes. */
+const stalledMs = 360_000;
+/** LIMIT: the kubelet's message for a failed pull names the image several times, and the cause comes last. */
+const reasonMax = 2_000;
+const revisionKey = 'deployment.kubernetes.io/revision';
+
+export function deploymentPath(namespace: string): string {
+  return `/apis/apps/v1/namespaces/${namespace}/deployments/lockwarden`;
+}
+
+/** Resolves to null once all pods are new and ready, or to the obstacle that has lasted too long. @throws KubeError if a read is refused */
+export async function awaitRollout(namespace: string, environment: Environment): Promise<Obstacle | null> {
+  const { client, clock, sleep, say } = environment;
+  const said = new Set<string>();
+  let mostReady = 0;
+  let advancedAt = clock.monotonicMs();
+  let errorFreeAt = advancedAt;
+  for (;;) {
+    const { isDone, ready, obstacle } = await readProgress(client, namespace).catch(unknownProgress);
+    if (isDone) return null;
+    const now = clock.monotonicMs();
+    if (ready > mostReady) [mostReady, advancedAt] = [ready, now];
+    if (obstacle?.isError !== true) errorFreeAt = now;
+    if (now - errorFreeAt >= errorMs || now - advancedAt >= stalledMs)
+      return obstacle ?? obstacleOf(null, false, 'no further pod has become ready for six minutes');
+    const line = obstacle === null ? `New pods that are ready: ${mostReady}` : `Waiting: ${obstacle.reason}`;
+    if (!said.has(line)) say(line);
+    said.add(line);
+    await sleep(pollMs);
+  }
+}
+
+function unknownProgress(error: unknown): Progress {
+  if (!(error instanceof KubeError) || isRefusal(error)) throw error;
+  return { isDone: false, ready: 0, obstacle: obstacleOf(null, false, error.message) };
+}
+
+async function readProgress(client: KubeClient, namespace: string): Promise<Progress> {
+  const list = async (api: string, plural: string, query: Record<string, string>) => {
+    const path = `${api}/namespaces/${namespace}/${plural}`;
+    return listAt(await client.request({ method: 'GET', path, query }), 'body', 'items');
+  };
+  const deployment = await getObject(client, deploymentPath(namespace));
+  const count = (part: string, key: string): number => Number(objectAt(deployment, part)[key] ?? 0);
+  if (deployment === null || count('status', 'observedGeneration') < count('metadata', 'generation'))
+    return { isDone: false, ready: 0, obstacle: null };
+  const wanted = count('spec', 'replicas');
+  if (['replicas', 'updatedReplicas', 'availableReplicas'].every((key) => count('status', key) === wanted))
+    return { isDone: true, ready: wanted, obstacle: null };
+
+  // The pods of an earlier, failed run are still there for a while, and must not count.
+  const revisionOf = (object: unknown): string => textAt(object, 'metadata', 'annotations', revisionKey);
+  const sets = await list('/apis/apps/v1', 'replicasets', { labelSelector: replicaSelector });
+  const newest = objectAt(sets.find((each) => revisionOf(each) === revisionOf(deployment)));
+  const hash = textAt(newest, 'metadata', 'labels', 'pod-template-hash');
+  const pods = await list('/api/v1', 'pods', {
+    labelSelector: `${replicaSelector},pod-template-hash=${hash}`,
+  });
+  const events = await list('/api/v1', 'events', { fieldSelector: 'involvedObject.kind=Pod' });
+  const obstacles = [refusalOfPods(newest), ...pods.map((pod) => obstacleOfPod(pod, events))].filter(
+    (each) => each !== null,
+  );
+  return {
+    isDone: false,
+    ready: Number(objectAt(newest, 'status')['readyReplicas'] ?? 0),
+    obstacle: obstacles.find(({ isError }) => isError) ?? obstacles[0] ?? null,
+  };
+}
+
+/** An admission rule or a quota does not let the pods be created. */
+function refusalOfPods(replicaSet: JsonObject): Obstacle | null {
+  const failure = trueCondition(replicaSet, 'ReplicaFailure');
+  return failure === undefined ? null : obstacleOf(null, true, textAt(failure, 'message'));
+}
+
+function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | null {
+  const metadata = objectAt(pod, 'metadata');
+  if ('deletionTimestamp' in metadata || trueCondition(pod, 'Ready') !== undefined) return null;
+  const name = textAt(metadata, 'name');
+  const own = events.filter((each) => textAt(each, 'involvedObject', 'uid') === textAt(metadata, 'uid'));
+  const containers = ['initContainerStatuses', 'containerStatuses'].flatMap((key) =>
+    listAt(pod, 'status', key),
+  );
+  const error = containers.map((each) => errorOf(each, own)).find((each) => each !== null);
+  if (error !== undefined) return obstacleOf(name, true, error);
+  const versionOf = (event: unknown): string => textAt(event, 'metadata', 'resourceVersion');
+  const last = own.reduce(
+    (one, other) => (isOlder(versionOf(other), versionOf(one)) ? one : other),
+    undefined,
+  );
+  if (textAt(last, 'type') !== 'Warning') return null;
+  return obstacleOf(name, textAt(last, 'reason') === 'FailedMount', explained(last));
+}
+
+/** Why a container cannot be pulled or started, or has crashed. */
+function errorOf(container: unknown, events: readonly unknown[]): string | null {
+  if (objectAt(container)['ready'] === true) return null;
+  const ends = ['state', 'lastState'].map((key) => objectAt(container, key, 'terminated'));
+  const end = ends.find((each) => 'exitCode' in each);
+  if (end !== undefined)
+    return `${textAt(container, 'name')} has ended with exit code ${String(end['exitCode'])} (${explained(end)})`;
+  const waiting = objectAt(container, 'state', 'waiting');
+  if (['', 'ContainerCreating', 'PodInitializing'].includes(textAt(waiting, 'reason'))) return null;
+  // During the back-off after a failed pull, older kubelets name the cause only in an Event.
+  const pull = events.findLast((each) => textAt(each, 'message').startsWith('Failed to pull image'));
+  const isBackOff = textAt(waiting, 'reason') === 'ImagePullBackOff';
+  return explained(
+    isBackOff && pull !== undefined ? { ...waiting, message: textAt(pull, 'message') } : waiting,
+  );
+}
+
+function trueCondition(object: unknown, type: string): unknown {
+  return listAt(object, 'status', 'conditions').find(
+    (each) => textAt(each, 'type') === type && textAt(each, 'status') === 'True',
+  );
+}
+
+function explained(state: unknown): string {
+  return [textAt(state, 'reason'), textAt(state, 'message')].filter((each) => each !== '').join(': ');
+}
+
+function obstacleOf(pod: string | null, isError: boolean, text: string): Obstacle {
+  return { pod, isError, reason: printable(pod === null ? text : `pod ${pod}: ${text}`, reasonMax) };
+}
