@@ -57,6 +57,22 @@ function extended(indent: number, key: string, value: string): Edit {
   });
 }
 
+/** Replaces the default label `release` by the labels of a value, or else by those that a selector of the cluster's Prometheus asks for. */
+function selectedBy(selector: string, value: string): Edit {
+  const found = `(include "lockwarden.prometheus" (list . ${value}) | fromYaml).${selector}`;
+  return replacing(
+    /^ {4}release: .*\n/m,
+    (
+      line,
+    ) => `{{- range $key, $value := omit (${value} | default ${found} | default dict) "app.kubernetes.io/name" }}
+    {{ $key | quote }}: {{ include "lockwarden.text" $value }}
+{{- else }}
+${line}{{- end }}
+`,
+  );
+}
+
+const monitorLabels = '(include "lockwarden.serviceMonitor" . | fromYaml).labels';
 const priorityClass = '(include "lockwarden.priorityClassName" .)';
 const port = 'include "lockwarden.port" .';
 const ifPortIsMoved = `{{- if and (not .Values.hostNetwork) (ne (${port}) "9443") }}`;
@@ -138,6 +154,11 @@ ${found}{{- end }}
 {{- end }}
 `,
   ),
+  replacing(
+    /(?<=kubernetes.io\/metadata.name: )monitoring/,
+    (found) =>
+      `{{ (include "lockwarden.prometheus" (list . ${monitorLabels}) | fromYaml).namespace | default "${found}" | quote }}`,
+  ),
   onlyIf('dig "networkPolicy" "enabled" true .Values.AsMap'),
 ];
 
@@ -159,7 +180,7 @@ const edits: Readonly<Record<string, readonly Edit[]>> = {
     replacing(/- system-cluster-critical/, () => `- {{ ${priorityClass} }}`),
     onlyIf(`hasPrefix "system-" ${priorityClass}`),
   ],
-  ServiceMonitor: [extended(2, 'labels', '(include "lockwarden.serviceMonitor" . | fromYaml).labels')],
-  PrometheusRule: [extended(2, 'labels', '.Values.prometheusRule.labels')],
+  ServiceMonitor: [selectedBy('serviceMonitorSelector', monitorLabels)],
+  PrometheusRule: [selectedBy('ruleSelector', '.Values.prometheusRule.labels')],
   'ConfigMap/lockwarden-dashboard': [overridden(2, 'labels', '.Values.dashboard.labels')],
 };

@@ -52,6 +52,7 @@ networkPolicy:
 # It has no default here, so that Helm accepts both `serviceMonitor: true` and this:
 # serviceMonitor:
 #   enabled: true
+#   # If empty, here and below: the labels that the cluster's Prometheus selects.
 #   labels: { release: prometheus }
 prometheusRule:
   enabled: false

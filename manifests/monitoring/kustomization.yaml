@@ -4,6 +4,8 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - prometheus-rule.yaml
+configurations:
+  - kustomize-config.yaml
 configMapGenerator:
   - name: lockwarden-dashboard
     namespace: lockwarden-system
@@ -11,5 +13,8 @@ configMapGenerator:
       - lockwarden.json=dashboard.json
     options:
       disableNameSuffixHash: true
+      annotations:
+        # Flux would take Grafana's variables for its own, and fail on them.
+        kustomize.toolkit.fluxcd.io/substitute: disabled
       labels:
         grafana_dashboard: '1'

@@ -6,6 +6,7 @@ metadata:
   namespace: lockwarden-system
   labels:
     app.kubernetes.io/name: lockwarden
+    release: kube-prometheus-stack
 spec:
   groups:
     - name: lockwarden
@@ -23,7 +24,7 @@ spec:
               on working, so nothing of yours is down because of it.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
         - alert: LockwardenFailing
-          expr: max by (cluster, task) (lockwarden_failing) > 0
+          expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
           for: 1m
           labels:
             severity: warning
@@ -34,7 +35,7 @@ spec:
               reason, which is usually a missing right, a quota or an admission rule. Elections go on.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
         - alert: LockwardenBypassed
-          expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
+          expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
             severity: warning
           annotations:
@@ -44,7 +45,7 @@ spec:
               status` names the lock. Check that every API server reaches lockwarden's pods.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
         - alert: LockwardenServerNotCalling
-          expr: max by (cluster) (lockwarden_api_servers{state="uncalled"}) > 0
+          expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
           for: 2m
           labels:
             severity: critical
@@ -55,7 +56,7 @@ spec:
               of Leases. `lockwarden status` names the server and the cause.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
         - alert: LockwardenClocksDiffer
-          expr: max by (cluster) (lockwarden_api_server_clock_skew_seconds) > 0
+          expr: max by (cluster, namespace) (lockwarden_api_server_clock_skew_seconds) > 0
           for: 2m
           labels:
             severity: warning
@@ -66,7 +67,7 @@ spec:
               control plane's nodes.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
         - alert: LockwardenLockedOut
-          expr: max by (cluster) (lockwarden_locked_out_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0
           for: 2m
           labels:
             severity: critical
@@ -77,7 +78,7 @@ spec:
               lock and the policy. Correct the policy, or run `lockwarden suspend`.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
         - alert: LockwardenSuspended
-          expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
+          expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
             severity: warning
           annotations:
@@ -92,6 +93,7 @@ spec:
             1) or absent(last_over_time(lockwarden_ready[1d]))
           for: 5m
           labels:
+            namespace: lockwarden-system
             severity: critical
           annotations:
             summary: No replica of lockwarden is ready, or none is scraped.
@@ -114,8 +116,8 @@ spec:
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicanotready
         - alert: LockwardenReplicaMissing
           expr: |-
-            count by (cluster) (lockwarden_ready)
-              < quantile_over_time(0.5, count by (cluster) (lockwarden_ready)[1h:1m])
+            count by (cluster, namespace) (lockwarden_ready)
+              < quantile_over_time(0.5, count by (cluster, namespace) (lockwarden_ready)[1h:1m])
           for: 10m
           labels:
             severity: warning
@@ -153,7 +155,7 @@ spec:
               status`, then `lockwarden certs rotate --wait`.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
         - alert: LockwardenNoLeader
-          expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
+          expr: max by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) == 0
           for: 5m
           labels:
             severity: warning
@@ -164,7 +166,7 @@ spec:
               for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
         - alert: LockwardenTwoLeaders
-          expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
+          expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
           for: 2m
           labels:
             severity: critical
@@ -177,7 +179,7 @@ spec:
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
         - alert: LockwardenRejectionsSpike
           expr: |-
-            sum by (cluster, kind, reason) (
+            sum by (cluster, namespace, kind, reason) (
               increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
             ) > 20
           labels:
@@ -191,7 +193,7 @@ spec:
               and look at it in the morning.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
         - alert: LockwardenSharedIdentity
-          expr: max by (cluster) (lockwarden_shared_identity_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_shared_identity_locks) > 0
           labels:
             severity: warning
           annotations:
@@ -202,7 +204,7 @@ spec:
               leader. The cure is a unique identity for each process.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
         - alert: LockwardenLockFlapping
-          expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
+          expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
           for: 5m
           labels:
             severity: warning
@@ -214,7 +216,7 @@ spec:
               API servers that are slow to answer, leases that are too short.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
         - alert: LockwardenNearMisses
-          expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+          expr: max by (cluster, namespace) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
           for: 1m
           labels:
             severity: warning
@@ -225,7 +227,7 @@ spec:
               slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
         - alert: LockwardenLockWithoutLeader
-          expr: max by (cluster) (lockwarden_leaderless_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_leaderless_locks) > 0
           for: 5m
           labels:
             severity: warning
@@ -238,7 +240,7 @@ spec:
         - alert: LockwardenWatchLag
           expr: |-
             histogram_quantile(0.9,
-              sum by (cluster, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
+              sum by (cluster, namespace, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
             ) > 2.5
           for: 5m
           labels:
@@ -251,8 +253,7 @@ spec:
               the load of API servers and of the pod.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
         - alert: LockwardenWatchSilent
-          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1 or
-            lockwarden_watch_last_event_age_seconds > 180
+          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1
           for: 2m
           labels:
             severity: warning
@@ -264,7 +265,7 @@ spec:
               permission may be missing. Deleting the pod restarts the watch.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
-          expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
+          expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
             severity: warning
           annotations:
@@ -275,9 +276,9 @@ spec:
               with its stack. It can wait for the morning.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
         - alert: LockwardenSlow
-          expr: |-
+          expr: >-
             histogram_quantile(0.99,
-              sum by (cluster, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
+              sum by (cluster, namespace, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
             ) > 0.5
           for: 10m
           labels:
@@ -300,7 +301,7 @@ spec:
               reads its logs."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
         - alert: LockwardenEventsDropped
-          expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
+          expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
           labels:
             severity: info
           annotations:

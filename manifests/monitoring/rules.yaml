@@ -1,7 +1,8 @@
 # Alerts about lockwarden, as a rules file of Prometheus. The PrometheusRule beside it is made from this file (`npm run generate`), and
 # docs/alerts.md has a section for each alert: what it means, and what to do at three in the morning.
 #
-# Some Prometheus setups add a `cluster` label. The rules also work without it.
+# Each alert keeps the label `namespace`, because an AlertmanagerConfig gets only the alerts of its own namespace. Some Prometheus setups
+# add a `cluster` label. The rules also work without either.
 groups:
   - name: lockwarden
     rules:
@@ -19,7 +20,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
       - alert: LockwardenFailing
         # LIMIT: a replica recovers from a restart of the API server in less than a minute.
-        expr: max by (cluster, task) (lockwarden_failing) > 0
+        expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
         for: 1m
         labels:
           severity: warning
@@ -30,7 +31,7 @@ groups:
             right, a quota or an admission rule. Elections go on.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
       - alert: LockwardenBypassed
-        expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
+        expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
         labels:
           severity: warning
         annotations:
@@ -40,7 +41,7 @@ groups:
             that every API server reaches lockwarden's pods.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
       - alert: LockwardenServerNotCalling
-        expr: max by (cluster) (lockwarden_api_servers{state="uncalled"}) > 0
+        expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
         for: 2m
         labels:
           severity: critical
@@ -51,7 +52,7 @@ groups:
             names the server and the cause.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
       - alert: LockwardenClocksDiffer
-        expr: max by (cluster) (lockwarden_api_server_clock_skew_seconds) > 0
+        expr: max by (cluster, namespace) (lockwarden_api_server_clock_skew_seconds) > 0
         for: 2m
         labels:
           severity: warning
@@ -62,7 +63,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
       - alert: LockwardenLockedOut
         # LIMIT: longer than the 90 s for which one refusal counts, so a single refused write does not wake anybody.
-        expr: max by (cluster) (lockwarden_locked_out_locks) > 0
+        expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0
         for: 2m
         labels:
           severity: critical
@@ -73,7 +74,7 @@ groups:
             policy, or run `lockwarden suspend`.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
       - alert: LockwardenSuspended
-        expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
+        expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
         labels:
           severity: warning
         annotations:
@@ -89,6 +90,8 @@ groups:
           or absent(last_over_time(lockwarden_ready[1d]))
         for: 5m
         labels:
+          # An absent series has no labels. Helm and kustomize put your namespace here.
+          namespace: lockwarden-system
           severity: critical
         annotations:
           summary: No replica of lockwarden is ready, or none is scraped.
@@ -111,8 +114,8 @@ groups:
       - alert: LockwardenReplicaMissing
         # The median ignores the extra replica of a rollout, and follows a scale-down within half an hour.
         expr: |-
-          count by (cluster) (lockwarden_ready)
-            < quantile_over_time(0.5, count by (cluster) (lockwarden_ready)[1h:1m])
+          count by (cluster, namespace) (lockwarden_ready)
+            < quantile_over_time(0.5, count by (cluster, namespace) (lockwarden_ready)[1h:1m])
         for: 10m
         labels:
           severity: warning
@@ -150,7 +153,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
       - alert: LockwardenNoLeader
         # LIMIT: an election takes a lease of 15 s and up to 4 s; three scrapes of half a minute have to agree.
-        expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
+        expr: max by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) == 0
         for: 5m
         labels:
           severity: warning
@@ -162,7 +165,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
       - alert: LockwardenTwoLeaders
         # LIMIT: replicas are scraped at different times, so two leaders may appear for one interval after an election.
-        expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
+        expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
         for: 2m
         labels:
           severity: critical
@@ -175,7 +178,7 @@ groups:
       - alert: LockwardenRejectionsSpike
         # LIMIT: a refused candidate retries every two to four seconds, so twenty refusals are about a minute of retries.
         expr: |-
-          sum by (cluster, kind, reason) (
+          sum by (cluster, namespace, kind, reason) (
             increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
           ) > 20
         labels:
@@ -189,7 +192,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
       - alert: LockwardenSharedIdentity
         # No `for`: a replica has seen the pattern in 16 renewals already, and counts a lock for a minute after the last one.
-        expr: max by (cluster) (lockwarden_shared_identity_locks) > 0
+        expr: max by (cluster, namespace) (lockwarden_shared_identity_locks) > 0
         labels:
           severity: warning
         annotations:
@@ -199,7 +202,7 @@ groups:
             `lockwarden locks -A` names the locks, and prints a policy that leaves one leader. The cure is a unique identity for each process.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
       - alert: LockwardenLockFlapping
-        expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
+        expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
         for: 5m
         labels:
           severity: warning
@@ -211,7 +214,7 @@ groups:
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
       - alert: LockwardenNearMisses
         # Three or more. `increase` extrapolates, so two can give a little more than 2.
-        expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+        expr: max by (cluster, namespace) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
         for: 1m
         labels:
           severity: warning
@@ -222,7 +225,7 @@ groups:
             will cost it the lock. `lockwarden locks -A` names the locks.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
       - alert: LockwardenLockWithoutLeader
-        expr: max by (cluster) (lockwarden_leaderless_locks) > 0
+        expr: max by (cluster, namespace) (lockwarden_leaderless_locks) > 0
         for: 5m
         labels:
           severity: warning
@@ -236,7 +239,7 @@ groups:
         # LIMIT: the tolerance is one second. If the watch lags more, expiry becomes uncertain, and uncertain takeovers are allowed.
         expr: |-
           histogram_quantile(0.9,
-            sum by (cluster, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
+            sum by (cluster, namespace, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
           ) > 2.5
         for: 5m
         labels:
@@ -248,8 +251,9 @@ groups:
             early takeovers are refused; nothing else suffers. Look at the load of API servers and of the pod.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchlag
       - alert: LockwardenWatchSilent
-        # LIMIT: an API server sends a bookmark about once a minute, even if nothing changes.
-        expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1 or lockwarden_watch_last_event_age_seconds > 180
+        # The age of the last event proves nothing, because some API servers send no bookmarks for a kind that nobody writes. A replica
+        # compares a silent watch with a list, and reports it as disconnected unless it has missed nothing.
+        expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1
         for: 2m
         labels:
           severity: warning
@@ -260,7 +264,7 @@ groups:
             `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
       - alert: LockwardenUnjudged
-        expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
+        expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
         labels:
           severity: warning
         annotations:
@@ -273,7 +277,7 @@ groups:
         # LIMIT: an API server waits two seconds. Answers that take a quarter of that leave no room for load spikes.
         expr: |-
           histogram_quantile(0.99,
-            sum by (cluster, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
+            sum by (cluster, namespace, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
           ) > 0.5
         for: 10m
         labels:
@@ -295,7 +299,7 @@ groups:
             metrics still count them. Look at the node's disk and at what reads its logs.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenloglinesdropped
       - alert: LockwardenEventsDropped
-        expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
+        expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
         labels:
           severity: info
         annotations:

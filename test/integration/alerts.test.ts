@@ -35,16 +35,25 @@ afterAll(async () => {
   if (folder !== '') await rm(folder, { recursive: true });
 });
 
+/** The Prometheus Operator gives each series the namespace of its pod, and an AlertmanagerConfig needs it on each alert. */
+const namespace = 'namespace="lockwarden-system"';
+
 /** A test in promtool's format. NB: it queries `ALERTS`, because promtool's alert tests would have to repeat every annotation. */
 function testOf({ title, changed, moments }: Case): object {
   return {
     name: title,
     interval: '30s',
-    input_series: Object.entries({ ...healthy, ...changed }).map(([series, values]) => ({ series, values })),
+    input_series: Object.entries({ ...healthy, ...changed }).map(([series, values]) => ({
+      series: series.replace('{', `{${namespace}, `),
+      values,
+    })),
     promql_expr_test: moments.map(({ at, fires }) => ({
-      expr: 'group by (alertname) (ALERTS{alertstate="firing"})',
+      expr: 'group by (alertname, namespace) (ALERTS{alertstate="firing"})',
       eval_time: `${at}m`,
-      exp_samples: fires.map((alertname) => ({ labels: `{alertname="${alertname}"}`, value: 1 })),
+      exp_samples: fires.map((alertname) => ({
+        labels: `{alertname="${alertname}", ${namespace}}`,
+        value: 1,
+      })),
     })),
   };
 }

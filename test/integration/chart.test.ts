@@ -175,6 +175,14 @@ describe('another namespace', { timeout: buildTimeoutMs }, () => {
     },
   );
 
+  it('is also that of the alert for absent metrics', async () => {
+    const rules = ofKind(await objectsWith(['../monitoring'], 'platform'), 'PrometheusRule');
+    expect(JSON.stringify(rules)).not.toContain('lockwarden-system');
+    expect(
+      ofKind(await chartWith('prometheusRule.enabled=true', '--namespace=platform'), 'PrometheusRule'),
+    ).toEqual(rules);
+  });
+
   it('may have a name that looks like a number', async () =>
     expect(ofKind(await chartWith('--namespace=123'), 'Deployment')).toMatchObject([
       { metadata: { namespace: '123' } },
@@ -277,6 +285,15 @@ describe('the usual values', { timeout: buildTimeoutMs }, () => {
     expect(comparable(await chartWith('prometheusRule.enabled=true,dashboard.enabled=true'))).toEqual(
       comparable(await objectsWith(['../monitoring'])),
     ));
+
+  it('keep Flux from replacing the variables of the dashboard', async () => {
+    const all = await chartWith(
+      'prometheusRule.enabled=true,dashboard.enabled=true,fences=true,failover=true',
+    );
+    expect(all.filter((each) => JSON.stringify(each).includes('${'))).toMatchObject([
+      { metadata: { annotations: { 'kustomize.toolkit.fluxcd.io/substitute': 'disabled' } } },
+    ]);
+  });
 
   it('label what Prometheus and Grafana select', async () => {
     const kinds = {

@@ -5,10 +5,14 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
+import { prometheusPatches } from '../../tools/deploy/patches.ts';
 import { helm } from '../../tools/helm.ts';
+import { objectsIn, renderedWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
 import { root } from '../project/style/tree.ts';
 import { startCluster } from './support/cluster.ts';
+import { installCrds } from './support/crds.ts';
+import { foreignCrds } from './support/foreign-crds.ts';
 import { ReplicaSet } from './support/replica-set.ts';
 import { configurationPath, getObject } from './support/requests.ts';
 import { runLockwarden } from './support/serve-process.ts';
@@ -122,3 +126,39 @@ test('a release stays where it is, and owns only a namespace that it has created
   await release('uninstall', 'platform');
   expect(textAt(await getObject(client, '/api/v1/namespaces/team'), 'status', 'phase')).toBe('Active');
 });
+
+test(
+  'Helm and `npm run deploy` fit the monitoring to the Prometheus of the cluster',
+  { timeout },
+  async () => {
+    await installCrds(client, await foreignCrds());
+    const spec = {
+      serviceMonitorSelector: { matchLabels: { release: 'main' } },
+      ruleSelector: { matchLabels: { release: 'rules' } },
+    };
+    const body = {
+      apiVersion: 'monitoring.coreos.com/v1',
+      kind: 'Prometheus',
+      metadata: { name: 'main' },
+      spec,
+    };
+    await client.request({
+      method: 'POST',
+      path: '/apis/monitoring.coreos.com/v1/namespaces/default/prometheuses',
+      body,
+    });
+    const values = '--set=serviceMonitor=true,prometheusRule.enabled=true';
+    const byHelm = await release('template', 'platform', chart, '--dry-run=server', values);
+    const patches = (await prometheusPatches(client)) ?? [];
+    const byDeploy = await renderedWith({ components: ['../monitoring', 'service-monitor'], patches });
+    for (const objects of [byHelm, byDeploy].map(objectsIn)) {
+      const find = (wanted: string) => objects.find(({ kind }) => kind === wanted);
+      expect(textAt(find('ServiceMonitor'), 'metadata', 'labels', 'release')).toBe('main');
+      expect(textAt(find('PrometheusRule'), 'metadata', 'labels', 'release')).toBe('rules');
+      expect(listAt(listAt(find('NetworkPolicy'), 'spec', 'ingress')[1], 'from')).toContainEqual({
+        namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'default' } },
+        podSelector: { matchLabels: { 'app.kubernetes.io/name': 'prometheus' } },
+      });
+    }
+  },
+);

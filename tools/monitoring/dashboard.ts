@@ -51,6 +51,11 @@ function sumOf(change: 'rate' | 'increase', metric: string, by: string, legend: 
   return query(`sum by (${by}) (${change}(${metric}{${selector}}[$__rate_interval]))`, legend);
 }
 
+/** Leaves out the series without events, for a counter that has many series. */
+function aboveZero({ expr, legend }: Query): Query {
+  return query(`${expr} > 0`, legend);
+}
+
 function quantiles(metric: string, ...by: readonly string[]): readonly Query[] {
   const labels = ['le', ...by].join(', ');
   const legend = by.map((label) => ` {{${label}}}`).join('');
@@ -131,29 +136,32 @@ const rows: readonly Row[] = [
         'Decisions',
         'All decisions, by kind of lock and outcome.',
         'cps',
-        query(
-          `sum by (kind, outcome) (rate(lockwarden_admission_decisions_total{${selector}}[$__rate_interval])) > 0`,
-          '{{kind}} {{outcome}}',
+        aboveZero(
+          sumOf('rate', 'lockwarden_admission_decisions_total', 'kind, outcome', '{{kind}} {{outcome}}'),
         ),
       ),
       graph(
         'Evidence',
         'The evidence behind decisions. A high rate of `recorded` or `doubt` means that renewal times are uncertain.',
         'cps',
-        sumOf('rate', 'lockwarden_admission_evidence_total', 'source, verdict', '{{source}}: {{verdict}}'),
+        aboveZero(
+          sumOf('rate', 'lockwarden_admission_evidence_total', 'source, verdict', '{{source}}: {{verdict}}'),
+        ),
       ),
       graph(
         'Allowed takeovers',
         'Changes from one holder to another.',
         'cps',
-        sumOf('rate', 'lockwarden_takeovers_allowed_total', 'kind, source', '{{kind}} ({{source}})'),
+        aboveZero(
+          sumOf('rate', 'lockwarden_takeovers_allowed_total', 'kind, source', '{{kind}} ({{source}})'),
+        ),
       ),
       graph(
         'Unjudged and malformed requests',
         'Reviews whose evaluation failed or took too long, and requests that were not valid reviews.',
         'cps',
         sumOf('rate', 'lockwarden_admission_unjudged_total', 'cause', 'unjudged: {{cause}}'),
-        sumOf('rate', 'lockwarden_admission_malformed_total', 'cause', 'malformed: {{cause}}'),
+        aboveZero(sumOf('rate', 'lockwarden_admission_malformed_total', 'cause', 'malformed: {{cause}}')),
       ),
     ],
   },
@@ -201,7 +209,7 @@ const rows: readonly Row[] = [
       ),
       graph(
         'Watches',
-        'Time since the last watch event (a bookmark arrives about every minute), and watch restarts.',
+        'Time since the last watch event or bookmark, which grows for a kind that nobody writes, and watch restarts.',
         's',
         query(`max by (kind) (lockwarden_watch_last_event_age_seconds{${selector}})`, '{{kind}}: silent for'),
         sumOf('increase', 'lockwarden_watch_restarts_total', 'kind', '{{kind}}: restarts'),
@@ -237,7 +245,7 @@ const rows: readonly Row[] = [
         'Time until other replicas know who wrote a lock, and facts that were dropped.',
         's',
         ...quantiles('lockwarden_shared_facts_window_seconds'),
-        sumOf('increase', 'lockwarden_shared_facts_dropped_total', 'cause', 'dropped: {{cause}}'),
+        aboveZero(sumOf('increase', 'lockwarden_shared_facts_dropped_total', 'cause', 'dropped: {{cause}}')),
       ),
       graph(
         'API server clock uncertainty',
@@ -298,7 +306,7 @@ const rows: readonly Row[] = [
         'Certificates',
         'Rotation steps and failures.',
         'short',
-        sumOf('increase', 'lockwarden_certificate_steps_total', 'step', '{{step}}'),
+        aboveZero(sumOf('increase', 'lockwarden_certificate_steps_total', 'step', '{{step}}')),
         query(
           `sum(increase(lockwarden_certificate_failures_total{${selector}}[$__rate_interval]))`,
           'failures',

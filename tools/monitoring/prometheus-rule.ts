@@ -8,7 +8,7 @@ export function prometheusRule(rules: { readonly groups: readonly unknown[] }): 
     metadata: {
       name: 'lockwarden',
       namespace: 'lockwarden-system',
-      labels: { 'app.kubernetes.io/name': 'lockwarden' },
+      labels: { 'app.kubernetes.io/name': 'lockwarden', release: 'kube-prometheus-stack' },
     },
     spec: { groups: rules.groups },
   };

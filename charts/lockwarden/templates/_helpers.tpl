@@ -116,6 +116,22 @@ true
 {{- toYaml (ternary $value (dict "enabled" $value) (kindIs "map" $value)) -}}
 {{- end -}}
 
+{{- /*
+The namespace of the cluster's Prometheus, and the labels that it selects, as a map in YAML. It is empty unless Helm finds exactly one. The
+argument is (list $ LABELS). With LABELS from the values, the cluster is not asked, so Helm then needs no right to list Prometheus objects.
+*/ -}}
+{{- define "lockwarden.prometheus" -}}
+{{- if and (not (last .)) ((first .).Capabilities.APIVersions.Has "monitoring.coreos.com/v1/Prometheus") -}}
+{{- $all := (lookup "monitoring.coreos.com/v1" "Prometheus" "" "").items | default list -}}
+{{- if eq (len $all) 1 -}}
+{{- $only := first $all -}}
+namespace: {{ $only.metadata.namespace | quote }}
+serviceMonitorSelector: {{ ($only.spec.serviceMonitorSelector).matchLabels | toJson }}
+ruleSelector: {{ ($only.spec.ruleSelector).matchLabels | toJson }}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{- /* A value as quoted text. Helm reads the numbers of a values file as floats, and `quote` alone makes 1e+06 of 1000000. */ -}}
 {{- define "lockwarden.text" -}}
 {{- ternary (toJson .) . (kindIs "float64" .) | quote -}}

@@ -317,7 +317,7 @@ data:
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (source, verdict) (rate(lockwarden_admission_evidence_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "expr": "sum by (source, verdict) (rate(lockwarden_admission_evidence_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "{{ "{{" }}source}}: {{ "{{" }}verdict}}"
             }
           ]
@@ -341,7 +341,7 @@ data:
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (kind, source) (rate(lockwarden_takeovers_allowed_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "expr": "sum by (kind, source) (rate(lockwarden_takeovers_allowed_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "{{ "{{" }}kind}} ({{ "{{" }}source}})"
             }
           ]
@@ -371,7 +371,7 @@ data:
             {
               "refId": "B",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (cause) (rate(lockwarden_admission_malformed_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "expr": "sum by (cause) (rate(lockwarden_admission_malformed_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "malformed: {{ "{{" }}cause}}"
             }
           ]
@@ -549,7 +549,7 @@ data:
           "id": 22,
           "type": "timeseries",
           "title": "Watches",
-          "description": "Time since the last watch event (a bookmark arrives about every minute), and watch restarts.",
+          "description": "Time since the last watch event or bookmark, which grows for a kind that nobody writes, and watch restarts.",
           "gridPos": { "x": 16, "y": 32, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {
@@ -690,7 +690,7 @@ data:
             {
               "refId": "C",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (cause) (increase(lockwarden_shared_facts_dropped_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "expr": "sum by (cause) (increase(lockwarden_shared_facts_dropped_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "dropped: {{ "{{" }}cause}}"
             }
           ]
@@ -883,7 +883,7 @@ data:
             {
               "refId": "A",
               "datasource": { "type": "prometheus", "uid": "${datasource}" },
-              "expr": "sum by (step) (increase(lockwarden_certificate_steps_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval]))",
+              "expr": "sum by (step) (increase(lockwarden_certificate_steps_total{job=~\"$job\", instance=~\"$instance\"}[$__rate_interval])) > 0",
               "legendFormat": "{{ "{{" }}step}}"
             },
             {
@@ -898,6 +898,8 @@ data:
     }
 kind: ConfigMap
 metadata:
+  annotations:
+    kustomize.toolkit.fluxcd.io/substitute: disabled
 {{- with .Values.dashboard.labels }}
   labels: {{- toYaml . | nindent 4 }}
 {{- else }}

@@ -52,6 +52,14 @@ spec:
         - namespaceSelector:
             matchLabels:
               lockwarden.dev/metrics: scrape
+{{- if (include "lockwarden.serviceMonitor" . | fromYaml).enabled }}
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: {{ (include "lockwarden.prometheus" (list . (include "lockwarden.serviceMonitor" . | fromYaml).labels) | fromYaml).namespace | default "monitoring" | quote }}
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: prometheus
+{{- end }}
       ports:
         - port: 8080
           protocol: TCP

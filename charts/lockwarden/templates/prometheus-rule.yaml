@@ -7,8 +7,10 @@ kind: PrometheusRule
 metadata:
   labels:
     app.kubernetes.io/name: lockwarden
-{{- range $key, $value := omit (.Values.prometheusRule.labels | default dict) "app.kubernetes.io/name" }}
+{{- range $key, $value := omit (.Values.prometheusRule.labels | default (include "lockwarden.prometheus" (list . .Values.prometheusRule.labels) | fromYaml).ruleSelector | default dict) "app.kubernetes.io/name" }}
     {{ $key | quote }}: {{ include "lockwarden.text" $value }}
+{{- else }}
+    release: kube-prometheus-stack
 {{- end }}
   name: lockwarden
   namespace: {{ $namespace | quote }}
@@ -30,7 +32,7 @@ spec:
             description: The task {{ "{{" }} $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing right, a quota or an admission rule. Elections go on.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
             summary: A task of lockwarden fails, so locks may have less protection.
-          expr: max by (cluster, task) (lockwarden_failing) > 0
+          expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
           for: 1m
           labels:
             severity: warning
@@ -39,7 +41,7 @@ spec:
             description: An API server stored the write without an answer from lockwarden, so thefts may pass. `lockwarden status` names the lock. Check that every API server reaches lockwarden's pods.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenbypassed
             summary: A live lease was ended by a write that lockwarden had not allowed.
-          expr: sum by (cluster) (increase(lockwarden_bypasses_total[10m])) > 0
+          expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
           labels:
             severity: warning
         - alert: LockwardenServerNotCalling
@@ -47,7 +49,7 @@ spec:
             description: Thefts in two steps pass through that server. The stand-in is awake, and refuses early takeovers of Leases. `lockwarden status` names the server and the cause.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenservernotcalling
             summary: An API server does not ask lockwarden, although another does.
-          expr: max by (cluster) (lockwarden_api_servers{state="uncalled"}) > 0
+          expr: max by (cluster, namespace) (lockwarden_api_servers{state="uncalled"}) > 0
           for: 2m
           labels:
             severity: critical
@@ -56,7 +58,7 @@ spec:
             description: They differ by at least {{ "{{" }} $value | humanizeDuration }}. Repair the time synchronisation of the control plane's nodes.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenclocksdiffer
             summary: The clocks of the API servers differ, so thefts and fenced writes may pass.
-          expr: max by (cluster) (lockwarden_api_server_clock_skew_seconds) > 0
+          expr: max by (cluster, namespace) (lockwarden_api_server_clock_skew_seconds) > 0
           for: 2m
           labels:
             severity: warning
@@ -65,7 +67,7 @@ spec:
             description: The programs of {{ "{{" }} $value }} locks do no work. The first line of `lockwarden status` names the lock and the policy. Correct the policy, or run `lockwarden suspend`.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockedout
             summary: A lock has no leader, because lockwarden refuses its candidates.
-          expr: max by (cluster) (lockwarden_locked_out_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_locked_out_locks) > 0
           for: 2m
           labels:
             severity: critical
@@ -74,7 +76,7 @@ spec:
             description: "{{ "{{" }} $labels.user }} has suspended it until {{ "{{" }} $labels.until }}: {{ "{{" }} $labels.reason }}. Run `lockwarden resume` when that reason no longer holds."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardensuspended
             summary: lockwarden is suspended, so no takeover is refused.
-          expr: max by (cluster, user, reason, until) (lockwarden_suspension_info) == 1
+          expr: max by (cluster, namespace, user, reason, until) (lockwarden_suspension_info) == 1
           labels:
             severity: warning
         - alert: LockwardenAbsent
@@ -85,6 +87,7 @@ spec:
           expr: group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready == 1) or absent(last_over_time(lockwarden_ready[1d]))
           for: 5m
           labels:
+            namespace: {{ $namespace | quote }}
             severity: critical
         - alert: LockwardenReplicaNotReady
           annotations:
@@ -101,8 +104,8 @@ spec:
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenreplicamissing
             summary: There are fewer replicas of lockwarden than there were.
           expr: |-
-            count by (cluster) (lockwarden_ready)
-              < quantile_over_time(0.5, count by (cluster) (lockwarden_ready)[1h:1m])
+            count by (cluster, namespace) (lockwarden_ready)
+              < quantile_over_time(0.5, count by (cluster, namespace) (lockwarden_ready)[1h:1m])
           for: 10m
           labels:
             severity: warning
@@ -132,7 +135,7 @@ spec:
             description: Reviews are answered, but nobody renews certificates or repairs the webhook configuration. Look for `election` in the logs; the Lease is named `lockwarden`. It can wait for the morning.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennoleader
             summary: No replica of lockwarden leads.
-          expr: max by (cluster) (leader_election_master_status{name="lockwarden"}) == 0
+          expr: max by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) == 0
           for: 5m
           labels:
             severity: warning
@@ -141,7 +144,7 @@ spec:
             description: "{{ "{{" }} $value }} replicas lead at once. Their writes are fenced, so nothing is corrupted; but either two installations share one Prometheus without a `cluster` label, or this is a defect. Delete all pods but one, and report it with their logs."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardentwoleaders
             summary: More than one replica of lockwarden says that it leads.
-          expr: sum by (cluster) (leader_election_master_status{name="lockwarden"}) > 1
+          expr: sum by (cluster, namespace) (leader_election_master_status{name="lockwarden"}) > 1
           for: 2m
           labels:
             severity: critical
@@ -151,7 +154,7 @@ spec:
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenrejectionsspike
             summary: lockwarden refuses writes to locks again and again.
           expr: |-
-            sum by (cluster, kind, reason) (
+            sum by (cluster, namespace, kind, reason) (
               increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
             ) > 20
           labels:
@@ -161,7 +164,7 @@ spec:
             description: "{{ "{{" }} $value }} locks seem to be renewed by several processes that use the same identity, so all of them work as leaders. `lockwarden locks -A` names the locks, and prints a policy that leaves one leader. The cure is a unique identity for each process."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardensharedidentity
             summary: Several processes seem to lead under one identity.
-          expr: max by (cluster) (lockwarden_shared_identity_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_shared_identity_locks) > 0
           labels:
             severity: warning
         - alert: LockwardenLockFlapping
@@ -169,7 +172,7 @@ spec:
             description: "{{ "{{" }} $value }} locks of kind {{ "{{" }} $labels.kind }} changed hands four times or more within ten minutes: their programs lead in turns and get little done. Look at the candidates: crash loops, API servers that are slow to answer, leases that are too short."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockflapping
             summary: A lock changes its holder too often.
-          expr: max by (cluster, kind) (lockwarden_flapping_locks) > 0
+          expr: max by (cluster, namespace, kind) (lockwarden_flapping_locks) > 0
           for: 5m
           labels:
             severity: warning
@@ -178,7 +181,7 @@ spec:
             description: At least three times within an hour, a leader did not renew for more than half of its lease. A slightly longer pause will cost it the lock. `lockwarden locks -A` names the locks.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennearmisses
             summary: Leaders have nearly lost their locks.
-          expr: max by (cluster) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
+          expr: max by (cluster, namespace) (sum without (kind) (increase(lockwarden_near_misses_total[1h]))) > 2.5
           for: 1m
           labels:
             severity: warning
@@ -187,7 +190,7 @@ spec:
             description: "{{ "{{" }} $value }} locks have had no leader for five minutes, so their programs do no work. `lockwarden diagnose -A` says which locks, why, and what to change."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenlockwithoutleader
             summary: A lock has lost its leader, and nobody takes it.
-          expr: max by (cluster) (lockwarden_leaderless_locks) > 0
+          expr: max by (cluster, namespace) (lockwarden_leaderless_locks) > 0
           for: 5m
           labels:
             severity: warning
@@ -198,7 +201,7 @@ spec:
             summary: lockwarden sees writes to locks late.
           expr: |-
             histogram_quantile(0.9,
-              sum by (cluster, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
+              sum by (cluster, namespace, instance, kind, le) (rate(lockwarden_watch_lag_seconds_bucket[5m]))
             ) > 2.5
           for: 5m
           labels:
@@ -208,7 +211,7 @@ spec:
             description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected, silent or behind: such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
             summary: lockwarden does not see a kind of lock.
-          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1 or lockwarden_watch_last_event_age_seconds > 180
+          expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1
           for: 2m
           labels:
             severity: warning
@@ -217,7 +220,7 @@ spec:
             description: "{{ "{{" }} $value | humanize }} reviews of {{ "{{" }} $labels.instance }} were not judged within ten minutes ({{ "{{" }} $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
             summary: Writes to locks were not judged.
-          expr: sum by (cluster, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
+          expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
             severity: warning
         - alert: LockwardenSlow
@@ -227,7 +230,8 @@ spec:
             summary: lockwarden takes long to answer.
           expr: |-
             histogram_quantile(0.99,
-              sum by (cluster, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
+
+              sum by (cluster, namespace, instance, le) (rate(lockwarden_admission_duration_seconds_bucket[5m]))
             ) > 0.5
           for: 10m
           labels:
@@ -245,7 +249,7 @@ spec:
             description: "{{ "{{" }} $labels.instance }} dropped {{ "{{" }} $value | humanize }} Events ({{ "{{" }} $labels.cause }}). The log has them. `notWritten`: look for `events not written`; a permission or a quota may be missing. It can wait for the morning."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardeneventsdropped
             summary: Events of lockwarden are lost.
-          expr: sum by (cluster, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
+          expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_events_dropped_total[30m])) > 0
           labels:
             severity: info
 {{- end }}

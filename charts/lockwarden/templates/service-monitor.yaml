@@ -7,8 +7,10 @@ kind: ServiceMonitor
 metadata:
   labels:
     app.kubernetes.io/name: lockwarden
-{{- range $key, $value := omit ((include "lockwarden.serviceMonitor" . | fromYaml).labels | default dict) "app.kubernetes.io/name" }}
+{{- range $key, $value := omit ((include "lockwarden.serviceMonitor" . | fromYaml).labels | default (include "lockwarden.prometheus" (list . (include "lockwarden.serviceMonitor" . | fromYaml).labels) | fromYaml).serviceMonitorSelector | default dict) "app.kubernetes.io/name" }}
     {{ $key | quote }}: {{ include "lockwarden.text" $value }}
+{{- else }}
+    release: kube-prometheus-stack
 {{- end }}
   name: lockwarden
   namespace: {{ $namespace | quote }}

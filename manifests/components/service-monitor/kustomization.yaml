@@ -1,6 +1,18 @@
-# For the Prometheus Operator, which must be installed first. Label the namespace of your Prometheus, so that the NetworkPolicy admits it:
-# kubectl label namespace monitoring lockwarden.dev/metrics=scrape
+# For the Prometheus Operator, which must be installed first. It fits the Helm release `kube-prometheus-stack` in the namespace
+# `monitoring`. docs/alerts.md says what to change for other names.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - service-monitor.yaml
+patches:
+  - target: { kind: NetworkPolicy, name: lockwarden }
+    patch: |
+      - op: add
+        path: /spec/ingress/1/from/-
+        value:
+          namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: prometheus

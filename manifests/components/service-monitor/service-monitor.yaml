@@ -5,6 +5,8 @@ metadata:
   namespace: lockwarden-system
   labels:
     app.kubernetes.io/name: lockwarden
+    # kube-prometheus-stack reads only objects that have the name of its Helm release here.
+    release: kube-prometheus-stack
 spec:
   selector:
     matchLabels:

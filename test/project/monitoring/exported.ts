@@ -6,6 +6,8 @@ export interface Exported {
   readonly name: string;
   readonly type: string;
   readonly labels: readonly string[];
+  /** The number of its samples before anything has happened. */
+  readonly samples: number;
 }
 
 /** Every metric of a process that serves. */
@@ -16,10 +18,10 @@ export async function exported(): Promise<readonly Exported[]> {
   for (const metric of registry.getMetricsAsArray()) {
     // NB: prom-client's types leave the names of labels out.
     const { labelNames } = metric as unknown as { readonly labelNames: readonly string[] };
-    const { name, type } = await (
-      metric as unknown as { get(): Promise<{ name: string; type: string }> }
+    const { name, type, values } = await (
+      metric as unknown as { get(): Promise<{ name: string; type: string; values: readonly unknown[] }> }
     ).get();
-    found.push({ name, type, labels: labelNames });
+    found.push({ name, type, labels: labelNames, samples: values.length });
   }
   return found;
 }

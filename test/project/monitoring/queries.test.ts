@@ -43,7 +43,7 @@ const queries: readonly (readonly [string, string])[] = [
 ];
 const metrics = await exported();
 /** Added by Prometheus to each scrape. */
-const ofTargets = ['job', 'instance', 'cluster'];
+const ofTargets = ['job', 'instance', 'cluster', 'namespace'];
 const documented = read('docs/metrics.md');
 
 /** The metric behind a selector: of a histogram, its parts are selected. */
@@ -82,6 +82,11 @@ describe('a query', () => {
       const isRate = selector.functions.some((name) => name === 'rate' || name === 'increase');
       expect(isRate, selector.metric).toBe(metricOf(selector)?.type !== 'gauge');
     }
+  });
+
+  it.each(queries)('%s takes rates only of series that exist before their first event', (_, expr) => {
+    for (const metric of takeApart(expr).selectors.map(metricOf))
+      if (metric?.type !== 'gauge') expect(metric?.samples, metric?.name).toBeGreaterThan(0);
   });
 
   it.each(queries)('%s compares labels with values that they have', (_, expr) => {

@@ -201,6 +201,11 @@ export const cases: readonly Case[] = [
     ],
   },
   {
+    title: 'replicas that were never scraped',
+    changed: { 'lockwarden_ready{instance="a"}': '_x300', 'lockwarden_ready{instance="b"}': '_x300' },
+    moments: [{ at: 6, fires: ['LockwardenAbsent'] }],
+  },
+  {
     title: 'a replica that is gone, and is got used to',
     changed: { 'lockwarden_ready{instance="b"}': '1x139 stale' },
     moments: [
@@ -333,12 +338,9 @@ export const cases: readonly Case[] = [
     ],
   },
   {
-    title: 'a watch that is silent',
+    title: 'a healthy watch of a kind that nobody writes',
     changed: { 'lockwarden_watch_last_event_age_seconds{kind="Lease", instance="a"}': '0+30x300' },
-    moments: [
-      { at: 4, fires: [] },
-      { at: 7, fires: ['LockwardenWatchSilent'] },
-    ],
+    moments: [7, 65].map((at) => ({ at, fires: [] })),
   },
   {
     title: 'a review that was not judged',
