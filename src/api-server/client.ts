@@ -172,13 +172,8 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
       return open(request, deadline, true);
     }
     const refusal = await readJson(response, request);
-    throw errorOfStatus(
-      status,
-      refusal,
-      retryAfterMsOf(response),
-      warningsOf(response),
-      options.impersonate?.user,
-    );
+    const impersonated = options.impersonate?.user;
+    throw errorOfStatus(status, refusal, retryAfterMsOf(response), warningsOf(response), impersonated);
   }
 
   return {
