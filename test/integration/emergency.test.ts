@@ -4,6 +4,7 @@ import { test, vi } from 'vitest';
 
 import { read } from '../project/style/tree.ts';
 import { Installation } from './support/installation.ts';
+import { isTrial } from '../support/effort.ts';
 
 const sections = read('docs/troubleshooting.md').split(/^### /mu);
 const steps = new Map(
@@ -21,10 +22,13 @@ test('the page has the steps that this file knows', ({ expect }) =>
     expect.arrayContaining([...withoutReplicas, 'Delete the webhook configuration']),
   ));
 
+/** Each step needs a control plane of its own, so CI tries only the usual one and the last resort. */
+const inCi = ['Suspend lockwarden', 'Delete the stand-in too'];
+
 // Concurrent, because they mostly wait. They start one after another, so that each control plane gets the processor.
 let started: Promise<unknown> = Promise.resolve();
 
-test.concurrent.for([...steps])(
+test.concurrent.for([...steps].filter(([title]) => isTrial || inCi.includes(title)))(
   '%s: a takeover passes at once, and 30 s later',
   { timeout: 400_000 },
   async ([title, commands], { expect }) => {

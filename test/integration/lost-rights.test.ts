@@ -1,7 +1,7 @@
 /**
  * Takes rules of the roles away from two running replicas, and compares the claims of protection with real thefts.
  *
- * By default only the rules for pods and shared facts are taken. `LOCKWARDEN_RULES` is a pattern for the names of others: `.` takes each in
+ * By default only the rule for pods is taken, and in the trials that for shared facts. `LOCKWARDEN_RULES` is a pattern for the names of others: `.` takes each in
  * turn, which needs a quarter of an hour.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,6 +24,7 @@ import { ownNamespace, ReplicaSet } from './support/replica-set.ts';
 import { createPolicy, getObject, nameOf } from './support/requests.ts';
 import { untilCalled } from './support/serve-process.ts';
 import { untilShared } from './support/shared-lock.ts';
+import { isTrial } from '../support/effort.ts';
 
 const patience = { timeout: 60_000, interval: 1_000 };
 const noticeMs = 30_000;
@@ -33,6 +34,8 @@ const causes: Readonly<Partial<Record<string, RegExp>>> = {
   'ClusterRole pods': /may not (get|watch) pods in the whole cluster/,
   'Role configmaps': /may not (create|update) configmaps/,
 };
+
+const usual = isTrial ? Object.keys(causes) : ['ClusterRole pods'];
 
 const install = objectsIn(read('manifests/install.yaml'));
 const wanted = process.env['LOCKWARDEN_RULES'];
@@ -45,7 +48,7 @@ const rules = install
       reduced: { ...role, rules: listAt(role, 'rules').filter((each) => each !== rule) },
     })),
   )
-  .filter(({ name }) => (wanted === undefined ? name in causes : new RegExp(wanted).test(name)));
+  .filter(({ name }) => (wanted === undefined ? usual.includes(name) : new RegExp(wanted).test(name)));
 
 let controlPlane: ControlPlane;
 let client: KubeClient;

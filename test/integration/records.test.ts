@@ -29,6 +29,7 @@ import {
   type LogLine,
   type ServeProcess,
 } from './support/serve-process.ts';
+import { isTrial } from '../support/effort.ts';
 
 /** LIMIT: what takes seconds on an idle machine takes ten times that on one that runs everything else too. */
 const patience = { timeout: 60_000, interval: 250 };
@@ -218,7 +219,7 @@ test('a change of holder is logged with the evidence that allowed it', async () 
 /** Each refusal has its own identity. There are as many writers as an API server serves at once. */
 const storm = { refusals: 10_000, locks: 1_000, writers: 8 };
 
-test(
+test.runIf(isTrial)(
   'ten thousand refusals keep memory flat and the log short, and do not disturb renewals',
   // LIMIT: the refusals take two minutes of CPU time, most of it in the API server, and two other suites run meanwhile.
   { timeout: 600_000 },

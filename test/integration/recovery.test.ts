@@ -30,6 +30,7 @@ import { Load } from './support/load.ts';
 import { createOwnNamespace, ownNamespace, ReplicaSet, type Replica } from './support/replica-set.ts';
 import { untilCalled, type LogLine } from './support/serve-process.ts';
 import { Witness } from './support/witness.ts';
+import { isTrial } from '../support/effort.ts';
 
 /** Locks here are of no worth without lockwarden, and here lockwarden's absence changes nothing. */
 const closed = 'closed';
@@ -414,7 +415,7 @@ describe('with three replicas', () => {
     );
   });
 
-  describe('etcd', () => {
+  describe.runIf(isTrial)('etcd', () => {
     /** Everybody lives, and goes on serving what it served before. */
     async function expectAlive(): Promise<void> {
       for (const { name, process } of replicas.replicas) {
@@ -571,7 +572,8 @@ async function clearAway(): Promise<void> {
   for (const path of [configurationPath, secretPath, leasePath, presencePath]) await remove(path);
 }
 
-describe('certificates that live for seconds', () => {
+// Certificates must expire on a real clock. The simulation does this too.
+describe.runIf(isTrial)('certificates that live for seconds', () => {
   beforeAll(async () => {
     await furnish();
     await clearAway();

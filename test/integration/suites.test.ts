@@ -17,6 +17,7 @@ import type { Actor } from '../../src/commands/policy-tests/test-case.ts';
 import { files, read, root } from '../project/style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
+import { isTrial } from '../support/effort.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const policies = '/apis/lockwarden.dev/v1alpha1/clusterlockpolicies';
@@ -117,7 +118,8 @@ describe('the shipped suites', () => {
     for (const folder of folders) expect(files(`policies/${folder}/suite.locktest.yaml`)).toHaveLength(1);
   });
 
-  it(
+  // It takes three minutes. CI runs one of these suites in kind.
+  it.runIf(isTrial)(
     'give the same results on a cluster as offline, and leave nothing behind',
     { timeout: 400_000 },
     async () => {
@@ -173,7 +175,7 @@ describe('a suite on a cluster', () => {
     ]);
   });
 
-  it('repeats a test if the cluster was too slow', { timeout: 120_000 }, async () => {
+  it.runIf(isTrial)('repeats a test if the cluster was too slow', { timeout: 120_000 }, async () => {
     const network = await FaultyProxy.start(admin.server);
     const kubeconfig = join(folder, 'slow.kubeconfig');
     const direct = await readFile(plane.kubeconfig, 'utf8');

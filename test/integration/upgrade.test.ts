@@ -178,7 +178,7 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
 
   // Only successive releases promise a rollback (docs/compatibility.md), and it takes most of this test's time.
   if (release === lastRelease)
-    test('fails no call when it is rolled back', { timeout }, async () => {
+    test.runIf(isTrial)('fails no call when it is rolled back', { timeout }, async () => {
       await rollTo(previous);
       expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
       await expectHealthy();

@@ -122,7 +122,8 @@ describe('in an empty project', () => {
     expect(names.filter((name) => !name.startsWith('.'))).toEqual(['@lockwarden', 'lockwarden']);
   });
 
-  it('the demonstration runs, with a control plane of its own', async () => {
+  // test/integration/start.test.ts runs it from the same bundle.
+  it.runIf(isTrial)('the demonstration runs, with a control plane of its own', async () => {
     const { code, stdout, stderr } = await bin('start', '--once');
     expect(stdout).toMatch(/^5\. /m);
     expect({ code, stderr }).toMatchObject({ code: 0 });
@@ -179,6 +180,7 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
   ])('TypeScript with %s resolves the types of the elector and rejects wrong use', async (module, more) => {
     const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
 import type { LiveTerm } from '@lockwarden/election';
+import { isTrial } from '../support/effort.ts';
 export const wait = (term: LiveTerm): Promise<void> => term.whenCertain();
 export function elect(options: ElectorOptions): Elector { return new Elector(options); }
 export function isOver(term: Term, error: unknown): boolean { return error instanceof NotLeading && term.signal.aborted; }
