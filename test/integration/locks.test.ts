@@ -217,7 +217,8 @@ describe('the locks of a cluster', () => {
     const { exitCode, text, errors } = await list({ kubeconfig: reader, output: 'table' });
     expect(exitCode).toBe(0);
     expect(text).toMatch(/^lease\/orders /m);
+    expect(errors).toMatch(/^lockwarden: not everything is known: /m);
     for (const missing of ['configmaps', 'endpoints', 'pods', 'namespaces', 'clusterlockpolicies'])
-      expect(errors).toMatch(new RegExp(`may not list ${missing}`));
+      expect(errors).toMatch(new RegExp(`may not read .*\\b${missing}\\b`));
   });
 });

@@ -14,7 +14,7 @@ export interface Waiting {
   readonly timeoutMs: number;
 }
 
-/** LIMIT: a step takes a second or more, and a poll costs six small reads. */
+/** LIMIT: a step takes a second or more, and a poll costs a dozen small reads. */
 const pollMs = 500;
 /** LIMIT: names and reasons fit on one line. */
 const lineMax = 400;

@@ -1,4 +1,5 @@
 /** How often a holder renews. */
+import { stampResolutionMs } from '../../core/time.ts';
 
 /** LIMIT: the median of the last 128 gaps reflects the current holder, regardless of earlier ones. */
 const gapsMax = 128;
@@ -20,10 +21,14 @@ export class Cadence {
     this.#gapStartMs = atMs;
   }
 
-  renewed(atMs: number): void {
+  /** @param storedGapMs the gap according to the stored objects, in whole seconds, if `atMs` is only the arrival of a watch's event */
+  renewed(atMs: number, storedGapMs: number | null = null): void {
     this.renewals += 1;
     if (this.#gapStartMs !== null) {
-      const gapMs = Math.max(0, atMs - this.#gapStartMs);
+      const seenMs = atMs - this.#gapStartMs;
+      // A watch that was interrupted shows one renewal late, and the next ones at once. That is not the holder's fault.
+      const isDelayed = storedGapMs !== null && Math.abs(seenMs - storedGapMs) > stampResolutionMs;
+      const gapMs = Math.max(0, isDelayed ? storedGapMs : seenMs);
       this.#gapsMs.push(gapMs);
       if (this.#gapsMs.length > gapsMax) this.#gapsMs.shift();
       this.longestMs = Math.max(this.longestMs ?? 0, gapMs);

@@ -92,7 +92,7 @@ export class LockHistory {
     if (holder !== previous?.holder) this.#restartRhythm(arrivedAt);
     if (renewTime === null || renewTime.raw === previous?.renewTime?.raw) return;
     if (before !== null && holder === previous?.holder) {
-      this.cadence.renewed(arrivedAt);
+      this.cadence.renewed(arrivedAt, request === null ? storedGapMs(before, after.state) : null);
       this.renewals.renewed(before, after.state, arrivedAt, request?.requester.pod ?? null);
     }
     if (request !== null)
@@ -160,6 +160,15 @@ export class LockHistory {
     const sample = offsetSample(renewTime, readAt);
     if (sample !== null) this.offset.renewed(holder, sample);
   }
+}
+
+/** The time between two renewals by the API server's stamps, or else by the holder's own clock. */
+function storedGapMs(before: LockState, after: LockState): number | null {
+  const isStamped = promisedAt(before) !== null && promisedAt(after) !== null;
+  const [from, to] = [before, after].map((state) =>
+    isStamped ? promisedAt(state) : recordOf(state)?.renewTime?.at,
+  );
+  return from == null || to == null ? null : to - from;
 }
 
 function shortensLease(previous: LockRecord | null, { holder, leaseDurationMs }: LockRecord): boolean {

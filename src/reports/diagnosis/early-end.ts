@@ -69,7 +69,11 @@ function changeOf({ before, after }: StoredChange): BypassChange | null {
   }
 }
 
-/** Null if the holder had let go of the lock, or takes it back. `system` proves nothing: a faster replica says that once it sees this write. */
+/**
+ * The second step of a theft: a write that takes a lock whose live lease was ended before, as by a deletion. Null if the holder itself had
+ * ended the lease, or if it takes the lock back. A deletion that is attributed to `system` is no excuse, because a faster replica
+ * publishes that attribution as soon as it has seen this very write.
+ */
 function secondStepOf({ before, after }: StoredChange, { promise, by }: KnownEnding): BypassChange | null {
   const record = recordOf(after);
   if (record === null || record.holder === promise.holder || by === 'holder') return null;

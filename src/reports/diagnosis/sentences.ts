@@ -66,7 +66,7 @@ function endingOf(cause: Cause, { loss, bypass }: Circumstances): string {
     return `${candidateOf(loss)} went on leading after another process had begun to.`;
   const isAuthorUnknown = ['released', 'replaced'].includes(loss.ending) && loss.releaserPod === null;
   return bypass !== null && isAuthorUnknown
-    ? `It is not known whether ${holderOf(loss)} gave up the lock itself. If not, two may have led at once.`
+    ? `It is not known whether ${describeHolder(loss)} gave up the lock itself. If not, two may have led at once.`
     : endings[loss.ending](loss);
 }
 
@@ -104,7 +104,7 @@ function surroundingsOf({ answerMs, peers, server }: FactOf<'meanwhile'>): reado
   ];
 }
 
-function holderOf({ holder, writer, pod }: Loss): string {
+function describeHolder({ holder, writer, pod }: Loss): string {
   return holder ?? (pod === null ? (writer ?? 'The holder') : `The pod ${pod}`);
 }
 
@@ -119,19 +119,20 @@ function freedOf(loss: Loss): string {
 
 function lastRenewalOf(loss: Loss): string {
   const lease = loss.leaseMs === null ? 'lease' : `lease of ${duration(loss.leaseMs)}`;
-  if (!loss.isLastRenewal) return `${holderOf(loss)} had a ${lease}`;
-  return `${holderOf(loss)} last renewed its ${lease}${at(loss.atMs)}`;
+  if (!loss.isLastRenewal) return `${describeHolder(loss)} had a ${lease}`;
+  return `${describeHolder(loss)} last renewed its ${lease}${at(loss.atMs)}`;
 }
 
 const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   released: (loss) =>
-    `${loss.releaserPod === null ? holderOf(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
+    `${loss.releaserPod === null ? describeHolder(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
   freed: (loss) => `${lastRenewalOf(loss)}. ${freedOf(loss)}`,
   taken: (loss) =>
     `${lastRenewalOf(loss)}, and the lease was still live when the lock was taken.${loss.releaser === null ? '' : ` ${freedOf(loss)}`}`,
   expired: (loss) => `${lastRenewalOf(loss)}, and the lease ran out.`,
   paused: (loss) => `${lastRenewalOf(loss)}, and then renewals stopped.`,
-  gaveUp: (loss) => `${holderOf(loss)} logged${at(loss.gaveUpMs ?? loss.atMs)} that it no longer leads.`,
+  gaveUp: (loss) =>
+    `${describeHolder(loss)} logged${at(loss.gaveUpMs ?? loss.atMs)} that it no longer leads.`,
   replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
   failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
   blocked: (loss) =>
@@ -141,7 +142,7 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
       ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`
       : `${candidateOf(loss)} waits for a lock that ${loss.owner === '' ? 'another pod' : `the pod ${loss.owner}`} owns for as long as it exists.`,
   silent: (loss) =>
-    `${holderOf(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
+    `${describeHolder(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
   shared: (loss) =>
     `The pods ${loss.otherPod ?? ''} and ${loss.pod ?? ''} took turns in renewing the lock as ${loss.holder ?? 'its holder'}.`,
 };

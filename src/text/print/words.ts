@@ -19,3 +19,7 @@ export function listed(items: readonly string[], conjunction: 'and' | 'or' = 'an
 export function capitalised(clause: string): string {
   return clause.charAt(0).toUpperCase() + clause.slice(1);
 }
+
+export function uncapitalised(sentence: string): string {
+  return sentence.charAt(0).toLowerCase() + sentence.slice(1);
+}

@@ -65,7 +65,7 @@ function requireAuthority({ secret, namespace }: Installation, facts: CertsFacts
 /** `--wait` needs read access to all objects that show the progress. */
 function requireReadAccess({ secret, configuration, replicas, lease }: Installation): void {
   for (const each of [secret, configuration, replicas, lease]) {
-    if (each.kind === 'refused')
+    if (each.kind === 'unread')
       throw new LockwardenError('PermissionMissing', `--wait needs more rights: ${each.why}`);
   }
 }

@@ -16,7 +16,7 @@ const textMax = 400;
 export function renderCerts(status: CertsStatus, colour: boolean, width = Infinity): string {
   const { state, at, ok, findings, authorities, leaf } = status;
   const paint = painter(colour);
-  const [verdict, next] = verdictOf(status);
+  const [verdict, next] = firstAndLastLine(status);
   const table = tablesIn(width);
   // Each denied read has the same cause.
   const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
@@ -50,7 +50,7 @@ export function renderCerts(status: CertsStatus, colour: boolean, width = Infini
 }
 
 /** The first line and the last. */
-function verdictOf({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
+function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
   const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
   switch (state) {
     case 'NotInstalled':

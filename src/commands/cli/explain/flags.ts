@@ -5,6 +5,7 @@ const explainHelp = `
 Examples:
   lockwarden explain lease/my-operator -n team
   lockwarden explain lease/team/my-operator            as lockwarden prints it
+  lockwarden explain lease/team/my-operator -o wide    also the settings and rules that are the defaults
   lockwarden explain cm/legacy-lock -n team -o yaml`;
 
 export function addExplain(program: CliCommand): void {
@@ -14,7 +15,7 @@ export function addExplain(program: CliCommand): void {
     .lockArguments()
     .clusterFlags()
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
-    .outputFlag('table', 'json', 'yaml')
+    .outputFlag('table', 'wide', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', explainHelp)
     .runs(async () => (await import('./explain.ts')).explain);

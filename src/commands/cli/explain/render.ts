@@ -1,23 +1,29 @@
 /** Prints an explanation as a table, JSON or YAML. */
+import { describedLock } from '../../../core/lock.ts';
+import { leaderAnnotation } from '../../../core/locks/annotation.ts';
+import { quote } from '../../../core/message.ts';
+import { describeOutlook } from '../../../enforcement/failover/outlook.ts';
 import {
   protectionStates,
   protectionsWhileDown,
   type ProtectionState,
 } from '../../../enforcement/judge/protection.ts';
-import { describedLock } from '../../../core/lock.ts';
-import { quote } from '../../../core/message.ts';
-import { describeOutlook } from '../../../enforcement/failover/outlook.ts';
-import { camelHabit } from '../../history/exception.ts';
-import { leaderAnnotation } from '../../../core/locks/annotation.ts';
 import { addOnCommand, isAddOnLock } from '../../../policy/add-ons.ts';
 import { isUnguardedNamespace } from '../../../policy/built-in.ts';
 import { printData, type DataFormat } from '../../../text/print/data.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { ExplainedRule, ExplainedValue, Explanation } from '../../inspect/explain/explanation.ts';
 import { capitalised } from '../../../text/print/words.ts';
+import { camelHabit } from '../../history/exception.ts';
+import { isProblem, type FindingCode } from '../../history/finding-codes.ts';
+import {
+  builtIn,
+  type ExplainedRule,
+  type ExplainedValue,
+  type Explanation,
+} from '../../inspect/explain/explanation.ts';
 
-export type OutputFormat = 'table' | DataFormat;
+export type OutputFormat = 'table' | 'wide' | DataFormat;
 
 const valueColumns: readonly Column<ExplainedValue>[] = [
   ['SETTING', ({ name }) => name],
@@ -34,15 +40,17 @@ const ruleColumns: readonly Column<ExplainedRule>[] = [
 
 /** Prints an explanation, with a final newline. Tables are fitted into `width`. */
 export function render(explanation: Explanation, format: OutputFormat, width = Infinity): string {
-  if (format !== 'table') return printData(explanation, format);
-  const { lock, guarded, isInstalled, policies, values, rules, conflicts, limit } = explanation;
+  if (format !== 'table' && format !== 'wide') return printData(explanation, format);
+  const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts, limit } = explanation;
   const warnings = [
-    ...fenceSentences(explanation),
+    ...findingSentences(explanation),
+    ...(explanation.fences?.length ? [`Fences: ${explanation.fences.join(', ')}.`] : []),
     ...explanation.faults.map((fault) => `Warning: ${printable(fault)}.`),
+    ...(limit === null ? [] : [`${capitalised(printable(limit))}.`]),
   ];
   const brief = withoutLeaseLines(explanation);
   if (brief !== null) return [...brief, ...warnings, ''].join('\n');
-  if (!guarded) {
+  if (!guarded && arePoliciesKnown) {
     const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
     const lines =
       isAddOnLock(describedLock(lock)) && explanation.pod !== null
@@ -71,18 +79,14 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
     ...(explanation.exception === null ? [] : [`But ${printable(explanation.exception)}.`]),
     '',
     holderSentence(explanation),
-    takeoverSentence(explanation),
+    ...(explanation.takeover === null ? [] : [takeoverSentence(explanation, explanation.takeover)]),
     ...outageSentences(explanation),
     ...outlookSentences(explanation),
-    policies.length === 0
-      ? 'No policy covers it: the built-in defaults hold.'
-      : `Policies, the most specific last: ${policies.join(', ')}.`,
+    ...policySentences(explanation),
     ...warnings,
-    ...(limit === null ? [] : [`Not known: ${limit}.`]),
     ...conflicts.map((conflict) => `Conflict: ${conflict}.`),
     '',
-    new Table(valueColumns, { textMax: Infinity }).print(values),
-    ruleTable(rules, width),
+    ...(format === 'wide' ? allSettings(explanation, width) : changedSettings(explanation)),
     ...(explanation.neededPolicy === null ? [nextSentence(explanation)] : policyLines(explanation)),
     '',
   ].join('\n');
@@ -90,7 +94,7 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
 
 /** The whole report about an object that no rule for leases applies to; null for any other. */
 function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
-  const { lock, exists, hasRecord, leaseless, protection, limit } = explanation;
+  const { lock, exists, hasRecord, leaseless, protection } = explanation;
   if (leaseless === null && (hasRecord || !exists)) return null;
   if (leaseless === null)
     return [
@@ -110,20 +114,66 @@ function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
     '',
     ...(holders.length === 0 ? ['Nobody holds it.'] : holders),
     ...leaseless.abandoned.map(({ evidence, remedy }) => `${capitalised(evidence)}. ${remedy}`),
-    ...(limit === null ? [] : [`Not known: ${printable(limit)}.`]),
   ];
 }
 
 /** The outlook is about a holder that lives, and a lease that can run out. */
-function outlookSentences({ ifHolderDies, holderProcess, gaps }: Explanation): readonly string[] {
-  const isMoot = holderProcess === 'ended' || gaps[0]?.cause === 'Untimed';
+function outlookSentences({ ifHolderDies, holderProcess, gaps, findings }: Explanation): readonly string[] {
+  const isMoot =
+    holderProcess === 'ended' || findings[0]?.code === 'abandoned' || gaps[0]?.cause === 'Untimed';
   return ifHolderDies === null || isMoot ? [] : [describeOutlook(ifHolderDies)];
+}
+
+/** The other sentences already tell about these. */
+const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
+
+function findingSentences({ findings, leaseless }: Explanation): readonly string[] {
+  return findings
+    .filter(({ code }) => leaseless === null && !toldFindings.includes(code))
+    .map(
+      ({ code, message }) => `${code === 'abandoned' ? 'It is abandoned' : `Problem (${code})`}: ${message}.`,
+    );
+}
+
+function policySentences({ policies, arePoliciesKnown }: Explanation): readonly string[] {
+  const names = policies.join(', ');
+  if (!arePoliciesKnown)
+    return names === '' ? [] : [`Policies that could be read: ${names}. Others may change their settings.`];
+  return [
+    names === ''
+      ? 'No policy covers it: the built-in defaults hold.'
+      : `Policies, the most specific last: ${names}.`,
+  ];
 }
 
 function policyLines({ neededPolicy }: Explanation): readonly string[] {
   if (neededPolicy === null) return [];
   const advice = `${camelHabit}, and lockwarden refuses that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
   return [advice, '', neededPolicy];
+}
+
+/** LIMIT: a profile or a default enforcement changes most rules at once, and their names would fill the screen. */
+const namedRulesMax = 3;
+
+/** Only what differs from the built-in defaults, in one table. */
+function changedSettings({ values, rules }: Explanation): readonly string[] {
+  const changed = rules.filter(({ from }) => from !== builtIn);
+  const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
+  const ofRules = [...groups.values()].flatMap((all) => {
+    const named = all.map(({ reason: name, enforcement: value, from }) => ({ name, value, from }));
+    if (all.length <= namedRulesMax) return named;
+    return named
+      .slice(0, 1)
+      .map((row) => ({ ...row, name: `${row.name} and ${all.length - 1} other rules` }));
+  });
+  const rows = [...values.filter(({ from }) => from !== builtIn), ...ofRules];
+  return rows.length === 0 ? [] : [new Table(valueColumns, { textMax: Infinity }).print(rows)];
+}
+
+function allSettings({ values, rules }: Explanation, width: number): readonly string[] {
+  return values.length === 0
+    ? []
+    : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
 }
 
 /** If all rules have one source, it is named once, and in full. */
@@ -138,11 +188,15 @@ function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
 }
 
-function verdictSentence({ lock, protection, exists, failure }: Explanation): string {
-  if (protection === 'Unknown')
-    return `The protection of ${lock} is not known: ${failure ?? 'you may not read lockwarden’s own objects'}.`;
+function verdictSentence({ lock, protection, exists, failure, cause }: Explanation): string {
+  if (protection === 'Unknown') {
+    const known = cause?.answer === 'no' ? ` ${printable(cause.headline ?? `${cause.why}.`)}` : '';
+    return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
+  }
   const [, meaning] = protectionStates[protection];
-  return `${lock} ${exists ? 'is' : 'does not exist. It would be'} ${verdicts[protection]}: ${meaning}.`;
+  // The gaps of a lock show most causes, but not a bypass or a doubt about other API servers.
+  const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
+  return `${lock} ${exists ? 'is' : 'does not exist. It would be'} ${verdicts[protection]}: ${meaning}.${but}`;
 }
 
 const verdicts: Readonly<Record<ProtectionState, string>> = {
@@ -158,7 +212,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
 
 /** A cause that also lets thefts pass now has been reported by then. */
 function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): readonly string[] {
-  if (whileDown === 'Unknown') return ['While lockwarden is down: not known.'];
+  if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(
     ({ cause, ways }) =>
       cause === gap?.cause || (whileDown === 'Nothing' && cause !== 'NotSent' && ways.includes('Take')),
@@ -171,9 +225,9 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): r
 }
 
 function nextSentence(explanation: Explanation): string {
-  const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign } = explanation;
-  if (protection === 'Unknown' && explanation.failure != null) return 'To know more: lockwarden status';
-  if (protection === 'Unknown') return 'To know more, ask as a user who may read lockwarden’s namespace.';
+  const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign, cause } = explanation;
+  if (cause !== null && (protection === 'Unknown' || protection === 'Enforcing'))
+    return printable(cause.remedy);
   if (protection === 'FailingClosed') return 'To see why lockwarden does not answer: lockwarden status';
   if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
   const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
@@ -188,13 +242,9 @@ function nextSentence(explanation: Explanation): string {
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
     return 'The lease of its last holder still guards it. Wait until that has run out, or set PrematureRecreation to Warn in a policy.';
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
+  if (explanation.findings.some(({ code }) => isProblem(code)))
+    return `To see the remedies: lockwarden locks -n ${namespace}`;
   return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
-}
-
-function fenceSentences({ fences }: Explanation): readonly string[] {
-  if (fences === null)
-    return ['Fences: not known, because you may not list ValidatingAdmissionPolicyBindings.'];
-  return fences.length === 0 ? [] : [`Fences: ${fences.join(', ')}.`];
 }
 
 function holderSentence({ lock, exists, holder, pod, unreadable }: Explanation): string {
@@ -208,9 +258,8 @@ function holderSentence({ lock, exists, holder, pod, unreadable }: Explanation):
   return `It is held by ${quote(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
 }
 
-function takeoverSentence(explanation: Explanation): string {
-  const { takeover, holder, holderProcess, unreadable, releaseCommand } = explanation;
-  if (takeover === null) return '';
+function takeoverSentence(explanation: Explanation, takeover: NonNullable<Explanation['takeover']>): string {
+  const { holder, holderProcess, unreadable, releaseCommand } = explanation;
   const { outcome, messages, onlyIf } = takeover;
   const what = holder === null ? 'Acquiring it' : 'A takeover';
   const reasons = messages.map((message) => `\n  ${message}`).join('');

@@ -2,18 +2,17 @@
 import type { LockRef } from '../../../core/lock.ts';
 import { span } from '../../../core/span.ts';
 import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import type { ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { protectionStates } from '../../../enforcement/judge/protection.ts';
 import { clockCell, durationCell, nothing } from '../../../text/print/cells.ts';
 import type { Column } from '../../../text/print/table.ts';
 import { styleOf } from '../shared/finding-text.ts';
 
 /** A change that a watch has seen: a lock as it is now, or which one was deleted. */
-export type RowChange = ListedLock | (LockRef & { readonly deleted: true });
+export type RowChange = LockRow | (LockRef & { readonly deleted: true });
 
-const renewed: Column<ListedLock> = ['RENEWED', ageCell];
-const protection: Column<ListedLock> = ['PROTECTION', protectionCell];
-const findings: Column<ListedLock> = [
+const renewed: Column<LockRow> = ['RENEWED', ageCell];
+const protection: Column<LockRow> = ['PROTECTION', protectionCell];
+const findings: Column<LockRow> = [
   'FINDINGS',
   (row) =>
     shownFindings(row)
@@ -24,9 +23,9 @@ const findings: Column<ListedLock> = [
 ];
 
 /** A pod's name says more than an identity, and is half as long. */
-const narrow: readonly Column<ListedLock>[] = [['HOLDER', holderCell], renewed, protection, findings];
+const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
 
-const wide: readonly Column<ListedLock>[] = [
+const wide: readonly Column<LockRow>[] = [
   ['HOLDER', ({ holder }) => holder ?? nothing],
   ['POD', podCell],
   renewed,
@@ -58,13 +57,13 @@ export function shortName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
 }
 
-function holderCell(row: ListedLock): string {
+function holderCell(row: LockRow): string {
   const { size } = new Set(row.leaseless?.holders.map(({ identity }) => identity));
   if (size > 1) return `(${size} holders)`;
   return row.pod === null ? (row.holder ?? nothing) : podCell(row);
 }
 
-function protectionCell({ protection, hasLease }: ListedLock): string {
+function protectionCell({ protection, hasLease }: LockRow): string {
   if (!hasLease && protection !== 'FailingClosed') return 'none: no lease';
   return protection === null ? 'not known' : protectionStates[protection][0];
 }

@@ -2,14 +2,15 @@
 import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
 import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
-import type { LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import type { SeenWrite } from '../../history/seen-write.ts';
 import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { isNamespaceMissing } from '../../inspect/cluster/read.ts';
+import { readCluster } from '../../inspect/cluster/read-cluster.ts';
+import { rowsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { limitsOf } from '../../inspect/cluster/snapshot.ts';
+import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
+import { listingOf } from '../../inspect/locks/lock-listing.ts';
 import { choicesOf } from '../choice.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
-import { ClusterView } from '../../inspect/cluster/cluster-view.ts';
-import { LiveClusterView } from '../../inspect/cluster/live-cluster-view.ts';
-import { LockListing } from '../../inspect/locks/lock-listing.ts';
 import { LocksPrinter, type PrintOptions } from './table.ts';
 
 export interface LocksOptions extends PrintOptions, ClusterFlags {
@@ -23,6 +24,8 @@ export interface LocksOptions extends PrintOptions, ClusterFlags {
 
 /** LIMIT: fast enough to feel immediate. */
 const tickMs = 1_000;
+/** LIMIT: as often as replicas prove that they are called. */
+const objectsEveryMs = 10_000;
 
 /**
  * Prints the locks. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
@@ -36,58 +39,40 @@ export async function locks(options: LocksOptions, io: Io = processIo()): Promis
   const config = kubeconfigOf(options);
   const namespace = options.allNamespaces ? null : namespaceOf(options.namespace ?? contextNamespace(config));
   return withClient(config, async (client) => {
-    const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
-    await view.load();
-    await view.diagnose();
-    const listing = new LockListing(view);
-    await listing.refresh();
-    const { installation, needWatch } = listing;
-    const rows = listing.rows();
-    const isMissing =
-      rows.length === 0 && namespace !== null && (await isNamespaceMissing(client, namespace));
-    const missing = isMissing ? [`the namespace ${namespace} does not exist: check its name`] : [];
+    const scope = { client, clock: io.clock, namespace, ownNamespace };
+    const read = await readCluster(scope);
+    const listing = listingOf(read.snapshot, namespace);
     const printer = new LocksPrinter(options, io);
-    printer.printAll({
-      rows,
-      installation,
-      namespace,
-      ownNamespace,
-      needWatch,
-      addOnPolicy: listing.addOnPolicy(rows),
-      blindSpots: listing.blindSpots,
-      caveats: [...missing, ...view.caveats, ...listing.caveats],
-    });
-    if (hasFinding(rows, failOn)) return exitFound;
-    return options.watch ? await follow(view, listing, printer, failOn, io) : 0;
+    printer.printAll(listing);
+    if (hasFinding(listing.rows, failOn)) return exitFound;
+    if (!options.watch) return 0;
+    const wrote = (seen: SeenWrite): void => read.loader.locks.wrote(seen);
+    return follow(new WatchedCluster(scope, read, { objectsEveryMs, wrote }), printer, failOn, io);
   });
 }
 
 /** Prints changes until the user interrupts it or `--fail-on` matches. Resolves to the exit code. */
 async function follow(
-  view: ClusterView,
-  listing: LockListing,
+  cluster: WatchedCluster,
   printer: LocksPrinter,
   failOn: readonly FindingCode[],
   io: Io,
 ): Promise<number> {
-  const printCaveat = (caveat: string): void => printer.printCaveat(caveat);
-  const live = new LiveClusterView(view, (seen) => view.locks.wrote(seen), printCaveat);
   const timer = new AbortController();
   const interrupted = io.interrupted().then(() => 'interrupted');
   try {
     for (;;) {
-      const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, live.watching]);
+      const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, cluster.failed]);
       if (event === 'interrupted') return 0;
-      await live.refresh();
-      await listing.refresh();
-      [...live.caveats, ...listing.caveats].forEach(printCaveat);
-      const rows = listing.rows();
+      const snapshot = await cluster.next();
+      const rows = rowsOf(snapshot);
+      printer.printLimits(limitsOf(snapshot));
       printer.printChanges(rows);
       if (hasFinding(rows, failOn)) return exitFound;
     }
   } finally {
     timer.abort();
-    await live.stop();
+    await cluster.stop();
   }
 }
 

@@ -1,35 +1,20 @@
 /** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import { problemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import {
-  isUncoveredAddOn,
-  type InstallationState,
-  type ListedLock,
-} from '../../inspect/locks/lock-listing.ts';
 import { describeGap, keyOfGap } from '../../../enforcement/judge/gaps.ts';
 import { describeCounts, noLocks, type ProtectionState } from '../../../enforcement/judge/protection.ts';
 import { addOnCommand, addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
-import { counted } from '../../../text/print/words.ts';
-
-/** For each state but `Running`, a sentence about it, and the next step. */
-const states: Readonly<Record<Exclude<InstallationState, 'Running'>, readonly [string, string]>> = {
-  NotInstalled: ['lockwarden is not installed.', '`lockwarden preflight` shows whom it would refuse.'],
-  TurnedOff: ['lockwarden is turned off.', 'repeat the command that installed it, to turn it on.'],
-  Elsewhere: ['lockwarden is installed in another namespace.', 'leave out --lockwarden-namespace.'],
-  Starting: ['lockwarden is starting.', '`lockwarden status --wait` waits until it protects locks.'],
-  Down: ['lockwarden does not answer.', '`lockwarden status` says why.'],
-  Suspended: ['lockwarden is suspended.', '`lockwarden status` says why, and `lockwarden resume` ends it.'],
-  Unknown: ['The state of lockwarden could not be read.', 'ask for the missing rights, or try again.'],
-};
+import { counted, uncapitalised } from '../../../text/print/words.ts';
+import { problemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { isUncoveredAddOn, type Listing } from '../../inspect/locks/lock-listing.ts';
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
-export function isUnguardedOnPurpose(row: ListedLock): boolean {
+export function isUnguardedOnPurpose(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
 }
 
 /** The policy is long, so only a list of `kube-system` has it. It is not indented, so that it can be copied. */
 export function addOnLines(
-  rows: readonly ListedLock[],
+  rows: readonly LockRow[],
   policy: string | null,
   namespace: string | null,
 ): readonly string[] {
@@ -40,27 +25,15 @@ export function addOnLines(
   return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
-export function verdictOf(
-  rows: readonly ListedLock[],
-  {
-    installation,
-    namespace,
-    caveats,
-  }: {
-    readonly installation: InstallationState;
-    readonly namespace: string | null;
-    readonly caveats: readonly string[];
-  },
-): string {
-  const isComplete = caveats.length === 0;
+export function firstLine({ rows, cause, namespace, limits }: Listing): string {
+  const isComplete = limits.length === 0;
   const troubled = rows.filter((row) => problemsOf(row).length > 0).length;
   const locks = `${counted(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
   const problems =
     troubled === 0
       ? `No problem was found in ${locks}${isComplete ? '' : ', but not everything could be checked'}.`
       : `${troubled} of ${locks} ${troubled === 1 ? 'has a problem' : 'have problems'}.`;
-  if (installation !== 'Running') return `${states[installation][0]} ${problems}`;
-  if (rows.some(({ protection }) => protection === null)) return `${problems} Their protection is not known.`;
+  if (cause !== null) return `${cause.headline ?? `${cause.why}.`} ${problems}`;
   const counts = noLocks();
   for (const row of rows)
     if (row.protection !== null && row.hasLease && !isUnguardedOnPurpose(row)) counts[row.protection] += 1;
@@ -70,7 +43,7 @@ export function verdictOf(
 }
 
 /** One line for the locks that promise no time; empty if there are none. */
-export function leaselessLine(rows: readonly ListedLock[]): string {
+export function leaselessLine(rows: readonly LockRow[]): string {
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
   if (leaseless.length === 0) return '';
   const programs = [...new Set(leaseless.flatMap((row) => row.leaseless?.program ?? []))].sort();
@@ -85,15 +58,12 @@ const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
 };
 
 /** A lock may also be warning only because of an exemption, or because it has no stamps. */
-function mildRulesOf({ protection, gaps }: ListedLock): string | undefined {
+function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
 }
 
 /** One line for each cause for which a theft passes although lockwarden runs. */
-export function gapLines(
-  rows: readonly ListedLock[],
-  nameOf: (row: ListedLock) => string,
-): readonly string[] {
+export function gapLines(rows: readonly LockRow[], nameOf: (row: LockRow) => string): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
       // The first is the easiest theft, and `explain` has the others.
@@ -112,24 +82,25 @@ export function gapLines(
   });
 }
 
-export function nextStep(
-  rows: readonly ListedLock[],
-  installation: InstallationState,
-  scopeFlag: string,
-): string {
+export function nextStep({
+  rows,
+  state,
+  cause,
+  namespace,
+}: Pick<Listing, 'rows' | 'state' | 'cause' | 'namespace'>): string {
+  const scopeFlag = namespace === null ? '-A' : `-n ${namespace}`;
   // Nothing that the reader can do gives a lock a lease.
   const problems = rows.flatMap(problemsOf).filter(({ code }) => code !== 'untimed');
-  const isBroken = installation === 'Down' || installation === 'Elsewhere';
+  const isBroken = state === 'Down' || state === 'Elsewhere';
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
     return `\`lockwarden diagnose ${scopeFlag}\` says why leaders were lost.`;
   if (!isBroken && problems.length > 0) return 'correct the problems above.';
-  if (installation !== 'Running') return states[installation][1];
-  if (rows.some(({ protection }) => protection === null)) return states.Unknown[1];
+  if (cause !== null) return uncapitalised(cause.remedy);
   const exposed = rows.find(
     (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );
   if (exposed === undefined && rows.some(isUncoveredAddOn))
-    return scopeFlag === '-A'
+    return namespace === null
       ? `\`${addOnCommand}\` shows how to protect the add-ons.`
       : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
   if (exposed === undefined) return 'nothing needs to be done.';

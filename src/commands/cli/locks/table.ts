@@ -1,15 +1,16 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../../core/lock.ts';
 import { releaseCommand } from '../../../core/message.ts';
-import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
-import type { FindingCode } from '../../history/finding-codes.ts';
-import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import type { InstallationState, ListedLock } from '../../inspect/locks/lock-listing.ts';
 import { addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
 import { printData, printItem } from '../../../text/print/data.ts';
 import { Table } from '../../../text/print/table.ts';
 import { painter, takesColour, widthOf, type Paint } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
+import type { FindingCode } from '../../history/finding-codes.ts';
+import { describeLimit, limitLines, type Limit } from '../../inspect/cluster/limits.ts';
+import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import type { Listing } from '../../inspect/locks/lock-listing.ts';
 import type { Io } from '../io.ts';
 import {
   findingLines,
@@ -21,7 +22,7 @@ import {
 } from '../shared/finding-text.ts';
 import { paragraphs } from '../shared/report-text.ts';
 import { columnsOf, shortName, type RowChange } from './columns.ts';
-import { addOnLines, gapLines, isUnguardedOnPurpose, leaselessLine, nextStep, verdictOf } from './summary.ts';
+import { addOnLines, firstLine, gapLines, isUnguardedOnPurpose, leaselessLine, nextStep } from './summary.ts';
 
 export interface PrintOptions {
   /** `wide` has more columns, `name` prints `lease/NAME`. */
@@ -29,21 +30,6 @@ export interface PrintOptions {
   readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
   readonly allNamespaces: boolean;
   readonly watch: boolean;
-}
-
-export interface Listing {
-  readonly rows: readonly ListedLock[];
-  readonly installation: InstallationState;
-  /** Null: all namespaces. */
-  readonly namespace: string | null;
-  readonly ownNamespace: string;
-  readonly caveats: readonly string[];
-  /** The findings that cannot be made without a watch. */
-  readonly needWatch: readonly FindingCode[];
-  /** Clauses about what no request can show. */
-  readonly blindSpots: readonly string[];
-  /** The policy that would protect the add-ons of `kube-system`, as YAML. */
-  readonly addOnPolicy?: string | null;
 }
 
 /** The lowest rank comes first. Rows with the same rank stay in the order of their names. */
@@ -61,8 +47,8 @@ export class LocksPrinter {
   readonly #io: Io;
   readonly #table: Table<RowChange>;
   readonly #paint: Paint;
-  readonly #printedCaveats = new Set<string>();
-  #printedRows: ReadonlyMap<string, ListedLock> = new Map();
+  readonly #printedLimits = new Set<string>();
+  #printedRows: ReadonlyMap<string, LockRow> = new Map();
 
   constructor(options: PrintOptions, io: Io) {
     const colour = takesColour(io.stdout, io.env);
@@ -79,30 +65,32 @@ export class LocksPrinter {
   printAll(listing: Listing): void {
     const { output, watch } = this.#options;
     const { stdout, stderr } = this.#io;
-    const { namespace, caveats, needWatch, blindSpots, addOnPolicy: policy = null } = listing;
+    const { namespace, limits, needWatch, blindSpots, addOnPolicy: policy } = listing;
     const locks = this.#sorted(listing.rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
       const addOns = policy !== null && { addOns: { policy, caveat: providersCaveat } };
       stdout.write(
-        printData({ locks, limits: caveats, notChecked: needWatch, blindSpots, ...addOns }, output),
+        printData(
+          { locks, limits: limits.map(describeLimit), notChecked: needWatch, blindSpots, ...addOns },
+          output,
+        ),
       );
       return;
     }
     const isText = (output === 'table' || output === 'wide') && locks.length > 0;
-    const shown = locks.map((row) => withoutOutage(row, listing));
-    if (isText) stdout.write(this.#report(shown, listing));
+    const shown = { ...listing, rows: locks.map((row) => withoutOutage(row, listing)) };
+    if (isText) stdout.write(this.#report(shown));
     else this.printChanges(locks);
     this.#printedRows = byLock(locks);
     if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
-    for (const caveat of caveats) this.printCaveat(caveat);
-    // On a terminal, this comes after the caveats.
-    const scopeFlag = namespace === null ? '-A' : `-n ${namespace}`;
-    if (isText && !watch) stdout.write(`Next: ${nextStep(shown, listing.installation, scopeFlag)}\n`);
+    this.printLimits(limits);
+    // On a terminal, this comes after the limits.
+    if (isText && !watch) stdout.write(`Next: ${printable(nextStep(shown))}\n`);
   }
 
   /** Prints the rows that changed since they were last printed. */
-  printChanges(rows: readonly ListedLock[]): void {
+  printChanges(rows: readonly LockRow[]): void {
     const current = byLock(rows);
     const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
     const deleted = [...this.#printedRows.values()]
@@ -112,13 +100,14 @@ export class LocksPrinter {
     this.#printedRows = current;
   }
 
-  /** Prints each caveat only once. */
-  printCaveat(caveat: string): void {
-    if (!this.#printedCaveats.has(caveat)) this.#io.stderr.write(`lockwarden: ${printable(caveat)}\n`);
-    this.#printedCaveats.add(caveat);
+  /** Prints each limit only once. */
+  printLimits(limits: readonly Limit[]): void {
+    const unprinted = limits.filter((each) => !this.#printedLimits.has(describeLimit(each)));
+    for (const line of limitLines(unprinted)) this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
+    for (const each of unprinted) this.#printedLimits.add(describeLimit(each));
   }
 
-  #sorted(rows: readonly ListedLock[]): readonly ListedLock[] {
+  #sorted(rows: readonly LockRow[]): readonly LockRow[] {
     const rank = ranks[this.#options.sortBy];
     return rows.toSorted((a, b) => rank(a) - rank(b));
   }
@@ -139,12 +128,11 @@ export class LocksPrinter {
     return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
   }
 
-  #report(rows: readonly ListedLock[], listing: Listing): string {
-    const { installation, namespace, needWatch, blindSpots, addOnPolicy = null } = listing;
+  #report(listing: Listing): string {
+    const { rows, state, namespace, needWatch, blindSpots, addOnPolicy } = listing;
     const { output, allNamespaces, watch } = this.#options;
     const nameOf = allNamespaces ? describeLock : shortName;
-    const isQuiet = (row: ListedLock): boolean =>
-      isUnguardedOnPurpose(row) && shownFindings(row).length === 0;
+    const isQuiet = (row: LockRow): boolean => isUnguardedOnPurpose(row) && shownFindings(row).length === 0;
     // Somebody who asks for kube-system wants to see its locks.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
@@ -153,35 +141,35 @@ export class LocksPrinter {
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommand(row)}`);
-    const gaps = installation === 'Running' ? gapLines(rows, nameOf) : [];
+    const gaps = state === 'Running' ? gapLines(rows, nameOf) : [];
     const notes = [
       leaselessLine(rows),
       isFolded ? unguardedLine(rows.filter(isQuiet)) : '',
-      installation === 'Running' ? protectionScope : '',
+      state === 'Running' ? protectionScope : '',
       watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
       ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
     return paragraphs([
-      verdictOf(rows, listing),
+      printable(firstLine(listing)),
       this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
       [...findingLines(named, this.#paint), ...releasable, ...gaps].join('\n'),
-      installation === 'Running' ? addOnLines(rows, addOnPolicy, namespace).join('\n') : '',
+      state === 'Running' ? addOnLines(rows, addOnPolicy, namespace).join('\n') : '',
       notes.filter((note) => note !== '').join('\n'),
     ]);
   }
 }
 
-function withoutOutage(row: ListedLock, { installation, ownNamespace }: Listing): ListedLock {
-  if (installation !== 'Down') return row;
+function withoutOutage(row: LockRow, { state, ownNamespace }: Listing): LockRow {
+  if (state !== 'Down') return row;
   return { ...row, findings: row.findings.filter(({ code }) => !followsFromOutage(code, row, ownNamespace)) };
 }
 
-function byLock(rows: readonly ListedLock[]): ReadonlyMap<string, ListedLock> {
+function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
   return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
 /** Ignores renewals, and an expiry that is too recent to be a finding. */
-function hasChanged(row: ListedLock, before: ListedLock | undefined): boolean {
+function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
   const keys = [
     'holder',
     'pod',
@@ -191,8 +179,7 @@ function hasChanged(row: ListedLock, before: ListedLock | undefined): boolean {
     'enforcement',
     'protection',
   ] as const;
-  const summaryOf = (each: ListedLock): string =>
-    JSON.stringify([keys.map((key) => each[key]), codesOf(each)]);
+  const summaryOf = (each: LockRow): string => JSON.stringify([keys.map((key) => each[key]), codesOf(each)]);
   return before === undefined || summaryOf(row) !== summaryOf(before);
 }
 

@@ -3,15 +3,16 @@
  * start with and who would be denied. It writes nothing to the cluster.
  */
 import { createKubeClient } from '../../../api-server/client.ts';
-import { namespaceOf } from '../../../replica/config.ts';
 import { span } from '../../../core/span.ts';
+import { durationMs } from '../../../policy/duration.ts';
+import { namespaceOf } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
+import { printData, type DataFormat } from '../../../text/print/data.ts';
+import { takesColour, widthOf } from '../../../text/print/terminal.ts';
 import type { HistoryOptions } from '../../history/history.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { durationMs } from '../../../policy/duration.ts';
-import { printData } from '../../../text/print/data.ts';
-import { takesColour, widthOf } from '../../../text/print/terminal.ts';
+import { limitLines } from '../../inspect/cluster/limits.ts';
 import { readLogs } from '../../inspect/preflight/read-logs.ts';
 import { watchCluster } from '../../inspect/preflight/watch-cluster.ts';
 import { exitFound, processIo, type Io } from '../io.ts';
@@ -50,7 +51,7 @@ export async function preflight(options: PreflightOptions, io: Io = processIo())
     ? fromCluster(options, scope, io)
     : fromLogs([auditLog].flat(), output, scope, io));
   if (output === 'policies') io.stdout.write(await writePolicies(report));
-  else if (output === 'json' || output === 'yaml') io.stdout.write(printData(report, output));
+  else if (isData(output)) io.stdout.write(printData(report, output));
   else {
     const layout = {
       wide: output === 'wide',
@@ -62,6 +63,10 @@ export async function preflight(options: PreflightOptions, io: Io = processIo())
   return report.conclusion.denied === 0 ? 0 : exitFound;
 }
 
+function isData(output: PreflightOptions['output']): output is DataFormat {
+  return output === 'json' || output === 'yaml';
+}
+
 async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io): Promise<PreflightReport> {
   const forMs = watchTimeOf(options.for);
   const client = createKubeClient(kubeconfigOf(options));
@@ -70,12 +75,16 @@ async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io)
   const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);
   const progress = new Progress(io.stderr, 'looking at locks');
   try {
-    return await watchCluster({ ...scope, client, clock: io.clock }, ({ locks, counts }) => {
-      progress.begin(() => {
-        return `${span(elapsedMs())} of ${span(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
-      });
-      return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
-    });
+    const { report, limits } = await watchCluster(
+      { ...scope, client, clock: io.clock },
+      ({ locks, counts }) => {
+        progress.begin(() => {
+          return `${span(elapsedMs())} of ${span(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
+        });
+        return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
+      },
+    );
+    return isData(options.output) ? report : { ...report, limits: limitLines(limits) };
   } finally {
     timer.abort();
     progress.end();

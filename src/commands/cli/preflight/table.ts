@@ -1,18 +1,18 @@
 /** Prints a preflight report for people. Pure. */
-import { counted } from '../../../text/print/words.ts';
-import { cellMax, clockCell, durationCell, holderCell, nothing } from '../../../text/print/cells.ts';
-import { span } from '../../../core/span.ts';
 import { describeLock } from '../../../core/lock.ts';
+import { span } from '../../../core/span.ts';
+import { cellMax, clockCell, durationCell, holderCell, nothing } from '../../../text/print/cells.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import type { LockReport } from '../../history/lock-report.ts';
-import { countWarnings, type Offence } from '../../history/verdicts.ts';
-import type { PreflightReport } from '../../history/preflight-report.ts';
-import { printable } from '../../../text/print/text.ts';
 import { painter, type Paint } from '../../../text/print/terminal.ts';
+import { printable } from '../../../text/print/text.ts';
+import { counted, uncapitalised } from '../../../text/print/words.ts';
+import type { LockReport } from '../../history/lock-report.ts';
+import type { PreflightReport } from '../../history/preflight-report.ts';
+import { countWarnings, type Offence } from '../../history/verdicts.ts';
+import { shortUsername } from '../../inspect/logs/rejections.ts';
 import type { WatchReport } from '../../inspect/preflight/watch-cluster.ts';
 import { findingLines, unguardedLine } from '../shared/finding-text.ts';
 import { lostLeaders } from '../shared/incident-text.ts';
-import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { caveatsParagraph, paragraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
 
 export interface Layout {
@@ -53,7 +53,7 @@ function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): strin
     return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has judged.';
   const hasPolicies = locks.some(({ guarded }) => guarded);
   const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
-  return `${policies}Next: ${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
+  return `${policies}Next${isInstalled === null ? ', unless lockwarden is installed already' : ''}: ${uncapitalised(advice)}`;
 }
 
 function summary({ source, conclusion, policies, locks }: PreflightReport, paint: Paint): string {

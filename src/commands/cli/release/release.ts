@@ -49,10 +49,10 @@ function describeNotice({ kind, text }: Notice): string {
 
 function describeOutcome(result: Outcome, task: Release): string {
   const holding = result.was === null || result.outcome === 'Free' ? '' : describeHolding(result.was);
-  return `${printable(verdictOf(result, task))}\n${holding}${nextStep(result, task)}\n`;
+  return `${printable(firstLine(result, task))}\n${holding}${nextStep(result, task)}\n`;
 }
 
-function verdictOf({ outcome, why }: Outcome, { lock, user, dryRun }: Release): string {
+function firstLine({ outcome, why }: Outcome, { lock, user, dryRun }: Release): string {
   const name = describeLock(lock);
   if (why !== null) return `${name} was not freed: ${why}`;
   if (outcome === 'Free') return `${name} is free already: nobody holds it.`;

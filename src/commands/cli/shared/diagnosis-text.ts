@@ -28,7 +28,7 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const paragraphs = [
-    verdictOf({ ...report, incidents }, asked),
+    firstLine({ ...report, incidents }, asked),
     ...incidentParagraphs(incidents, colour, stepped),
     ...workParagraphs(work, colour),
     listOf(
@@ -82,7 +82,7 @@ function hasFault(incidents: readonly Incident[]): boolean {
   return incidents.some(({ cause }) => cause !== 'Released');
 }
 
-function verdictOf(
+function firstLine(
   { incidents, work, otherFailures, sinceMs, coverage, hasLock }: DiagnosisReport,
   { name, namespace }: Asked,
 ): string {

@@ -1,14 +1,14 @@
 /** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
+import { contextNamespace } from '../../../api-server/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
-import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { limitsProtection } from '../../../enforcement/judge/failures.ts';
 import { printData, type DataFormat } from '../../../text/print/data.ts';
-import { takesColour, widthOf } from '../../../text/print/terminal.ts';
 import { showProgress } from '../../../text/print/progress.ts';
+import { takesColour, widthOf } from '../../../text/print/terminal.ts';
+import { isFailure } from '../../inspect/cluster/assessment.ts';
+import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { awaitedStatus, readStatus } from '../../inspect/status/read-status.ts';
 import { processIo, type Io } from '../io.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
-import { awaitedStatus, readStatus } from '../../inspect/status/read-status.ts';
 import { statusTable } from './table.ts';
 
 export interface StatusOptions extends ClusterFlags {
@@ -27,23 +27,19 @@ export async function status(options: StatusOptions, io: Io = processIo()): Prom
   const { output, enforcing = false } = options;
   const timeoutMs = timeoutOf(options.timeout);
   const ownNamespace = namespaceOf(options.namespace);
-  return withClient(kubeconfigOf(options), async (client) => {
+  const config = kubeconfigOf(options);
+  return withClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: null, ownNamespace };
     if (options.wait) {
       const shown = showProgress(io.stderr);
       await waitUntil(() => awaitedStatus(scope, enforcing), { ...io, shown, timeoutMs }).finally(shown.done);
     }
-    const report = await readStatus(scope);
+    const report = await readStatus(scope, contextNamespace(config));
+    const { summary, ...data } = report;
     const colour = takesColour(io.stdout, io.env);
     io.stdout.write(
-      output === 'table' ? statusTable(report, colour, widthOf(io.stdout)) : printData(report, output),
+      output === 'table' ? statusTable(report, colour, widthOf(io.stdout)) : printData(data, output),
     );
-    const isCalled = report.called && !letsTheftsPass(report.apiServers?.gap ?? null);
-    const works =
-      isCalled &&
-      report.suspension === null &&
-      report.lockedOut.length === 0 &&
-      !report.failures.some(limitsProtection);
-    return works && (report.protection.isEnforced || !enforcing) ? 0 : 1;
+    return isFailure(summary.causes, enforcing) ? 1 : 0;
   });
 }

@@ -1,16 +1,16 @@
 /** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
 import { describedLock } from '../../../core/lock.ts';
 import { span } from '../../../core/span.ts';
-import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
-import type { ClusterStatus } from '../../inspect/status/report.ts';
 import { describeFailure } from '../../../enforcement/judge/failures.ts';
 import { describeCounts, noLocks, protectionOrder } from '../../../enforcement/judge/protection.ts';
 import { addOnCommand } from '../../../policy/add-ons.ts';
 import { painter, type Style } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { counted } from '../../../text/print/words.ts';
+import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
+import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import type { ClusterStatus, StatusReport } from '../../inspect/status/report.ts';
 import { protectionScope } from '../shared/finding-text.ts';
-import { problemsOf, statusVerdict } from '../shared/status-verdict.ts';
 import { wrapped } from '../shared/wrap.ts';
 
 /** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
@@ -30,9 +30,11 @@ const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
   Unknown: 'not known',
 };
 
-export function statusTable(status: ClusterStatus, colour: boolean, width: number): string {
+const styles = { good: 'green', doubtful: 'yellow', bad: 'red' } as const;
+
+export function statusTable(status: StatusReport, colour: boolean, width: number): string {
   const paint = painter(colour);
-  const { headline, style, next } = statusVerdict(status);
+  const { headline, tone, next } = status.summary;
   const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
     texts
       .flatMap((text) => wrapped(printable(text, textMax), width - titleWidth))
@@ -41,19 +43,20 @@ export function statusTable(status: ClusterStatus, colour: boolean, width: numbe
           (index === 0 ? title : '').padEnd(titleWidth) + (topicStyle ? paint(topicStyle, line) : line),
       ),
   );
-  return [paint(style, printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
+  return [paint(styles[tone], printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
 }
 
 /** A cause that explains everything else is reported alone. */
-function topicsOf(status: ClusterStatus): readonly Topic[] {
-  const { state, protection, lockedOut, limits, certificates } = status;
+function topicsOf(status: StatusReport): readonly Topic[] {
+  const { state, protection, lockedOut, certificates, summary } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
   const failing: Topic = ['Failing', firstOf(failureLines(status)), 'red'];
-  const unread: Topic = ['Not read', firstOf(limits, 1)];
-  if (state === 'Unread') return [['Not read', firstOf([protection.sentence, ...limits], 1)]];
+  const unread: Topic = ['Not read', firstOf(summary.unread)];
+  const locks: Topic = ['Locks', lockLines(status)];
+  const problems: Topic = ['Problems', firstOf(problemLines(status)), 'yellow'];
+  if (state === 'Unread') return [locks, problems, unread];
   if (state === 'Elsewhere') return [cause];
-  if (state === 'NotInstalled' || state === 'Starting')
-    return [cause, failing, ['Locks', lockLines(status)], unread];
+  if (state === 'NotInstalled' || state === 'Starting') return [cause, failing, locks, unread];
   const replicas = status.replicas.map(
     ({ name, version, leads }) => `${name} (${version}${leads ? ', leads' : ''})`,
   );
@@ -73,9 +76,9 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
       firstOf(status.bypasses.map(({ lock, at, message }) => `${lock}: at ${at}, ${message}`)),
       'red',
     ],
-    ['Locks', lockLines(status)],
+    locks,
     ['Exposed', exposureLines(status), 'yellow'],
-    ['Problems', firstOf(problemsOf(status).map(({ lock, message }) => `${lock}: ${message}`)), 'yellow'],
+    problems,
     ['Abandoned', firstOf(status.locks.abandoned.map(({ lock, message }) => `${lock}: ${message}`))],
     ['Policies', firstOf(policyLines(status)), 'red'],
     ['Webhook', webhookLines(status)],
@@ -90,6 +93,12 @@ function topicsOf(status: ClusterStatus): readonly Topic[] {
     ['Scope', state === 'Running' ? [protectionScope] : []],
     unread,
   ];
+}
+
+function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
+  return locks.problems
+    .filter(({ lock, code }) => !followsFromOutage(code, describedLock(lock), namespace))
+    .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
 /** Replicas share their rights and their namespace, so they usually fail alike. */
@@ -174,8 +183,7 @@ function policyLines({ invalidPolicies, riskyPolicies }: ClusterStatus): readonl
   ];
 }
 
-function firstOf(texts: readonly string[], max = listedMax): readonly string[] {
-  return texts.length <= max
-    ? texts
-    : [...texts.slice(0, max), `and ${texts.length - max} more (see -o json)`];
+function firstOf(texts: readonly string[]): readonly string[] {
+  const more = texts.length - listedMax;
+  return more <= 0 ? texts : [...texts.slice(0, listedMax), `and ${more} more (see -o json)`];
 }

@@ -6,7 +6,6 @@ import { endSuspension, missingProof } from '../../inspect/suspend/suspension.ts
 import { showProgress } from '../../../text/print/progress.ts';
 import { printable } from '../../../text/print/text.ts';
 import { processIo, type Io } from '../io.ts';
-import { statusVerdict } from '../shared/status-verdict.ts';
 import { timeoutOf, waitUntil } from '../wait.ts';
 
 export interface ResumeOptions extends ClusterFlags {
@@ -23,13 +22,14 @@ export async function resume(options: ResumeOptions, io: Io = processIo()): Prom
   const namespace = namespaceOf(options.namespace);
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
   return withClient(kubeconfigOf(options), async (client) => {
+    const scope = { client, clock: io.clock, namespace: null, ownNamespace: namespace };
     const wasSuspended = await endSuspension(client, namespace);
     if (wasSuspended) say('The suspension has ended.');
     const shown = showProgress(io.stderr);
-    const waiting = waitUntil(() => missingProof(client, namespace), { ...io, shown, timeoutMs });
+    const waiting = waitUntil(() => missingProof(scope), { ...io, shown, timeoutMs });
     const missing = await waiting.finally(shown.done);
-    const status = await readStatus({ client, clock: io.clock, namespace: null, ownNamespace: namespace });
-    const { headline, next } = statusVerdict(status);
+    const status = await readStatus(scope);
+    const { headline, next } = status.summary;
     const isUnproven = missing !== null && status.called;
     say(isUnproven ? `Protection is not proven: gave up waiting for ${missing}.` : headline);
     if (!wasSuspended) say('There was no suspension to end.');

@@ -69,8 +69,9 @@ async function refresh() {
     const banner = page.querySelector('#protection');
     if (banner.innerHTML !== protection.innerHTML) protection.replaceChildren(...banner.childNodes);
     answeredAt = new Date();
-    status.textContent = 'live';
-    status.className = '';
+    const { textContent, className } = page.querySelector('#status');
+    status.textContent = textContent || 'live';
+    status.className = className;
     const isOpen = live.querySelector('details')?.open ?? false;
     if (next === null || url !== location.href || !getSelection().isCollapsed) return;
     next.querySelector('details')?.toggleAttribute('open', isOpen);
@@ -82,7 +83,7 @@ async function refresh() {
     if (focused !== null) [...live.querySelectorAll('a')].find((each) => each.getAttribute('href') === focused)?.focus({ preventScroll: true });
   } catch {
     status.className = 'lost';
-    protection.innerHTML = '<p class="doubtful"><b>Protection not known</b> this page gets no answer</p>';
+    protection.innerHTML = '<p class="doubtful"><b>Protection is not known</b> this page gets no answer</p>';
     status.textContent = 'no answer since ' + answeredAt.toLocaleTimeString();
   }
 }

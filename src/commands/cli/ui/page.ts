@@ -5,7 +5,7 @@
  */
 import { span } from '../../../core/span.ts';
 import { findingCodes, isProblem } from '../../history/finding-codes.ts';
-import { problemsOf as seriousFindings } from '../../inspect/cluster/rows/lock-rows.ts';
+import { problemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
 import { counted, instant } from '../../../text/print/words.ts';
 import {
   drawCoverage,
@@ -22,7 +22,7 @@ import { storyOf } from '../shared/story.ts';
 import type { Timeline } from '../../inspect/logs/timeline.ts';
 import { coverageOf, type Period } from '../../../reports/records/coverage.ts';
 import { banner, withCode } from './banner.ts';
-import type { ShownLock, Snapshot } from '../../inspect/ui/live-locks.ts';
+import type { ShownLock, PageContent } from '../../inspect/ui/live-locks.ts';
 import { periodOf, redrawEveryMs, timelineIn, windowDefault, windowMs, windows } from './period.ts';
 
 /** LIMIT: a few screens; the next page has more. */
@@ -66,7 +66,7 @@ function pathOf({ lockKind, namespace, name }: LockName): string {
 }
 
 /** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
-function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Query): readonly string[] {
+function chipsOf({ row, entries }: ShownLock, { nowMs }: PageContent, query: Query): readonly string[] {
   const sinceMs = nowMs - windowMs(query.window);
   const found = entries.map(
     (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomes[each.record.enforcement],
@@ -77,7 +77,7 @@ function problemsOf({ row, entries }: ShownLock, { nowMs }: Snapshot, query: Que
 
 /** The number of problems, as `lockwarden status` counts them. A refusal is none: it shows that protection works. */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
-  row === null ? 0 : seriousFindings(row).length;
+  row === null ? 0 : problemsOf(row).length;
 
 interface LockWithProblems {
   readonly lock: ShownLock;
@@ -85,11 +85,11 @@ interface LockWithProblems {
 }
 
 /** The page of all locks that match the filters, those with problems first. */
-export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
+export function locksPage(content: PageContent, params: URLSearchParams): string {
   const query = parseQuery(params);
-  const searched = snapshot.locks
+  const searched = content.locks
     .filter((lock) => matchesSearch(lock, query))
-    .map((lock): LockWithProblems => ({ lock, problems: problemsOf(lock, snapshot, query) }));
+    .map((lock): LockWithProblems => ({ lock, problems: chipsOf(lock, content, query) }));
   const matching = searched
     .filter((found) => hasProblem(found, query.problem))
     .sort(
@@ -103,19 +103,19 @@ export function locksPage(snapshot: Snapshot, params: URLSearchParams): string {
   const period = periodOf(
     shown.map(({ lock }) => lock),
     query.window,
-    snapshot.nowMs,
+    content.nowMs,
   );
   const rows = shown.map(({ lock, problems }) => lockRow(lock, problems, period, query)).join('\n');
   const title = titleOf(searched);
   return document(
     title,
-    snapshot,
+    content,
     `${filters(query)}
 <div id="live">
 <h1>${title}</h1>
 ${problemLinks(searched, query)}
-${seenIn(snapshot, query)}
-${notes(snapshot)}
+${seenIn(content, query)}
+${notes(content)}
 <div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${span(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <ol class="locks">
 ${rows}
@@ -178,12 +178,12 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
 }
 
 /** The part of the chosen time window for which refusals are known. */
-function seenIn({ seen, nowMs }: Snapshot, { window }: Query): string {
+function seenIn({ seen, nowMs }: PageContent, { window }: Query): string {
   const toMs = nowMs - (nowMs % redrawEveryMs);
   return drawCoverage(coverageOf({ fromMs: toMs - windowMs(window), toMs }, seen));
 }
 
-function notes({ caveats }: Snapshot): string {
+function notes({ caveats }: PageContent): string {
   if (caveats.length === 0) return '';
   const items = caveats.map((caveat) => `<li>${escape(caveat)}</li>`).join('');
   return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
@@ -212,24 +212,24 @@ function pager(count: number, page: number, pages: number, query: Query): string
 }
 
 /** The page of one lock, with its history and the selected refusal (by default the newest). Null if there is no such lock. */
-export function lockPage(snapshot: Snapshot, path: string, params: URLSearchParams): string | null {
-  const lock = snapshot.locks.find((each) => pathOf(each) === path);
+export function lockPage(content: PageContent, path: string, params: URLSearchParams): string | null {
+  const lock = content.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
   const query = parseQuery(params);
-  const history = timelineIn(lock, periodOf([lock], query.window, snapshot.nowMs));
+  const history = timelineIn(lock, periodOf([lock], query.window, content.nowMs));
   const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const refusals = history.rejections.toReversed();
   const selected = refusals.find(({ record }) => record.reviewUid === params.get('refusal')) ?? refusals[0];
   return document(
     `${lock.name} in ${lock.namespace}`,
-    snapshot,
+    content,
     `<p class="back"><a rel="up" href="${escape(urlOf('/', query))}">All locks</a></p>
 <div id="live">
 <h1>${escape(lock.name)} <small>${escape(lock.lockKind.toLowerCase())} in ${escape(lock.namespace)}</small></h1>
-<p class="state">${stateOf(lock, snapshot)}</p>
+<p class="state">${stateOf(lock, content)}</p>
 ${findings(lock)}
-${seenIn(snapshot, query)}
-${notes(snapshot)}
+${seenIn(content, query)}
+${notes(content)}
 <div class="wide">${drawFigure(history, linkTo)}</div>
 ${narrowFigure(history)}
 ${selected === undefined ? '<p class="none">No refusals in the time that was seen.</p>' : refusalSection(refusals, selected, lock, linkTo)}
@@ -253,7 +253,7 @@ function narrowFigure(history: Timeline): string {
   return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
 }
 
-function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: Snapshot): string {
+function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: PageContent): string {
   if (row === null) return 'This lock does not exist any more.';
   if (holder === null) return 'Nobody holds this lock.';
   const since =
@@ -300,7 +300,8 @@ function refusalSection(
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 
-function document(title: string, { context, protection }: Snapshot, body: string): string {
+function document(title: string, { context, protection, isOutdated }: PageContent, body: string): string {
+  const status = isOutdated === true ? ' class="lost">no connection to the cluster' : '>';
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -313,7 +314,7 @@ function document(title: string, { context, protection }: Snapshot, body: string
 <script src="/live.js" defer></script>
 </head>
 <body>
-<header><a href="/">${logo}lockwarden</a><span class="context">${escape(context)}</span><span id="status" role="status"></span></header>
+<header><a href="/">${logo}lockwarden</a><span class="context">${escape(context)}</span><span id="status" role="status"${status}</span></header>
 <main>
 ${banner(protection)}
 ${body}
@@ -323,7 +324,7 @@ ${body}
 `;
 }
 
-export function notFoundPage(snapshot: Snapshot): string {
+export function notFoundPage(content: PageContent): string {
   const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
-  return document('Not found', snapshot, body);
+  return document('Not found', content, body);
 }

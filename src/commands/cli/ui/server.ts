@@ -74,7 +74,7 @@ async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answe
   if (path === '/style.css') return [200, 'css', style];
   if (path === '/live.js') return [200, 'javascript', script];
   const params = new URLSearchParams(query);
-  const snapshot = await locks.snapshot();
-  const page = path === '/' ? locksPage(snapshot, params) : lockPage(snapshot, path, params);
-  return page === null ? [404, 'html', notFoundPage(snapshot)] : [200, 'html', page];
+  const content = await locks.content();
+  const page = path === '/' ? locksPage(content, params) : lockPage(content, path, params);
+  return page === null ? [404, 'html', notFoundPage(content)] : [200, 'html', page];
 }

@@ -48,7 +48,7 @@ export function factsOf(installation: Installation): CertsFacts {
     namespace,
     namespaceExists,
     nowMs,
-    refusals: [...new Set(reads.flatMap((each) => (each.kind === 'refused' ? [each.why] : [])))],
+    refusals: [...new Set(reads.flatMap((each) => (each.kind === 'unread' ? [each.why] : [])))],
     entries,
     external,
     authority,
@@ -64,7 +64,7 @@ export function factsOf(installation: Installation): CertsFacts {
 }
 
 function parse<T>(result: ObjectReadResult, parser: (object: JsonObject | null) => T): T | null {
-  if (result.kind === 'refused') return null;
+  if (result.kind === 'unread') return null;
   return parser(objectOf(result));
 }
 

@@ -27,14 +27,14 @@ const connections = 8;
  * The command's own findings. `uncalled`: the call failed on every connection. `intermittent`: calls fail on any of them, as when a
  * replica hangs. Null: there are none, as for a user who may not try.
  */
-export type Asked = ServerReport | 'uncalled' | 'intermittent' | null;
+export type OwnFindings = ServerReport | 'uncalled' | 'intermittent' | null;
 
 /** Never rejects with a KubeError. */
 export async function askServers(
   client: KubeClient,
   namespace: string,
   clock: MonotonicClock,
-): Promise<Asked> {
+): Promise<OwnFindings> {
   const reading = await new CanaryLease(client, namespace).readLive();
   if (reading === null) return null;
   const options = { clock, namespace, address: null, signal: new AbortController().signal };
@@ -46,7 +46,7 @@ export async function askServers(
   }
 }
 
-async function askAll(opened: readonly CanaryConnection[], attempt: Attempt): Promise<Asked> {
+async function askAll(opened: readonly CanaryConnection[], attempt: Attempt): Promise<OwnFindings> {
   const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
   const failed = answers.filter(({ outcome }) => isFailedCall(outcome));
   const proven = answers.find(({ outcome }) => outcome === 'proven');

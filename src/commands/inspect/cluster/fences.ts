@@ -3,7 +3,7 @@ import type { KubeClient } from '../../../api-server/client.ts';
 import { nullIf } from '../../../api-server/errors.ts';
 import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
 import { readPodNamed } from '../../../api-server/pod-reports.ts';
-import type { LockRef } from '../../../core/lock.ts';
+import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
@@ -15,7 +15,9 @@ import {
   liveLease,
   type LeaseFacts,
 } from '../../../enforcement/fence/lease-facts.ts';
+import { policyPrefix } from '../../../enforcement/fence/objects.ts';
 import type { FoundLock } from './one-lock.ts';
+import { getObject } from './read.ts';
 
 export interface AdmissionPolicies {
   readonly policies: readonly unknown[];
@@ -66,4 +68,22 @@ export async function readLeaseFacts(
         : []),
     ],
   };
+}
+
+/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. @throws KubeError */
+export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]>> {
+  // No label selects them, because a kustomization may have replaced the labels.
+  const bindings = await getObject(client, collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' }));
+  const fences = new Map<string, readonly string[]>();
+  for (const binding of listAt(bindings, 'items')) {
+    if (!textAt(binding, 'spec', 'policyName').startsWith(policyPrefix)) continue;
+    const name = textAt(binding, 'spec', 'paramRef', 'name');
+    const namespace = textAt(binding, 'spec', 'paramRef', 'namespace');
+    const lock = describeLock({ kind: 'Lease', namespace, name });
+    const fenceName = textAt(binding, 'spec', 'policyName').replace(policyPrefix, '').replace('.', '/');
+    const fence = `lockfence/${fenceName} (${String(listAt(binding, 'spec', 'validationActions')[0])})`;
+    // A fence may have several bindings.
+    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
+  }
+  return fences;
 }

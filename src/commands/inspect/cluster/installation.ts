@@ -1,24 +1,21 @@
 /** Reads the objects that hold the state of an installation. If RBAC denies a read, the reason is returned instead. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { KubeError } from '../../../api-server/errors.ts';
 import { collectionOfLocks, pathOfLock } from '../../../api-server/lock-resources.ts';
-import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
-import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
-import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
-import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
 import { authoritySecretName, secretsOf } from '../../../certificates/secret-store.ts';
-import { describeLock } from '../../../core/lock.ts';
-import { policyPrefix } from '../../../enforcement/fence/objects.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
+import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
 import { electionName } from '../../../stored/names.ts';
 import { presenceName } from '../../../stored/presence.ts';
-import { allClocks } from './clocks.ts';
-import { getObject } from './read.ts';
+import { slowestTime } from './clocks.ts';
+import { getObject, orError } from './read.ts';
 
-/** The result of reading an object. `why` describes the missing permission. */
+/** An object, or the reason why there is none. `failure` is absent if RBAC denied the read. */
 export type ObjectReadResult =
   | { readonly kind: 'found'; readonly object: JsonObject }
   | { readonly kind: 'missing' }
-  | { readonly kind: 'refused'; readonly why: string };
+  | { readonly kind: 'unread'; readonly why: string; readonly failure?: KubeError };
 
 export interface Installation {
   readonly namespace: string;
@@ -44,9 +41,9 @@ export async function readInstallation(client: KubeClient, namespace: string): P
     readObject(client, `${secretsOf(namespace)}/${authoritySecretName}`),
     readObject(client, `${core}/configmaps/${presenceName}`),
     readObject(client, `${leases}/${electionName}`),
-    readHeartbeat(client, namespace),
+    readObject(client, heartbeatPath(namespace)),
   ]);
-  const nowMs = allClocks(objectOf(heartbeat), { min: ownMs, max: ownMs })?.min ?? ownMs;
+  const nowMs = slowestTime(objectOf(heartbeat), ownMs);
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists = !isEmpty || (await readObject(client, core)).kind !== 'missing';
   return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease };
@@ -54,48 +51,32 @@ export async function readInstallation(client: KubeClient, namespace: string): P
 
 /** @throws KubeError unless the object was found, is missing or may not be read */
 export async function readObject(client: KubeClient, path: string): Promise<ObjectReadResult> {
-  try {
-    const object = await getObject(client, path);
-    return object === null ? { kind: 'missing' } : { kind: 'found', object };
-  } catch (error) {
-    if (isKind(error, 'forbidden')) return { kind: 'refused', why: error.message };
-    throw error;
-  }
+  const read = resultOf(await orError(getObject(client, path)));
+  if (read.kind === 'unread' && read.failure !== undefined) throw read.failure;
+  return read;
+}
+
+export function resultOf(read: JsonObject | null | KubeError): ObjectReadResult {
+  if (read === null) return { kind: 'missing' };
+  if (!(read instanceof KubeError)) return { kind: 'found', object: read };
+  return { kind: 'unread', why: read.message, ...(read.kind !== 'forbidden' && { failure: read }) };
 }
 
 export function objectOf(read: ObjectReadResult): JsonObject | null {
   return read.kind === 'found' ? read.object : null;
 }
 
-/** @throws KubeError */
-export function readHeartbeat(client: KubeClient, namespace: string): Promise<ObjectReadResult> {
-  return readObject(client, pathOfLock({ kind: 'Lease', namespace, name: heartbeatLeaseName }));
+export function heartbeatPath(namespace: string): string {
+  return pathOfLock({ kind: 'Lease', namespace, name: heartbeatLeaseName });
 }
 
 /** Every user may read `/version`, and its answer has a date. */
 export async function timeOf(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
-  if (dateMs === null)
-    throw new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
+  if (dateMs === null) throw noDate();
   return dateMs;
 }
 
-/** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. Null if RBAC denies the read. @throws KubeError */
-export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]> | null> {
-  const bindings = collectionOf({ kind: 'ValidatingAdmissionPolicyBinding' });
-  // No label selects them, because a kustomization may have replaced the labels.
-  const answer = await readObject(client, bindings);
-  if (answer.kind !== 'found') return answer.kind === 'missing' ? new Map() : null;
-  const fences = new Map<string, readonly string[]>();
-  for (const binding of listAt(answer.object, 'items')) {
-    if (!textAt(binding, 'spec', 'policyName').startsWith(policyPrefix)) continue;
-    const name = textAt(binding, 'spec', 'paramRef', 'name');
-    const namespace = textAt(binding, 'spec', 'paramRef', 'namespace');
-    const lock = describeLock({ kind: 'Lease', namespace, name });
-    const fenceName = textAt(binding, 'spec', 'policyName').replace(policyPrefix, '').replace('.', '/');
-    const fence = `lockfence/${fenceName} (${String(listAt(binding, 'spec', 'validationActions')[0])})`;
-    // A fence may have several bindings.
-    fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);
-  }
-  return fences;
+export function noDate(): KubeError {
+  return new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
 }

@@ -1,11 +1,10 @@
 /** Collects the locks without lease semantics from lists and watches, and reads the rest: the data of ConfigMaps, and the pods of holders. */
-import { KubeError } from '../../../api-server/errors.ts';
 import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
 import { readPodNamed } from '../../../api-server/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { describeLock, type LockKind, type LockRef, type LockState } from '../../../core/lock.ts';
-import type { FoundHolder, LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { textAt, type JsonObject } from '../../../core/locks/json.ts';
+import type { FoundHolder, LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import {
   endOfPod,
   leaselessOf,
@@ -15,6 +14,7 @@ import {
 import { readLock } from '../../../core/locks/registry.ts';
 import { counted } from '../../../text/print/words.ts';
 import { listEach, type ClusterScope } from './read.ts';
+import type { Reading } from './reading.ts';
 
 /** Knowledge that the lock itself does not have. */
 export interface LeaselessContext {
@@ -68,31 +68,26 @@ export class LeaselessLocks {
     return this.#found;
   }
 
-  /** Resolves to caveats. These locks are extras, so a request that fails must not keep the others from being shown. */
-  async read(scope: ClusterScope, context: LeaselessContext): Promise<readonly string[]> {
-    const caveats = new Map<string, string>();
-    const orCaveat = (consequence: string) => (error: unknown) => {
-      if (!(error instanceof KubeError)) throw error;
-      if (!caveats.has(consequence)) caveats.set(consequence, `${consequence}: ${error.message}`);
-      return null;
-    };
+  /** These locks are extras, so a request that fails must not keep the others from being shown. */
+  async read(reading: Reading, context: LeaselessContext): Promise<void> {
     const found = new Map<string, LeaselessLock>();
     const candidates = [...this.#candidates];
     for (const [index, [key, candidate]] of candidates.entries()) {
       const { lock } = candidate;
       const mayAsk = index < locksMax;
       if (!mayAsk && !candidate.isWhole) continue;
-      const object = await this.#whole(scope, candidate).catch(
-        orCaveat('locks without a lease are left out'),
+      const object = await reading.attempt(
+        'locks without a lease are left out',
+        this.#whole(reading, candidate),
       );
       const leaseless = leaselessOf(lock.kind, object);
       if (leaseless === null) continue;
       const state = readLock(lock.kind, object);
       const holders = leaseless.holders.map((each) => withPod(each, lock, context.holderPodOf(lock)));
-      const unread = orCaveat('whether the holders of locks without a lease run is not known');
+      const unread = 'whether the holders of locks without a lease run is not known';
       const read = holders.map(async (each, place) =>
         mayAsk && place < holdersMax
-          ? ((await withEnd(scope, each, state, context.nowMs).catch(unread)) ?? each)
+          ? ((await reading.attempt(unread, withEnd(reading, each, state, context.nowMs))) ?? each)
           : each,
       );
       found.set(key, { ...leaseless, lock, state, holders: await Promise.all(read) });
@@ -100,7 +95,7 @@ export class LeaselessLocks {
     this.#found = found;
     const beyond = candidates.length - locksMax;
     const tooMany = `${counted(beyond, 'lock')} without a lease went unchecked, because there are too many: give -n`;
-    return [...caveats.values(), ...(beyond > 0 ? [tooMany] : [])];
+    if (beyond > 0) reading.note(tooMany);
   }
 
   /** A list of one name needs no other right than the list that found it. */

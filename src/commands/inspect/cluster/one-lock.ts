@@ -1,27 +1,29 @@
 /** Reads one lock, the facts that replicas have shared about it, and the API server's time. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { KubeError } from '../../../api-server/errors.ts';
 import { HolderProcesses } from '../../../api-server/holder-processes.ts';
-import { olderKindOf } from '../../../enforcement/failover/dual-lock.ts';
-import type { JsonObject } from '../../../core/locks/json.ts';
+import { pathOfLock } from '../../../api-server/lock-resources.ts';
+import { sampleServerTime } from '../../../api-server/server-time.ts';
 import { questionAbout } from '../../../core/decide.ts';
 import type { PodRef, Tombstone } from '../../../core/facts.ts';
 import type { LockMemory } from '../../../core/lock-memory.ts';
 import {
   recordKinds,
+  type LockKind,
   type LockRef,
   type LockState,
   type LockWrite,
-  type LockKind,
 } from '../../../core/lock.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { readLock } from '../../../core/locks/registry.ts';
 import { processState, type PodReport, type ProcessState } from '../../../core/process.ts';
-import type { Interval } from '../../../core/time.ts';
+import type { Interval, MonotonicMs } from '../../../core/time.ts';
+import { olderKindOf } from '../../../enforcement/failover/dual-lock.ts';
 import { LockStore } from '../../history/lock-store.ts';
 import { nobody } from '../../history/seen-write.ts';
-import { readLock } from '../../../core/locks/registry.ts';
-import { pathOfLock } from '../../../api-server/lock-resources.ts';
-import { readClocks, readFacts } from './locks.ts';
-import { getObject, caveatIfDenied, type ClusterScope } from './read.ts';
+import { noteClockSpread } from './clocks.ts';
+import { heartbeatPath, noDate, objectOf, readObject } from './installation.ts';
+import { readFacts } from './lock-loader.ts';
+import { caveatIfDenied, getObject, type ClusterScope } from './read.ts';
 
 export interface FoundLock {
   /** As the API server sent it; null: there is none. */
@@ -43,26 +45,42 @@ export interface FoundLock {
   readonly caveat: string | null;
 }
 
-/** @throws KubeError */
+/** For commands that write next. @throws KubeError */
 export async function findLock(scope: ClusterScope, lock: LockRef): Promise<FoundLock> {
   const { client, clock } = scope;
   const locks = new LockStore();
   // All reads run at once, because each round trip gives a renewal more time to conflict with a release.
   const readingFacts = readFacts(scope, lock);
-  const [object, [caveat = null]] = await Promise.all([
+  const [object, [caveat = null], sample, heartbeat] = await Promise.all([
     getObject(client, pathOfLock(lock)),
     caveatIfDenied('what lockwarden has seen of this lock is not known', readingFacts),
-    readClocks(scope, locks),
+    sampleServerTime(client, clock),
+    readObject(client, heartbeatPath(scope.ownNamespace)),
   ]);
+  if (sample === null) throw noDate();
+  locks.addClockSample(sample);
+  noteClockSpread(locks, objectOf(heartbeat), sample);
   const shard = caveat === null ? await readingFacts : [];
 
   const at = clock.monotonicMs();
-  const history = locks.open(lock);
+  locks.open(lock);
   if (object !== null) locks.found(lock, object, at);
   for (const entry of shard) locks.applyFacts(entry.lock, entry.facts, at);
-
   const now = locks.serverTimeAt(at);
-  if (now === null) throw new KubeError('malformed', 'the API server does not say what time it is');
+  if (now === null) throw noDate();
+  return { ...(await lookUpHolder(client, locks, lock, at)), object, now, caveat };
+}
+
+export type LockWithHolder = Omit<FoundLock, 'object' | 'now' | 'caveat'>;
+
+/** Asks the cluster about the process that holds a loaded lock, or that held it before its deletion. */
+export async function lookUpHolder(
+  client: KubeClient,
+  locks: LockStore,
+  lock: LockRef,
+  at: MonotonicMs,
+): Promise<LockWithHolder> {
+  const history = locks.open(lock);
   const state = history.last?.state ?? null;
   // A tombstone is among the facts about a write, so ask about a write that changes nothing.
   const operation = state === null ? 'CREATE' : 'UPDATE';
@@ -73,17 +91,7 @@ export async function findLock(scope: ClusterScope, lock: LockRef): Promise<Foun
   const question = questionAbout(holderPod, currentPod === null ? (tombstone?.state ?? null) : state);
   const holderReport = question && (await new HolderProcesses(client).report(question));
   const holderProcess = question === null ? 'unknown' : processState(holderReport, question.tenancy);
-  return {
-    object,
-    state,
-    memory: history.memory,
-    holderPod,
-    holderProcess,
-    holderReport,
-    tombstone,
-    now,
-    caveat,
-  };
+  return { state, memory: history.memory, holderPod, holderProcess, holderReport, tombstone };
 }
 
 /** The kind of another lock that the holder of a Lease has under its name. A lock that cannot be read counts as absent. */

@@ -1,74 +1,101 @@
 /** Reads the policies of a cluster, and the labels of namespaces, by which policies select locks. */
 import type { KubeClient } from '../../../api-server/client.ts';
+import { KubeError } from '../../../api-server/errors.ts';
 import { labelsOf, scopedToNamespace } from '../../../api-server/resource.ts';
-import { configurationPath, enforcementFlagOf } from '../../../enforcement/cel/webhook-configuration.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
 import { instantOf } from '../../../core/locks/recorded-time.ts';
+import { configurationPath, enforcementFlagOf } from '../../../enforcement/cel/webhook-configuration.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
 import { policyObjectOf } from '../../../policy/stored-object.ts';
-import { objectOf, readObject } from './installation.ts';
-import { caveatIfDenied, listEach } from './read.ts';
+import { objectOf, resultOf } from './installation.ts';
+import { describeLimit } from './limits.ts';
+import { getObject, listEach, orError, type ClusterScope } from './read.ts';
 
-/** Reads as much as RBAC allows. `caveats` describes the rest. */
+export interface Policies {
+  readonly store: PolicyStore;
+  readonly statuses: readonly ReportedStatus[];
+  /** The requests that were denied or have failed. If there are any, `store` may lack policies or labels. */
+  readonly errors: readonly KubeError[];
+}
+
+export const policiesUnread = 'what policies say is not complete';
+
+/** @param isOfOneNamespace whether only the labels of the scope's namespace matter. Then no right to list namespaces is needed. */
+export async function tryPolicies(
+  { client, namespace, ownNamespace }: Omit<ClusterScope, 'clock'>,
+  isOfOneNamespace = false,
+): Promise<Policies> {
+  // It has the default enforcement that the replicas were started with.
+  const configuration = resultOf(await orError(getObject(client, configurationPath)));
+  const store = new PolicyStore(ownNamespace, enforcementFlagOf(objectOf(configuration)));
+  const statuses: ReportedStatus[] = [];
+  const readLabels = async (name: string): Promise<void> => {
+    const object = await getObject(client, `/api/v1/namespaces/${name}`);
+    if (object !== null) store.putNamespace(name, labelsOf(object));
+  };
+  const all = { path: '/api/v1/namespaces', metadataOnly: true };
+  const reads = [
+    ...listPolicies(client, namespace, store, statuses),
+    // A label of lockwarden's namespace sets the default enforcement.
+    ...(isOfOneNamespace && namespace !== null
+      ? [namespace, ownNamespace].map(readLabels)
+      : [listEach(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
+  ];
+  const results = [
+    configuration.kind === 'unread' && configuration.failure,
+    ...(await Promise.all(reads.map(orError))),
+  ];
+  return { store, statuses, errors: results.filter((each) => each instanceof KubeError) };
+}
+
+/** Reads as much as RBAC allows. `caveats` describes the rest. @throws KubeError if a request fails */
 export async function readPolicies(
   client: KubeClient,
   namespace: string | null,
   ownNamespace: string,
-): Promise<{
-  readonly store: PolicyStore;
-  readonly risky: readonly RiskyPolicy[];
-  readonly statuses: readonly ReportedStatus[];
-  readonly caveats: readonly string[];
-}> {
-  const store = await emptyStore(client, ownNamespace);
-  const namespaces = { path: '/api/v1/namespaces', metadataOnly: true };
-  const statuses: ReportedStatus[] = [];
-  const reads = [
-    ...listPolicies(client, namespace, store, statuses),
-    listEach(client, namespaces, ({ name, object }) => store.putNamespace(name, labelsOf(object))),
-  ];
-  const caveats = await Promise.all(
-    reads.map((read) => caveatIfDenied('what policies say is not complete', read)),
-  );
-  const risky = statuses.flatMap(({ policy, conditions }) =>
-    conditions
-      .filter((each) => textAt(each, 'type') === 'LocksOut' && textAt(each, 'status') === 'True')
-      .map((each) => ({ policy, message: textAt(each, 'message') })),
-  );
-  return { store, risky, statuses, caveats: caveats.flat() };
-}
-
-/** Reads all policies that may cover one namespace. It needs no permission to list namespaces. @throws KubeError */
-export async function requirePolicies(
-  client: KubeClient,
-  namespace: string,
-  ownNamespace: string,
-): Promise<{ readonly store: PolicyStore; readonly statuses: readonly ReportedStatus[] }> {
-  const store = await emptyStore(client, ownNamespace);
-  const statuses: ReportedStatus[] = [];
-  const [, { body }, own] = await Promise.all([
-    Promise.all(listPolicies(client, namespace, store, statuses)),
-    client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` }),
-    // A label of lockwarden's namespace sets the default enforcement. Not every user may read it.
-    readObject(client, `/api/v1/namespaces/${ownNamespace}`),
-  ]);
-  store.putNamespace(namespace, labelsOf(body));
-  if (own.kind === 'found') store.putNamespace(ownNamespace, labelsOf(own.object));
-  return { store, statuses };
-}
-
-/** A store with the default enforcement that the replicas were started with. */
-async function emptyStore(client: KubeClient, ownNamespace: string): Promise<PolicyStore> {
-  const read = await readObject(client, configurationPath);
-  return new PolicyStore(ownNamespace, enforcementFlagOf(objectOf(read)));
+): Promise<Omit<Policies, 'errors'> & { readonly caveats: readonly string[] }> {
+  const { errors, ...policies } = await tryPolicies({ client, namespace, ownNamespace });
+  const failure = errors.find(({ kind }) => kind !== 'forbidden');
+  if (failure !== undefined) throw failure;
+  return {
+    ...policies,
+    caveats: errors.map((error) => describeLimit({ consequence: policiesUnread, error })),
+  };
 }
 
 /** A policy whose condition `LocksOut` says that a holder could not take its lock again. */
 export interface RiskyPolicy {
   readonly policy: string;
   readonly message: string;
+}
+
+export function riskyPoliciesIn({ statuses }: Policies): readonly RiskyPolicy[] {
+  return statuses.flatMap(({ policy, conditions }) =>
+    conditions
+      .filter((each) => textAt(each, 'type') === 'LocksOut' && textAt(each, 'status') === 'True')
+      .map((each) => ({ policy, message: textAt(each, 'message') })),
+  );
+}
+
+export interface InvalidPolicy {
+  readonly policy: string;
+  readonly faults: readonly string[];
+}
+
+export function invalidPoliciesIn({ store }: Policies): readonly InvalidPolicy[] {
+  return [...store.policies]
+    .filter(({ faults }) => faults.length > 0)
+    .map(({ ref, faults }) => ({
+      policy: describePolicy(ref),
+      faults: faults.map(({ field, why }) => `${field}: ${why}`),
+    }));
+}
+
+/** Only lockwarden can ask about its own rights, so it reports a missing one in the status of a policy. */
+export function lacksReleaseRight({ statuses }: Policies, namespace: string): boolean {
+  return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
 /** The status that replicas have written for a policy, and the time of its creation. */

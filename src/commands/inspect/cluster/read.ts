@@ -1,4 +1,4 @@
-/** Reads from a cluster for a user who may lack permissions. A denied read becomes a caveat: a sentence about what is not known. */
+/** Reads from a cluster for a user who may lack permissions. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { isKind, isMissing, KubeError, nullIf } from '../../../api-server/errors.ts';
 import { pathOfLock } from '../../../api-server/lock-resources.ts';
@@ -15,6 +15,20 @@ export interface ClusterScope {
   /** The namespace of the locks; null: all namespaces. */
   readonly namespace: string | null;
   readonly ownNamespace: string;
+}
+
+/** For a read whose failure is an answer too. */
+export function orError<T>(read: Promise<T>): Promise<T | KubeError> {
+  return read.catch((error: unknown) => {
+    if (error instanceof KubeError) return error;
+    throw error;
+  });
+}
+
+/** For a read that only adds a hint, and is left out if it is denied or fails. */
+export async function orNull<T>(read: Promise<T>): Promise<T | null> {
+  const result = await orError(read);
+  return result instanceof KubeError ? null : result;
 }
 
 /** Null if the object does not exist. @throws KubeError */
@@ -57,13 +71,7 @@ export async function caveatIfDenied(
 
 /** True only if the API server says so. This is for a hint, so a request that is denied or fails is no error. */
 export async function isNamespaceMissing(client: KubeClient, namespace: string): Promise<boolean> {
-  try {
-    await client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` });
-    return false;
-  } catch (error) {
-    if (!(error instanceof KubeError)) throw error;
-    return isMissing(error);
-  }
+  return isMissing(await orError(client.request({ method: 'GET', path: `/api/v1/namespaces/${namespace}` })));
 }
 
 /** The heartbeat of a pod's node. Null if there is none. @throws KubeError */

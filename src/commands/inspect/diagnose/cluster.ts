@@ -1,11 +1,11 @@
 /** Reads evidence from a cluster: locks, Events, pods, nodes and logs. Each denied read becomes a caveat. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { describedLock, describeLock, type LockKind, type LockRef } from '../../../core/lock.ts';
-import type { Interval } from '../../../core/time.ts';
+import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { addStored, mayElect } from '../../../reports/diagnosis/elections.ts';
 import type { Evidence, Loss } from '../../../reports/diagnosis/evidence.ts';
-import type { Incident } from '../../../reports/diagnosis/incident.ts';
 import { addObserved } from '../../../reports/diagnosis/incident-record.ts';
+import type { Incident } from '../../../reports/diagnosis/incident.ts';
 import { KnownPods, withPodsCorrected } from '../../../reports/diagnosis/known-pods.ts';
 import { isPartial, withLocksNamed } from '../../../reports/diagnosis/lock-names.ts';
 import { mergedLosses } from '../../../reports/diagnosis/merge.ts';
@@ -13,19 +13,27 @@ import { nodeFacts, podKey } from '../../../reports/diagnosis/pod-facts.ts';
 import type { Candidate, Workload } from '../../../reports/diagnosis/remedy/deployed.ts';
 import { addRestarts } from '../../../reports/diagnosis/restarts.ts';
 import { brokenRecordOf, leaselessIncidents } from '../../../reports/diagnosis/stuck-locks.ts';
-import { holdersIn, type Holder } from '../cluster/pods/holder.ts';
-import type { LockHistory } from '../../history/lock-history.ts';
-import { LockStore } from '../../history/lock-store.ts';
-import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
-import { counted } from '../../../text/print/words.ts';
 import type { Coverage } from '../../../reports/records/coverage.ts';
-import { holderIn, HolderPods } from '../cluster/pods/holder-pods.ts';
-import { LeaselessLocks } from '../cluster/leaseless-locks.ts';
-import { listLocks, readFacts } from '../cluster/locks.ts';
-import { caveatIfDenied, listReplicaPods, readNodeLease, type ClusterScope } from '../cluster/read.ts';
-import { holdingFacts, readGoneWorkloads } from '../cluster/pods/workload-facts.ts';
-import { readKeptIncidents } from '../logs/summary.ts';
+import { counted } from '../../../text/print/words.ts';
+import type { LockHistory } from '../../history/lock-history.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import { noteClockSpread } from '../cluster/clocks.ts';
+import { heartbeatPath, objectOf, readObject } from '../cluster/installation.ts';
+import { describeLimit } from '../cluster/limits.ts';
+import { LockLoader } from '../cluster/lock-loader.ts';
+import { holderIn } from '../cluster/pods/holder-pods.ts';
+import type { Holder } from '../cluster/pods/holder.ts';
+import { abandonedUnread, holdingFacts, readGoneWorkloads } from '../cluster/pods/workload-facts.ts';
+import {
+  caveatIfDenied,
+  listReplicaPods,
+  orNull,
+  readNodeLease,
+  type ClusterScope,
+} from '../cluster/read.ts';
+import type { Reading } from '../cluster/reading.ts';
 import { readLogInto, type Source } from '../logs/log-evidence.ts';
+import { readKeptIncidents } from '../logs/summary.ts';
 import { forEach } from './for-each.ts';
 import { heldFrom, listLeasesElsewhere } from './locks-elsewhere.ts';
 import { Namespaces } from './namespaces.ts';
@@ -57,21 +65,18 @@ export class ClusterEvidence {
   /** The holder of each lock that is asked about. */
   readonly holders = new Map<string, string | null>();
   readonly leasesMs = new Map<string, number | null>();
-  /** The kinds of lock that could not be listed. */
-  unlistedKinds: readonly LockKind[] = [];
   /** The incidents that the present state of a lock shows by itself. */
   readonly stuck: Incident[] = [];
   /** With the facts that replicas have shared. It may have more locks than are asked about. */
-  readonly locks = new LockStore();
-  readonly #holderPods: HolderPods;
+  readonly locks: LockStore;
+  readonly #reading: Reading;
+  readonly #loader: LockLoader;
   /** The pod of each lock's present holder. */
   readonly #presentPods = new Map<string, string | null>();
   /** The locks of other namespaces that the pods of the one in question hold, or have held. */
   readonly #elsewhere = new Set<string>();
   #looksElsewhere = false;
-  #now: Interval | null = null;
   readonly #namespaces: Namespaces;
-  readonly #leaseless = new LeaselessLocks();
   readonly #workloads = new Map<JsonObject, Workload | null>();
   readonly #question: Question;
   readonly #evidence: Evidence;
@@ -80,10 +85,12 @@ export class ClusterEvidence {
   /** Null if lockwarden's pods may not be listed. */
   #hasReplicas: boolean | null = null;
 
-  constructor(question: Question, evidence: Evidence) {
+  constructor(question: Question, reading: Reading, evidence: Evidence) {
     this.#question = question;
+    this.#reading = reading;
     this.#evidence = evidence;
-    this.#holderPods = new HolderPods(question);
+    this.#loader = new LockLoader(reading);
+    this.locks = this.#loader.locks;
     this.#namespaces = new Namespaces(question.client, evidence);
     this.#pods = this.#namespaces.pods;
   }
@@ -91,8 +98,8 @@ export class ClusterEvidence {
   /** @throws KubeError if no kind of lock can be listed */
   async read(): Promise<void> {
     await this.#readLocks();
-    this.#evidence.findPod = this.#holderPods.finder(this.locks, this.#now);
-    await this.#findPods(holdersIn(this.locks, this.#now));
+    this.#evidence.findPod = this.#loader.pods.finder(this.locks, this.#loader.now());
+    await this.#findPods(this.#loader.holders());
     await this.#ifAllowed(
       'lockwarden’s log was not read, so only its summary and its Events of the last hour count',
       this.#readOwnLogs(),
@@ -112,14 +119,18 @@ export class ClusterEvidence {
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
     addRestarts(this.#evidence, this.holders, this.#pods, (lock) => this.#presentPods.get(lock) ?? null);
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
-    await this.#ifAllowed('whether locks were abandoned is not known', this.#readAbandoned());
-    for (const [lock, found] of this.#leaseless.found)
+    await this.#ifAllowed(abandonedUnread, this.#readAbandoned());
+    for (const [lock, found] of this.#loader.leaseless.found)
       if (this.holders.has(lock))
         this.stuck.push(...leaselessIncidents(found, this.#evidence.facts, this.nowMs));
 
     const [first] = this.#unread;
     if (first !== undefined)
       this.caveats.push(`${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`);
+  }
+
+  get unlistedKinds(): readonly LockKind[] {
+    return this.#loader.unlisted;
   }
 
   /** Whether a lock is asked about, or belongs to the pods of the namespace that is. */
@@ -147,8 +158,8 @@ export class ClusterEvidence {
 
   async #readAbandoned(): Promise<void> {
     const { facts } = this.#evidence;
-    for (const fact of holdingFacts(this.locks, this.#holderPods, this.#now)) facts.push(fact);
-    facts.push(...(await readGoneWorkloads(this.#question.client, this.losses(), this.#holderPods)));
+    for (const fact of holdingFacts(this.#loader)) facts.push(fact);
+    facts.push(...(await readGoneWorkloads(this.#question.client, this.losses(), this.#loader.pods)));
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
@@ -157,22 +168,24 @@ export class ClusterEvidence {
   }
 
   async #readLocks(): Promise<void> {
-    const { clock, namespace, isNamed } = this.#question;
-    const { locks } = this;
-    const startedAt = clock.monotonicMs();
-    const unlisted = await listLocks(this.#question, locks, this.#leaseless);
-    this.unlistedKinds = [...unlisted.keys()];
-    this.caveats.push(...unlisted.values());
-    // The time before the list, so that a slow list does not make live locks look expired.
-    const now = clock.monotonicMs();
-    this.#now = locks.serverTimeAt(now);
-    this.nowMs = (this.#now?.min ?? clock.wallMs()) - (now - startedAt);
+    const { namespace, ownNamespace, isNamed } = this.#question;
+    const [reading, loader, { locks }] = [this.#reading, this.#loader, this];
+    const error = await loader.list(reading);
+    if (error !== null) throw error;
+    noteClockSpread(
+      locks,
+      objectOf(await readObject(reading.client, heartbeatPath(ownNamespace))),
+      reading.time(),
+    );
+    this.nowMs = loader.now().min;
     for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
     this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
-    if (this.#looksElsewhere && !unlisted.has('Lease'))
-      this.caveats.push(...(await listLeasesElsewhere(this.#question, locks)));
+    if (this.#looksElsewhere && !loader.unlisted.includes('Lease')) await listLeasesElsewhere(reading, locks);
     await this.#readFacts();
-    await this.#readLeaseless();
+    await loader.addLeaseless(reading);
+    for (const [key, { lock, holders }] of loader.leaseless.found)
+      if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
+    this.caveats.push(...reading.takeLimits().map(describeLimit));
   }
 
   #isAsked(lock: LockRef): boolean {
@@ -191,10 +204,6 @@ export class ClusterEvidence {
   }
 
   async #readFacts(): Promise<void> {
-    const caveats = await caveatIfDenied(
-      'which pods hold Leases without a duration is not known',
-      this.#applyFacts(this.locks),
-    );
     // Identities name the pods of most other locks, and most clusters have no such Lease.
     const isNeeded = [...this.locks.all()].some(
       ({ lock, record }) =>
@@ -203,19 +212,10 @@ export class ClusterEvidence {
         record.leaseDurationMs === null &&
         this.#isAsked(lock),
     );
-    if (isNeeded) this.caveats.push(...caveats);
-  }
-
-  async #readLeaseless(): Promise<void> {
-    const holderPodOf = (lock: LockRef) => this.locks.get(lock)?.holderPod() ?? null;
-    this.caveats.push(...(await this.#leaseless.read(this.#question, { nowMs: this.nowMs, holderPodOf })));
-    for (const [key, { lock, holders }] of this.#leaseless.found)
-      if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
-  }
-
-  async #applyFacts(locks: LockStore): Promise<void> {
-    const now = this.#question.clock.monotonicMs();
-    for (const { lock, facts } of await readFacts(this.#question)) locks.applyFacts(lock, facts, now);
+    const read = this.#loader.addFacts(this.#reading);
+    await (isNeeded
+      ? this.#reading.attempt('which pods hold Leases without a duration is not known', read)
+      : orNull(read));
   }
 
   async #readOwnLogs(): Promise<void> {
@@ -245,14 +245,14 @@ export class ClusterEvidence {
   async #findPods(holders: readonly Holder[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
     const asked = holders.filter(({ lock }) => this.#isAsked(lock));
-    await this.#holderPods.find(asked);
+    await this.#loader.pods.find(this.#reading, asked);
     const others = holders.filter(({ lock }) => this.#mayInclude(lock));
-    for (const { lock } of await heldFrom(namespace ?? '', others, this.#holderPods)) this.#include(lock);
+    for (const { lock } of await heldFrom(this.#reading, others, this.#loader.pods)) this.#include(lock);
     this.#includeMentioned();
     await this.#readNamespaces([
       namespace ?? ownNamespace,
       ...(namespace === null ? [...this.holders.keys()].map((lock) => describedLock(lock).namespace) : []),
-      ...asked.flatMap((holder) => this.#holderPods.index.resolve(holder)?.namespace ?? []),
+      ...asked.flatMap((holder) => this.#loader.pods.index.resolve(holder)?.namespace ?? []),
     ]);
     this.#notePresentPods();
   }
@@ -261,15 +261,13 @@ export class ClusterEvidence {
     return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
       holder === null || isPartial(lock)
         ? []
-        : holderIn(this.locks, { lock, identity: holder, heldMs: atMs }, this.#now),
+        : holderIn(this.locks, { lock, identity: holder, heldMs: atMs }, this.#loader.now()),
     );
   }
 
   #notePresentPods(): void {
     const pods = new KnownPods(this.#evidence);
-    const renewals = new Map(
-      holdersIn(this.locks, this.#now).map(({ lock, heldMs }) => [describeLock(lock), heldMs]),
-    );
+    const renewals = new Map(this.#loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
     for (const [lock, holder] of this.holders)
       this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
   }

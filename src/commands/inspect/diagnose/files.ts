@@ -115,7 +115,7 @@ async function readAudit(question: FileQuestion, evidence: Evidence, reading: Fi
   });
   const incomplete = [...audit.incomplete].filter(isWanted);
   if (counts.span != null)
-    reading.seen.push(...(incomplete.length === 0 ? [counts.span] : endsOf(counts.span)));
+    reading.seen.push(...(incomplete.length === 0 ? [counts.span] : emptyPeriodsAround(counts.span)));
   reading.hasOnlyOtherLocks = locks.length > 0 && !locks.some(isWanted);
   const caveats = [
     ...caveatsOfInput(counts),
@@ -128,7 +128,7 @@ async function readAudit(question: FileQuestion, evidence: Evidence, reading: Fi
   reading.caveats.push(...caveats.filter((each) => each !== false));
 }
 
-/** These show the time of a log, and count none of it as seen. */
-function endsOf({ fromMs, toMs }: Period): readonly Period[] {
+/** Two empty periods, at the start and at the end of a log. A report then knows which time the log is about, but counts none of it as seen. */
+function emptyPeriodsAround({ fromMs, toMs }: Period): readonly Period[] {
   return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

@@ -1,38 +1,35 @@
 /** Finds the Leases that the pods of a namespace hold in other namespaces, as cert-manager does in `kube-system`. */
 import { lockResources } from '../../../api-server/lock-resources.ts';
 import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
-import type { Holder } from '../cluster/pods/holder.ts';
-import type { LockStore } from '../../history/lock-store.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import { nodeNamespace } from '../../../policy/built-in.ts';
+import type { LockStore } from '../../history/lock-store.ts';
 import type { HolderPods } from '../cluster/pods/holder-pods.ts';
-import { caveatIfDenied, listEach, type ClusterScope } from '../cluster/read.ts';
+import type { Holder } from '../cluster/pods/holder.ts';
+import { listEach, orNull, type ClusterScope } from '../cluster/read.ts';
+import type { Reading } from '../cluster/reading.ts';
 
-/** Adds the Leases of other namespaces to `locks`. Resolves to a caveat if not all may be listed. @throws KubeError */
-export async function listLeasesElsewhere(scope: ClusterScope, locks: LockStore): Promise<readonly string[]> {
-  const { client, clock } = scope;
+/** Adds the Leases of other namespaces to `locks`. */
+export async function listLeasesElsewhere(reading: Reading, locks: LockStore): Promise<void> {
+  const { client, clock } = reading;
   const add = ({ namespace, name, object }: WatchedObject): void => {
-    if (namespace !== scope.namespace)
+    if (namespace !== reading.namespace)
       locks.found({ kind: 'Lease', namespace, name }, object, clock.monotonicMs());
   };
   const consequence = 'locks that these pods hold in other namespaces may be missing';
   const all = { ...lockResources.Lease, fieldSelector: `metadata.namespace!=${nodeNamespace}` };
-  const caveats = await caveatIfDenied(consequence, listEach(client, all, add));
-  if (caveats.length > 0)
-    await caveatIfDenied(
-      consequence,
-      listEach(client, scopedToNamespace(lockResources.Lease, addOnNamespace), add),
-    );
-  return caveats;
+  if ((await reading.attempt(consequence, listEach(client, all, add))) === null)
+    await orNull(listEach(client, scopedToNamespace(lockResources.Lease, addOnNamespace), add));
 }
 
-/** The holders whose pods are in `namespace`. Only those that resemble one of its pods cost a list of all pods. @throws KubeError */
+/** The holders whose pods are in the scope's namespace. Only those that resemble one of its pods cost a list of all pods. */
 export async function heldFrom(
-  namespace: string,
+  scope: ClusterScope,
   holders: readonly Holder[],
   pods: HolderPods,
 ): Promise<readonly Holder[]> {
+  const namespace = scope.namespace ?? '';
   const possible = holders.filter((each) => pods.index.mayBeIn(namespace, each));
-  await pods.find(possible);
+  await pods.find(scope, possible);
   return possible.filter((each) => pods.index.resolve(each)?.namespace === namespace);
 }

@@ -1,6 +1,5 @@
 /** Answers why leaders lost their locks, from files, a cluster or both. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import type { Clock } from '../../../runtime/clock.ts';
 import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
 import { noEvidence, type Loss } from '../../../reports/diagnosis/evidence.ts';
 import { diagnosisOf, type Diagnosis, type Incident } from '../../../reports/diagnosis/incident.ts';
@@ -13,15 +12,17 @@ import {
 } from '../../../reports/diagnosis/lock-names.ts';
 import type { Site } from '../../../reports/diagnosis/remedy/remedy.ts';
 import { isUndated } from '../../../reports/diagnosis/timing.ts';
-import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import type { AuditSource } from '../../history/audit-log.ts';
-import { counted } from '../../../text/print/words.ts';
 import { coverageOf, extentOf, without, type Coverage } from '../../../reports/records/coverage.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { LockwardenError, usageError } from '../../../runtime/errors.ts';
+import { counted } from '../../../text/print/words.ts';
+import type { AuditSource } from '../../history/audit-log.ts';
+import { Reading } from '../cluster/reading.ts';
+import type { Source } from '../logs/log-evidence.ts';
 import { ClusterEvidence } from './cluster.ts';
 import { readFiles } from './files.ts';
 import { readLiveLocks } from './live-locks.ts';
 import { workReport, type WorkReport } from './work.ts';
-import type { Source } from '../logs/log-evidence.ts';
 
 export interface DiagnosisQuestion {
   /** The locks that are asked about. A part that is `unnamed` matches all. */
@@ -79,6 +80,7 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
         isNamed: !isPartial(scope.name),
         sinceAgoMs: sinceAgoMs ?? 0,
       },
+      await Reading.begin({ ...question.cluster, clock, ownNamespace }),
       evidence,
     );
   await cluster?.read();

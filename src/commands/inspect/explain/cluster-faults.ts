@@ -1,10 +1,6 @@
 /** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
-import { requesterOf } from '../../../api-server/holder-requester.ts';
-import { resolvePod } from '../../../core/holder-pod.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { recordOf } from '../../../core/stamps.ts';
 import { describeFence, lockFence } from '../../../enforcement/fence/api.ts';
 import { describeGap, gapsOf } from '../../../enforcement/fence/gaps.ts';
 import { installedFences } from '../../../enforcement/fence/installed.ts';
@@ -12,8 +8,7 @@ import { policyPrefix } from '../../../enforcement/fence/objects.ts';
 import { readServed } from '../../../enforcement/fence/served.ts';
 import { unwrittenReasons } from '../../../enforcement/fence/status.ts';
 import { remarksForLock } from '../../../policy/lint/combinations.ts';
-import type { HolderPod } from '../cluster/pods/pod-index.ts';
-import { reelectionOf, mayLockOut, type Holding } from '../../../policy/lint/lock-out.ts';
+import { mayLockOut, reelectionOf, type Holding } from '../../../policy/lint/lock-out.ts';
 import { describeRemark } from '../../../policy/lint/policy-remarks.ts';
 import { subjectRemarks } from '../../../policy/lint/subjects.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
@@ -26,54 +21,41 @@ import { readAdmissionPolicies, readLeaseFacts } from '../cluster/fences.ts';
 import { readObject } from '../cluster/installation.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
-interface Known {
-  readonly found: FoundLock;
-  readonly holding: Holding | null;
-  readonly store: PolicyStore;
-  readonly hasFences: boolean;
-  readonly isSuspended: boolean;
-}
-
-/** One clause for each. @throws KubeError */
-export async function faultsOf(
-  client: KubeClient,
+/** One clause for each fault. `holding` is null if nobody holds the lock. Pure. */
+export function policyFaultsOf(
+  store: PolicyStore,
   lock: LockRef,
-  { found, holding, store, hasFences, isSuspended }: Known,
-): Promise<readonly string[]> {
+  holding: Holding | null,
+): readonly string[] {
   const effective = store.effectiveFor(lock);
   const isRestricted = effective !== null && mayLockOut(effective.settings);
   const reelection = isRestricted && holding !== null ? reelectionOf(lock, holding, effective) : null;
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
-    ...policyFaults(store, lock),
+    ...policiesNotInForce(store, lock),
     ...(effective === null ? [] : policyWarnings(store, effective)),
-    ...(hasFences && isSuspended
-      ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
-      : []),
-    ...(hasFences ? await fenceFaults(client, lock, found) : []),
-    ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
   ];
 }
 
-/** Null if nobody holds the lock. @throws KubeError */
-export async function holdingOf(
+type FencedLock = Pick<FoundLock, 'memory' | 'now'>;
+
+/** `fenced` is null if the lock has no fence that is installed. @throws KubeError */
+export async function readFenceFaults(
   client: KubeClient,
   lock: LockRef,
-  { state, holderPod }: FoundLock,
-  resolved: HolderPod | null,
-): Promise<Holding | null> {
-  const record = recordOf(state);
-  if (record?.holder == null) return null;
-  // A user who may not list pods may still get the one that the identity suggests.
-  const pod = resolvePod(lock, record.holder, holderPod ?? (resolved && { ...resolved, uid: '' }));
-  return { record, requester: pod && (await requesterOf(client, pod).catch(nullIf('forbidden'))) };
+  fenced: FencedLock | null,
+): Promise<readonly string[]> {
+  return [
+    ...(fenced === null ? [] : await fenceFaults(client, lock, fenced)),
+    ...(lock.kind === 'Lease' ? await unwrittenFences(client, lock) : []),
+  ];
 }
 
 /** LIMIT: a namespace may have any number of policies beyond its limits. */
 const policiesMax = 5;
 
 /** Nobody knows which locks a policy without a valid version was meant for, so all of them are named. */
-function policyFaults(store: PolicyStore, lock: LockRef): readonly string[] {
+function policiesNotInForce(store: PolicyStore, lock: LockRef): readonly string[] {
   const labels = store.labelsOf(lock.namespace);
   const faults = [...store.policies]
     .filter(({ inForce }) => inForce?.scope.lockRank(lock, labels) !== null)
@@ -114,7 +96,7 @@ async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef)
     .slice(0, policiesMax);
 }
 
-async function fenceFaults(client: KubeClient, lock: LockRef, found: FoundLock): Promise<readonly string[]> {
+async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock): Promise<readonly string[]> {
   const admission = await readAdmissionPolicies(client);
   if (admission === null)
     return ['whether its fences work is not known, because you may not list ValidatingAdmissionPolicies'];

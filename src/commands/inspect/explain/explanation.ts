@@ -1,21 +1,17 @@
 /** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
 import { decide } from '../../../core/decide.ts';
 import { nothingKnown } from '../../../core/facts.ts';
-import { describeLock, type LockRef, type LockKind, type Requester } from '../../../core/lock.ts';
+import { describeLock, type LockRef, type Requester } from '../../../core/lock.ts';
+import { leaderAnnotation } from '../../../core/locks/annotation.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
 import { releaseCommand } from '../../../core/message.ts';
 import { hasLeftLockHeld, tenancyOf, type ProcessState } from '../../../core/process.ts';
 import { compatible, type Enforcement, type Reason } from '../../../core/reasons.ts';
 import { overridden, withFloors, type Settings } from '../../../core/settings.ts';
 import { recordOf } from '../../../core/stamps.ts';
-import { isCamel } from '../../history/client-form.ts';
-import { neededPolicy } from '../../history/exception.ts';
-import { leaselessViewOf, type LeaselessView } from '../cluster/rows/lock-rows.ts';
-import type { HolderPod } from '../cluster/pods/pod-index.ts';
-import { leaderAnnotation } from '../../../core/locks/annotation.ts';
-import { abandonmentsOf, type LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
-import { outlookOf, type Outlook } from '../../../enforcement/failover/outlook.ts';
-import type { Fencing } from '../../../enforcement/failover/plan.ts';
-import { describeGap, type ProtectionGap, type GapText } from '../../../enforcement/judge/gaps.ts';
+import type { Interval } from '../../../core/time.ts';
+import type { Outlook } from '../../../enforcement/failover/outlook.ts';
+import { describeGap, type GapText, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
 import type {
   Protection,
   ProtectionState,
@@ -23,6 +19,8 @@ import type {
 } from '../../../enforcement/judge/protection.ts';
 import { suspendedSettings } from '../../../enforcement/judge/suspension.ts';
 import { requesterNamed, takeoverNow } from '../../../enforcement/judge/thefts.ts';
+import { isUnguardedNamespace } from '../../../policy/built-in.ts';
+import type { Effective, Field } from '../../../policy/effective.ts';
 import { describeNeed, effectOfRule } from '../../../policy/lint/needs.ts';
 import {
   accountsOf,
@@ -32,11 +30,16 @@ import {
   listOf,
   seconds,
 } from '../../../policy/lint/values.ts';
-import { isUnguardedNamespace } from '../../../policy/built-in.ts';
-import { waiting, type SingleField } from '../../../policy/policy.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import type { Effective, Field } from '../../../policy/effective.ts';
-import type { FoundLock } from '../cluster/one-lock.ts';
+import type { SingleField } from '../../../policy/policy.ts';
+import { isCamel } from '../../history/client-form.ts';
+import { neededPolicy } from '../../history/exception.ts';
+import type { LockFinding } from '../../history/lock-findings.ts';
+import type { Cause } from '../cluster/causes.ts';
+import { describeLimit, limitLines, type Limit } from '../cluster/limits.ts';
+import type { LockWithHolder } from '../cluster/one-lock.ts';
+import type { HolderPod } from '../cluster/pods/pod-index.ts';
+import { leaselessViewOf, type LeaselessView } from '../cluster/rows/lock-rows.ts';
 
 /** One value, and what set it. */
 export interface ExplainedValue {
@@ -91,21 +94,28 @@ export interface Explanation {
   /** Whether lockwarden is installed and turned on. */
   readonly isInstalled: boolean;
   readonly policies: readonly string[];
+  /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then follow from the others. */
+  readonly arePoliciesKnown: boolean;
   readonly values: readonly ExplainedValue[];
   readonly rules: readonly ExplainedRule[];
   readonly conflicts: readonly string[];
+  /** Null if the lock is not judged, or if it is not known how. */
   readonly takeover: ExplainedTakeover | null;
-  /** The lock's protection now. `Unknown` if the state of the installation may not be read. */
+  /** The lock's protection now. `Unknown` if something that it depends on could not be read. */
   readonly protection: ProtectionState | 'Unknown';
   /** The failure of a replica that leaves the protection `Unknown`. */
   readonly failure?: string;
+  /** The worst cause that limits the protection of all locks, as `status` has it. */
+  readonly cause: Pick<Cause, 'answer' | 'headline' | 'why' | 'remedy'> | null;
+  /** Its findings, as in `locks`, but without those that take a search of the cluster. */
+  readonly findings: readonly LockFinding[];
   /** The thefts that pass now, by their cause. */
   readonly gaps: readonly ExplainedGap[];
   /** The writers that pass although `gaps` has no such theft; null: there are none. */
   readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
-  /** What would happen if its holder died now, and why; null: nobody holds it. */
+  /** What would happen if its holder died now, and why; null: nobody holds it, or that is not known. */
   readonly ifHolderDies: Outlook | null;
   /** The command that frees it by hand. */
   readonly releaseCommand: string;
@@ -117,31 +127,37 @@ export interface Explanation {
   readonly fences: readonly string[] | null;
   /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
   readonly faults: readonly string[];
-  /** A message about data that could not be read, or null. */
+  /** A message about all data that could not be read, or null. `limits` has the details. */
   readonly limit: string | null;
+  readonly limits: readonly string[];
 }
 
-export interface Subject extends Omit<FoundLock, 'object'>, Pick<Explanation, 'whileDown' | 'fences'> {
+type AsExplained =
+  | 'whileDown'
+  | 'fences'
+  | 'pod'
+  | 'faults'
+  | 'findings'
+  | 'ifHolderDies'
+  | 'isInstalled'
+  | 'arePoliciesKnown';
+
+export interface Subject extends LockWithHolder, Pick<Explanation, AsExplained> {
   readonly lock: LockRef;
-  readonly object?: unknown;
-  readonly pod?: HolderPod | null;
-  readonly leaseless?: LeaselessLock | null;
+  readonly now: Interval;
+  readonly object: unknown;
+  readonly leaseless: LeaselessLock | null;
   /** The user that the holder writes as, if it is known. */
-  readonly account?: Requester | null;
-  readonly faults?: readonly string[];
+  readonly account: Requester | null;
   /** Null if the lock is not judged. */
   readonly effective: Effective | null;
-  /** Why lockwarden currently releases no locks early, or null if no obstacle is known. */
-  readonly releaseObstacle: string | null;
-  /** The kind of another lock that the holder has under this name, if one is known. */
-  readonly olderKind?: LockKind | null;
-  /** Whether a fence refuses the holder's pod, if that is known. */
-  readonly fencing?: Fencing | null;
+  readonly isJudgeKnown: boolean;
+  readonly cause: Cause | null;
+  readonly limits: readonly Limit[];
   /** Absent if the state of the installation is not known. */
   readonly protection?: Protection;
   readonly failure?: string;
   readonly gapWhileDown?: ProtectionGap | null;
-  readonly isInstalled?: boolean;
   /** The candidate with the best chances. Default: somebody who is not exempt. */
   readonly thief?: Requester;
 }
@@ -153,15 +169,14 @@ const ofFoundPod =
 const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
 const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
 
-const builtIn = 'built-in defaults';
+export const builtIn = 'built-in defaults';
 
 export function explanationOf(subject: Subject): Explanation {
-  const { lock, state, effective, holderPod: pod, releaseObstacle: obstacle } = subject;
-  const { holderReport: report = null, olderKind = null, fencing = null } = subject;
-  const { deadHolder = waiting, policies = [], conflicts = [] } = effective ?? {};
+  const { lock, state, effective, cause, limits } = subject;
+  const { policies = [], conflicts = [] } = effective ?? {};
   const holder = recordOf(state)?.holder ?? null;
   const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
-  const { gapWhileDown = null, leaseless = null, object, account = null } = subject;
+  const { gapWhileDown = null, leaseless, object, account } = subject;
   return {
     lock: describeLock(lock),
     exists: state !== null,
@@ -171,7 +186,7 @@ export function explanationOf(subject: Subject): Explanation {
       abandoned: abandonmentsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
     },
     holder,
-    pod: subject.pod ?? null,
+    pod: subject.pod,
     isTakenByDesign: lock.kind === 'Lease' && isCamel(object),
     neededPolicy: neededPolicy(lock, object, effective, account),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
@@ -179,24 +194,26 @@ export function explanationOf(subject: Subject): Explanation {
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
     holderProcess: subject.holderProcess,
     fences: subject.fences,
-    faults: [...(subject.faults ?? []), ...(effective === null ? [] : idleValuesOf(effective, lock))],
-    ifHolderDies:
-      state && outlookOf({ kind: lock.kind, state, pod, report, deadHolder, obstacle, olderKind, fencing }),
+    faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],
+    ifHolderDies: subject.ifHolderDies,
     releaseCommand: releaseCommand(lock),
-    // The shared facts do not affect the takeover of a held lock.
-    limit: holder === null || leaseless !== null ? subject.caveat : null,
+    limit: limitLines(limits).join('; ') || null,
+    limits: limits.map(describeLimit),
     guarded: effective !== null,
-    isInstalled: subject.isInstalled ?? true,
+    isInstalled: subject.isInstalled,
     policies: policies.map(describePolicy),
+    arePoliciesKnown: subject.arePoliciesKnown,
     values: effective === null ? [] : valuesOf(effective),
     rules: effective === null ? [] : rulesOf(effective, lock),
     conflicts: conflicts.map(
       ({ field, between, winner }) =>
         `${field}: ${between.map(describePolicy).join(' and ')} disagree; what ${describePolicy(winner)} says holds`,
     ),
-    takeover: effective && takeoverOf(subject, effective.settings),
+    takeover: effective !== null && subject.isJudgeKnown ? takeoverOf(subject, effective.settings) : null,
     protection,
     ...(subject.failure !== undefined && { failure: subject.failure }),
+    cause: cause && { answer: cause.answer, headline: cause.headline, why: cause.why, remedy: cause.remedy },
+    findings: subject.findings,
     gaps: gaps.map(explainGap),
     exception: protection === 'Enforcing' ? exceptionOf(subject) : null,
   };

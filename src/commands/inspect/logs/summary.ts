@@ -36,7 +36,7 @@ export async function readSummary(client: KubeClient, ownNamespace: string): Pro
   if (read.kind === 'missing') return noSummary;
   const summary = read.kind === 'found' ? parseSummary(read.object) : null;
   if (summary !== null) return { summary, isFound: true, caveats: [] };
-  const why = read.kind === 'refused' ? read.why : `the ConfigMap ${summaryName} is damaged`;
+  const why = read.kind === 'unread' ? read.why : `the ConfigMap ${summaryName} is damaged`;
   return { ...noSummary, caveats: [`the records of earlier pods were not read: ${why}`] };
 }
 

@@ -1,28 +1,28 @@
 /** Watches the locks of a cluster for `preflight`, and judges their writes. It writes nothing. */
-import { nullIf } from '../../../api-server/errors.ts';
-import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
 import { describeLock } from '../../../core/lock.ts';
+import { monotonicMs } from '../../../core/time.ts';
 import { mayElect } from '../../../reports/diagnosis/elections.ts';
+import { windowSize } from '../../../reports/records/renewal-series.ts';
+import { counted } from '../../../text/print/words.ts';
 import { caveatsOf } from '../../history/caveats.ts';
 import { History } from '../../history/history.ts';
 import { foreseenFindings } from '../../history/lock-findings.ts';
-import { windowSize } from '../../../reports/records/renewal-series.ts';
-import { holdersIn } from '../cluster/pods/holder.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
-import { counted } from '../../../text/print/words.ts';
-import { readObject } from '../cluster/installation.ts';
-import { readFacts, watchLocks } from '../cluster/locks.ts';
-import { readPolicies } from '../cluster/policies.ts';
-import type { ClusterScope } from '../cluster/read.ts';
+import { describeLimit, type Limit } from '../cluster/limits.ts';
+import { LockLoader } from '../cluster/lock-loader.ts';
+import { LockWatches } from '../cluster/lock-watches.ts';
+import { policiesUnread, tryPolicies } from '../cluster/policies.ts';
+import { orNull, type ClusterScope } from '../cluster/read.ts';
+import { Reading } from '../cluster/reading.ts';
 import { briefOf } from '../cluster/rows/brief-diagnosis.ts';
 import { readHazards } from '../cluster/rows/hazards.ts';
-import { HolderPods } from '../cluster/pods/holder-pods.ts';
+import { readIsRegistered } from '../cluster/rows/read-findings.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was refused, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
 
 export interface WatchReport extends PreflightReport {
-  /** Whether lockwarden's webhook is registered already; null if the user may not read that. */
+  /** Whether lockwarden's webhook is registered already; null if that could not be read. */
   readonly isInstalled: boolean | null;
 }
 
@@ -34,45 +34,52 @@ export interface WatchReport extends PreflightReport {
 export async function watchCluster(
   scope: ClusterScope,
   watching: (history: History) => Promise<unknown>,
-): Promise<WatchReport> {
+): Promise<{ readonly report: WatchReport; readonly limits: readonly Limit[] }> {
   const { client, clock, namespace, ownNamespace } = scope;
   const startMs = clock.monotonicMs();
-  const policies = await readPolicies(client, namespace, ownNamespace);
+  const before = await Reading.begin(scope);
+  const policies = await tryPolicies(before);
+  // A verdict by some of the policies would be wrong, and the user can simply try again.
+  const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
+  if (failure !== undefined) throw failure;
   const history = new History({ namespace, ownNamespace, store: policies.store });
-  const { kinds, caveats } = await watchLocks(scope, history, watching(history));
+  const loader = new LockLoader(before, history.locks);
+  const watches = new LockWatches(scope, history);
+  try {
+    await Promise.race([watches.failed, watching(history)]);
+    for (const kind of watches.currentAt(monotonicMs(Infinity))) loader.seenAt[kind] = clock.monotonicMs();
+  } finally {
+    await watches.stop();
+  }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
-  const pods = await podsAfter(scope, history);
-  const { incidents, abandoned } = await briefOf(scope, history.locks, pods, watchedMs);
-  const hazards = await readHazards({
-    scope,
-    locks: history.locks,
-    store: policies.store,
-    policyDoubt: policies.caveats[0] ?? null,
-    pods: pods.index,
-    workloads: pods.workloads,
-  });
-  const report = preflightReport(
-    history,
-    { kind: 'watch', server: client.server, namespace, watchedMs, kinds },
-    [
-      caveatOfWatch,
-      ...policies.caveats,
-      ...caveats,
-      ...caveatsOf(history),
-      ...pods.caveats,
-      ...hazards.caveats,
-      ...tooShort(history),
-    ],
-  );
+
+  const reading = await Reading.begin(scope);
+  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOf(history)]) reading.note(sentence);
+  for (const error of policies.errors) reading.note(policiesUnread, error);
+  // Without these facts, the identities of holders still name most pods.
+  await orNull(loader.addFacts(reading));
+  await loader.findPods(reading);
+  const { incidents, abandoned } = await briefOf(reading, loader, watchedMs);
+  const { hazards } = await readHazards(reading, loader, policies);
+  for (const sentence of tooShort(history)) reading.note(sentence);
+  const limits = [...reading.takeLimits(), ...watches.limits];
+
+  const source = {
+    kind: 'watch',
+    server: client.server,
+    namespace,
+    watchedMs,
+    kinds: watches.kinds,
+  } as const;
+  const report = preflightReport(history, source, limits.map(describeLimit));
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
     // The report is about the watched period, so the Events of earlier near misses do not count.
-    const found = { ...hazards.byLock.get(describeLock(lock)), 'near-miss': undefined };
+    const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
     if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
     return seen === null ? lock : { ...lock, findings: foreseenFindings(seen, ownNamespace, found) };
   });
-  const { kind } = await readObject(client, configurationPath);
-  return { ...report, locks, incidents, isInstalled: kind === 'refused' ? null : kind === 'found' };
+  return { report: { ...report, locks, incidents, isInstalled: await readIsRegistered(reading) }, limits };
 }
 
 function tooShort({ locks, options }: History): readonly string[] {
@@ -84,13 +91,4 @@ function tooShort({ locks, options }: History): readonly string[] {
   return [
     `${counted(length, 'lock was', 'locks were')} not renewed often enough to show a shared identity: watch for longer`,
   ];
-}
-
-async function podsAfter(scope: ClusterScope, { locks }: History): Promise<HolderPods> {
-  // Without these facts, the identities of holders still name most pods.
-  for (const { lock, facts } of (await readFacts(scope).catch(nullIf('forbidden'))) ?? [])
-    locks.applyFacts(lock, facts, scope.clock.monotonicMs());
-  const pods = new HolderPods(scope);
-  await pods.find(holdersIn(locks, locks.serverTimeAt(scope.clock.monotonicMs())));
-  return pods;
 }

@@ -1,55 +1,56 @@
 /** Reads what `status` reports from a cluster. */
-import { describeFailure, limitsProtection } from '../../../enforcement/judge/failures.ts';
-import { PolicyStore } from '../../../policy/store.ts';
-import { printable } from '../../../text/print/text.ts';
-import { bypassesName } from '../../../stored/bypasses.ts';
-import { askServers, gapOf } from '../cluster/api-servers.ts';
-import { tryReport } from '../cluster/failures.ts';
-import { readGuard } from '../cluster/guard.ts';
-import { readInstallation, readObject } from '../cluster/installation.ts';
-import { readLockoutReports } from '../cluster/lockouts.ts';
-import { findTwoInstallations } from '../cluster/own-namespace.ts';
-import { readProtection } from '../cluster/protection.ts';
-import { caveatIfDenied, type ClusterScope } from '../cluster/read.ts';
-import { ClusterView } from '../cluster/cluster-view.ts';
-import { clusterStatus, type ClusterStatus } from './report.ts';
+import type { KubeClient } from '../../../api-server/client.ts';
+import { pathOfLock } from '../../../api-server/lock-resources.ts';
+import { authoritySecretName, secretsOf } from '../../../certificates/secret-store.ts';
+import { electionName } from '../../../stored/names.ts';
+import { askServers } from '../cluster/api-servers.ts';
+import { assess } from '../cluster/assessment.ts';
+import { tryReport } from '../cluster/guard-objects.ts';
+import { livingReplicas } from '../cluster/guard.ts';
+import { LockLoader } from '../cluster/lock-loader.ts';
+import { finishSnapshot, readOwnState, readParts } from '../cluster/read-cluster.ts';
+import type { ClusterScope } from '../cluster/read.ts';
+import { Reading } from '../cluster/reading.ts';
+import { withObjects, type Snapshot } from '../cluster/snapshot.ts';
+import { statusOf, type StatusReport } from './report.ts';
 
-/** @throws KubeError */
-export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
-  const { client, ownNamespace } = scope;
-  const installations = await findTwoInstallations(client);
-  const view = new ClusterView(scope);
-  const unlisted = await caveatIfDenied('locks are left out', view.load());
-  if (unlisted.length > 0) await view.reloadContext();
-  await view.findAbandoned();
-  await view.reloadSharedIdentities();
-  const asked = await askServers(client, ownNamespace, scope.clock);
-  // Read last, because a proof is out of date after ten seconds.
-  const [installation, reading, lockouts, bypasses] = await Promise.all([
-    readInstallation(client, ownNamespace),
-    readProtection(view, asked),
-    readLockoutReports(view),
-    readObject(client, `/api/v1/namespaces/${ownNamespace}/configmaps/${bypassesName}`),
+/**
+ * @param fallback the namespace whose locks are shown to a user who may not list those of the scope
+ * @throws KubeError if the API server does not answer
+ */
+export async function readStatus(scope: ClusterScope, fallback: string | null = null): Promise<StatusReport> {
+  const reading = await Reading.begin(scope);
+  const { client, clock, ownNamespace } = reading;
+  const loader = new LockLoader(reading);
+  const error = await loader.list(reading);
+  if (error !== null && error.kind !== 'forbidden') throw error;
+  if (error !== null) {
+    // One limit stands for the three kinds.
+    reading.takeLimits();
+    reading.note('locks are left out', error);
+    reading.namespace = fallback ?? scope.namespace;
+    if (fallback !== null) await loader.list(reading);
+  }
+  const parts = await readParts(reading, loader);
+  const unread = 'the certificates are not known';
+  const [secret, lease, ownFindings] = await Promise.all([
+    reading.object(unread, `${secretsOf(ownNamespace)}/${authoritySecretName}`),
+    reading.object(unread, pathOfLock({ kind: 'Lease', namespace: ownNamespace, name: electionName })),
+    askServers(client, ownNamespace, clock),
   ]);
-  const unread = Object.entries({ lockouts, bypasses }).flatMap(([name, read]) =>
-    read.kind === 'refused' ? [`${name} are not known: ${read.why}`] : [],
-  );
-  const status = clusterStatus({
-    installation,
-    reading,
-    lockouts,
-    bypasses,
-    view,
-    isComplete: unlisted.length === 0,
-  });
+  const snapshot = await finishSnapshot(reading, loader, parts, ownFindings);
+  const hasAllLocks = error === null && snapshot.hasAllLocks;
+  return statusOf(await withTriedReport(client, { ...snapshot, hasAllLocks }), { secret, lease });
+}
+
+/** Replicas that say nothing may be unable to write. */
+async function withTriedReport(client: KubeClient, snapshot: Snapshot): Promise<Snapshot> {
+  const { own, objects } = snapshot;
   const isMute =
-    ['Starting', 'Down'].includes(status.state) && status.replicas.length + status.failures.length === 0;
-  return {
-    ...status,
-    ...(isMute && { failures: await tryReport(client, ownNamespace) }),
-    ...(installations !== null && { installations }),
-    limits: [...view.caveats, ...unlisted, ...unread],
-  };
+    ['Starting', 'Down'].includes(own.state) && own.failures.length + livingReplicas(objects).length === 0;
+  return isMute
+    ? withObjects(snapshot, { ...objects, foundFailures: await tryReport(client, objects.namespace) })
+    : snapshot;
 }
 
 /**
@@ -57,22 +58,9 @@ export async function readStatus(scope: ClusterScope): Promise<ClusterStatus> {
  * large cluster. @throws KubeError
  */
 export async function awaitedStatus(scope: ClusterScope, enforcing: boolean): Promise<string | null> {
-  const { client, ownNamespace } = scope;
-  const {
-    guard,
-    obstacle,
-    lastProof,
-    servers = null,
-  } = await readGuard(client, ownNamespace, new PolicyStore(ownNamespace));
-  const [first] = guard.failures ?? [];
-  const cause = first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
-  if (obstacle !== null) return obstacle.awaited + cause;
-  const gap = gapOf(servers);
-  if (gap?.kind === 'Uncalled') return `every API server to call lockwarden (${gap.why})`;
-  // The stand-in refuses until a replica has made its own first proof.
-  if (lastProof?.replica === '') return `the first heartbeat of a replica${cause}`;
-  const failure = guard.failures?.find(limitsProtection);
-  if (failure !== undefined) return `a replica that ${describeFailure(failure)}`;
-  const verdict = enforcing ? (await readStatus(scope)).protection : null;
-  return verdict === null || verdict.isEnforced ? null : `enforcement (${verdict.sentence})`;
+  const snapshot = await readOwnState(scope);
+  const awaited = assess(snapshot).causes.find((cause) => cause.awaited !== undefined)?.awaited ?? null;
+  if (awaited !== null || !enforcing || snapshot.own.doubt?.kind === 'Denied') return awaited;
+  const { protection } = await readStatus(scope);
+  return protection.isEnforced ? null : `enforcement (${protection.sentence})`;
 }

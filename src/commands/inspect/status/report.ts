@@ -1,23 +1,29 @@
 /** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import type { FindingCode } from '../../history/finding-codes.ts';
-import { problemsOf } from '../cluster/rows/lock-rows.ts';
 import type { Failure } from '../../../enforcement/judge/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
-import { describePolicy } from '../../../policy/policy-ref.ts';
+import { describeBypass } from '../../../reports/records/bypass.ts';
 import { instant } from '../../../text/print/words.ts';
-import { describeBypass, type Bypass } from '../../../reports/records/bypass.ts';
-import { recentBypasses } from '../../../stored/bypasses.ts';
+import { isProblem, type FindingCode } from '../../history/finding-codes.ts';
 import { factsOf } from '../certs/facts.ts';
-import { statusOf } from '../certs/report.ts';
+import { statusOf as certificatesOf } from '../certs/report.ts';
 import { gapOf, type ServerGap } from '../cluster/api-servers.ts';
-import type { GuardReading, Obstacle, Proof, StandInState } from '../cluster/guard.ts';
-import type { Installation, ObjectReadResult } from '../cluster/installation.ts';
-import { lockedOut, type LockedOut } from '../cluster/lockouts.ts';
+import { assess, type Assessment, type Verdict } from '../cluster/assessment.ts';
+import { bypassesIn } from '../cluster/causes.ts';
+import { slowestTime } from '../cluster/clocks.ts';
+import type { GuardState, Proof, StandInState } from '../cluster/guard.ts';
+import { objectOf, type Installation } from '../cluster/installation.ts';
+import { describeLimit, limitLines } from '../cluster/limits.ts';
+import type { LockedOut } from '../cluster/lockouts.ts';
 import type { TwoInstallations } from '../cluster/own-namespace.ts';
-import type { RiskyPolicy } from '../cluster/policies.ts';
-import { verdictOf, type Verdict } from '../cluster/verdict.ts';
-import type { ClusterView } from '../cluster/cluster-view.ts';
+import {
+  invalidPoliciesIn,
+  riskyPoliciesIn,
+  type InvalidPolicy,
+  type RiskyPolicy,
+} from '../cluster/policies.ts';
+import { rowsOf } from '../cluster/rows/lock-rows.ts';
+import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
 
 /** Instants as `2026-01-02T03:04:05Z`, in the API server's time. Null: it is not known. */
 export interface ClusterStatus {
@@ -25,7 +31,7 @@ export interface ClusterStatus {
   /** Absent unless lockwarden was installed in two namespaces. */
   readonly installations?: TwoInstallations;
   readonly at: string;
-  readonly state: Obstacle['kind'] | 'Suspended' | 'Running';
+  readonly state: GuardState['state'];
   /** Whether thefts are refused. */
   readonly protected: boolean;
   /** Why it is not protected; null: it is. */
@@ -63,11 +69,11 @@ export interface ClusterStatus {
   };
   /** The stand-in: whether the API server protects Leases while lockwarden is down. */
   readonly switch: StandInState;
-  readonly invalidPolicies: readonly { readonly policy: string; readonly faults: readonly string[] }[];
+  readonly invalidPolicies: readonly InvalidPolicy[];
   readonly riskyPolicies: readonly RiskyPolicy[];
   readonly locks: {
     readonly count: number;
-    /** False if the user may list no kind of lock. */
+    /** False if a kind of lock could not be listed. */
     readonly isComplete: boolean;
     readonly problems: readonly {
       readonly lock: string;
@@ -81,67 +87,94 @@ export interface ClusterStatus {
   readonly limits: readonly string[];
 }
 
-export interface StatusSources {
-  readonly installation: Installation;
-  readonly reading: GuardReading;
-  readonly lockouts: ObjectReadResult;
-  readonly bypasses: ObjectReadResult;
-  readonly view: ClusterView;
-  readonly isComplete: boolean;
+export interface StatusReport extends ClusterStatus {
+  /** For the text and the exit code. JSON leaves it out. */
+  readonly summary: Pick<Assessment, 'headline' | 'tone' | 'next' | 'causes'> & {
+    readonly unread: readonly string[];
+  };
 }
 
-function apiServersOf({ servers }: GuardReading): ClusterStatus['apiServers'] {
-  if (servers === undefined) return null;
+function apiServersOf({ servers }: GuardState): ClusterStatus['apiServers'] {
+  if (servers === null) return null;
   const { count, proven, uncalled, clockSkewMs } = servers;
   const names = uncalled.map(({ name }) => name);
   return { count, proven, uncalled: names, clockSkewMs: clockSkewMs?.min ?? 0, gap: gapOf(servers) };
 }
 
-/** The caller adds the messages about what could not be read. */
-export function clusterStatus({
-  installation,
-  reading,
-  lockouts,
-  bypasses: bypassReports,
-  view,
-  isComplete,
-}: StatusSources): Omit<ClusterStatus, 'limits'> {
-  const rows = view.rows();
-  const certs = statusOf(factsOf(installation));
-  const bypasses = bypassReports.kind === 'found' ? recentBypasses(bypassReports.object, reading.nowMs) : [];
-  const protection = afterBypass(verdictOf(reading, view), bypasses[0], reading.nowMs);
-  const called = reading.obstacle === null;
+type CertificateObjects = Pick<Installation, 'secret' | 'lease'>;
+
+export function statusOf(snapshot: Snapshot, certificateObjects: CertificateObjects): StatusReport {
+  const { own, objects, context } = snapshot;
+  const { certificates, ...replicas } = replicasOf(snapshot, certificateObjects);
+  const assessment = assess(snapshot, rowsOf(snapshot), certificates.isKnown && !certificates.ok);
+  const { rows, verdict, headline, tone, next, causes } = assessment;
+  const findings = rows.flatMap((row) => row.findings.map((each) => ({ lock: describeLock(row), ...each })));
+  const limits = limitsOf(snapshot);
+  return {
+    namespace: objects.namespace,
+    ...(objects.installations !== null && { installations: objects.installations }),
+    at: instant(objects.nowMs),
+    state: own.state,
+    protected: verdict.answer === 'yes',
+    why: verdict.answer === 'yes' ? null : verdict.sentence,
+    protection: verdict,
+    called: own.obstacle === null,
+    apiServers: apiServersOf(own),
+    failures: own.failures,
+    suspension: own.suspension,
+    lockedOut: assessment.lockedOut,
+    bypasses: bypassesIn(snapshot).map((each) => ({
+      lock: each.lock,
+      at: instant(each.atMs),
+      message: describeBypass(each),
+    })),
+    lastProof: own.lastProof,
+    ...replicas,
+    certificates,
+    switch: own.standIn,
+    invalidPolicies: invalidPoliciesIn(context.policies),
+    riskyPolicies: riskyPoliciesIn(context.policies),
+    locks: {
+      count: rows.length,
+      isComplete: snapshot.hasAllLocks,
+      problems: findings.filter(({ code }) => isProblem(code)),
+      abandoned: findings
+        .filter(({ code }) => code === 'abandoned')
+        .map(({ lock, message }) => ({ lock, message })),
+    },
+    limits: limits.map(describeLimit),
+    summary: { headline, tone, next, causes, unread: limitLines(limits) },
+  };
+}
+
+function replicasOf(
+  { own, objects }: Snapshot,
+  certificateObjects: CertificateObjects,
+): Pick<ClusterStatus, 'replicas' | 'silentReplicas' | 'certificates'> {
+  const { namespace, namespaceObject, configuration, roster, heartbeat } = objects;
+  const certs = certificatesOf(
+    factsOf({
+      ...certificateObjects,
+      namespace,
+      nowMs: slowestTime(objectOf(heartbeat), objects.nowMs),
+      namespaceExists: namespaceObject.kind !== 'missing' || heartbeat.kind !== 'missing',
+      configuration,
+      replicas: roster,
+    }),
+  );
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
   // Only a running replica removes old lines, so without one they say nothing about the present.
   const silent = running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives }) => !lives);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
-  const isAlone = called && certs.replicas?.length === 0;
-  const { failures = [] } = reading.guard;
+  const isAlone = own.obstacle === null && certs.replicas?.length === 0;
   // Replicas that cannot write their reports would look dead.
-  const isUnreported = running.length === 0 && failures.some(({ task }) => task === 'ReplicaReports');
+  const isUnreported = running.length === 0 && own.failures.some(({ task }) => task === 'ReplicaReports');
   const findings = isUnreported
     ? ['the replicas cannot report their certificates']
     : isAlone
       ? []
       : certs.findings;
   return {
-    namespace: installation.namespace,
-    at: instant(reading.nowMs),
-    state: reading.suspension === null ? (reading.obstacle?.kind ?? 'Running') : 'Suspended',
-    protected: protection.answer === 'yes',
-    why: protection.answer === 'yes' ? null : protection.sentence,
-    protection,
-    called,
-    apiServers: apiServersOf(reading),
-    failures,
-    suspension: reading.suspension,
-    lockedOut: lockedOut(lockouts, reading, view, rows),
-    bypasses: bypasses.map((each) => ({
-      lock: each.lock,
-      at: instant(each.atMs),
-      message: describeBypass(each),
-    })),
-    lastProof: reading.lastProof,
     replicas: running.map(({ name, version, leads }) => ({ name, version, leads })),
     ...(silent.length > 0 && { silentReplicas: silent.map(({ name }) => name) }),
     certificates: {
@@ -150,34 +183,5 @@ export function clusterStatus({
       notAfter: certs.notAfter,
       findings,
     },
-    switch: reading.standIn,
-    invalidPolicies: [...view.store.policies]
-      .filter(({ faults }) => faults.length > 0)
-      .map(({ ref, faults }) => ({
-        policy: describePolicy(ref),
-        faults: faults.map(({ field, why }) => `${field}: ${why}`),
-      })),
-    riskyPolicies: view.riskyPolicies,
-    locks: {
-      count: rows.length,
-      isComplete,
-      problems: rows.flatMap((row) => problemsOf(row).map((each) => ({ lock: describeLock(row), ...each }))),
-      abandoned: rows.flatMap((row) =>
-        row.findings
-          .filter(({ code }) => code === 'abandoned')
-          .map(({ message }) => ({ lock: describeLock(row), message })),
-      ),
-    },
   };
-}
-
-/** LIMIT: long enough for the person whom the alert has called to look. */
-const distrustMs = 600_000;
-
-/** A stored write outweighs the canary, whose own writes may take another way. */
-function afterBypass(verdict: Verdict, last: Bypass | undefined, nowMs: number): Verdict {
-  if (last === undefined || nowMs - last.atMs > distrustMs) return verdict;
-  if (verdict.answer !== 'yes') return { ...verdict, isEnforced: false };
-  const sentence = `a write to ${last.lock} bypassed lockwarden at ${instant(last.atMs)}`;
-  return { ...verdict, answer: 'partly', sentence, isEnforced: false };
 }

@@ -6,6 +6,7 @@ import { eventName, eventOf, eventsPath } from '../../../api-server/event.ts';
 import { ownName } from '../../../api-server/own-user.ts';
 import type { MonotonicClock } from '../../../api-server/ports.ts';
 import { describeLock } from '../../../core/lock.ts';
+import { objectAt } from '../../../core/locks/json.ts';
 import {
   readSuspension,
   suspensionEvent,
@@ -14,12 +15,12 @@ import {
   suspensionRole,
   type Suspension,
 } from '../../../enforcement/judge/suspension.ts';
-import { objectAt } from '../../../core/locks/json.ts';
 import { instant } from '../../../text/print/words.ts';
-import { readGuard } from '../cluster/guard.ts';
 import { timeOf } from '../cluster/installation.ts';
 import { requireOwnNamespace } from '../cluster/own-namespace.ts';
 import { readPolicies } from '../cluster/policies.ts';
+import { readOwnState } from '../cluster/read-cluster.ts';
+import type { ClusterScope } from '../cluster/read.ts';
 import { deafObjects, refusalsIn } from './leftovers.ts';
 import { chooseProbes, tryProbes, type ProbeResult } from './probes.ts';
 
@@ -133,9 +134,10 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
  * The proof of protection that is still to be waited for, or null. The canary is refused during a suspension too, so thefts of other locks
  * must be tried. Without an installation there is nothing to wait for. @throws KubeError
  */
-export async function missingProof(client: KubeClient, namespace: string): Promise<string | null> {
+export async function missingProof(scope: ClusterScope): Promise<string | null> {
+  const { client, ownNamespace: namespace } = scope;
   const { store } = await readPolicies(client, null, namespace);
-  const { obstacle, suspension } = await readGuard(client, namespace, store);
+  const { obstacle, suspension } = (await readOwnState(scope)).own;
   if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
   if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
   const thefts = (await chooseProbes(client, store, namespace)).filter(({ isViolation }) => isViolation);

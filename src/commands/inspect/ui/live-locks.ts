@@ -1,31 +1,34 @@
 /** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
-import { createKubeClient } from '../../../api-server/client.ts';
 import { Backoff } from '../../../api-server/backoff.ts';
+import { createKubeClient } from '../../../api-server/client.ts';
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { LockwardenError } from '../../../runtime/errors.ts';
-import type { LockRow } from '../cluster/rows/lock-rows.ts';
-import type { SeenWrite } from '../../history/seen-write.ts';
-import { printable } from '../../../text/print/text.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { emptySummary } from '../../../stored/summary.ts';
-import { textMaxLength } from '../../../reports/records/record-schema.ts';
-import { kubeconfigOf } from '../cluster/connect.ts';
-import type { GuardReading } from '../cluster/guard.ts';
-import { readProtection } from '../cluster/protection.ts';
-import type { ObjectReadResult } from '../cluster/installation.ts';
-import { lockedOut, readLockoutReports, type LockedOut } from '../cluster/lockouts.ts';
-import { verdictOf, type Verdict } from '../cluster/verdict.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
 import type { Observed } from '../../../reports/diagnosis/incident-record.ts';
 import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
-import { LiveClusterView } from '../cluster/live-cluster-view.ts';
-import { ClusterView } from '../cluster/cluster-view.ts';
-import { Collector } from '../logs/sources/collector.ts';
-import type { LogSources, SourceIo } from '../logs/sources/options.ts';
+import type { Period } from '../../../reports/records/coverage.ts';
+import { textMaxLength } from '../../../reports/records/record-schema.ts';
+import { LockwardenError } from '../../../runtime/errors.ts';
+import { emptySummary } from '../../../stored/summary.ts';
+import { printable } from '../../../text/print/text.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import type { SeenWrite } from '../../history/seen-write.ts';
+import { assess, notableCause, type Assessment, type Verdict } from '../cluster/assessment.ts';
+import { deniedClause } from '../cluster/causes.ts';
+import { kubeconfigOf } from '../cluster/connect.ts';
+import { limitLines, type Limit } from '../cluster/limits.ts';
+import type { LockedOut } from '../cluster/lockouts.ts';
+import { readCluster, type ReadCluster } from '../cluster/read-cluster.ts';
+import type { ClusterScope } from '../cluster/read.ts';
+import type { LockRow } from '../cluster/rows/lock-rows.ts';
+import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
+import { WatchedCluster } from '../cluster/watched-cluster.ts';
 import { lockKey, parseChange, type Change, type LockLogEntry, type LockName } from '../logs/entry.ts';
 import { NewestEntries } from '../logs/newest.ts';
-import type { CurrentHolder } from '../logs/timeline.ts';
+import { Collector } from '../logs/sources/collector.ts';
+import type { LogSources, SourceIo } from '../logs/sources/options.ts';
 import { followEntries } from '../logs/sources/read-entries.ts';
+import type { CurrentHolder } from '../logs/timeline.ts';
 
 /** A lock that exists, or that appears in the logs. */
 export interface ShownLock extends LockName {
@@ -42,13 +45,17 @@ export interface ShownLock extends LockName {
 export interface ShownProtection {
   readonly verdict: Pick<Verdict, 'answer' | 'sentence'> & Partial<Pick<Verdict, 'locks' | 'isCertain'>>;
   readonly lockedOut: readonly LockedOut[];
+  /** What else `status` has in its first line. */
+  readonly notice?: string | null;
 }
 
-export interface Snapshot {
+export interface PageContent {
   /** The context of the kubeconfig, by which people know the cluster. */
   readonly context: string;
   /** By the API server's clock, in Unix milliseconds. */
   readonly nowMs: number;
+  /** Set while the connection to the cluster is lost. The locks are then shown as they were last seen. */
+  readonly isOutdated?: boolean;
   readonly locks: readonly ShownLock[];
   readonly protection: ShownProtection;
   /** The times for which refusals are known. */
@@ -57,9 +64,9 @@ export interface Snapshot {
   readonly caveats: readonly string[];
 }
 
-/** LIMIT: a second feels immediate. Snapshots may use a tenth of the CPU time, since 10,000 locks take half a second. */
-const snapshotMs = 1_000;
-const snapshotPart = 0.1;
+/** LIMIT: a second feels immediate. The content may use a tenth of the CPU time, since 10,000 locks take half a second. */
+const contentMs = 1_000;
+const contentPart = 0.1;
 /** LIMIT: the longest time window of the page. */
 export const pastMs = 86_400_000;
 /** LIMIT: a day of changes in a busy cluster. Older ones are in the log. */
@@ -69,44 +76,50 @@ const logRetryMs = 15_000;
 /** LIMIT: each attempt asks for a day of logs, so an API server in trouble gets few. */
 const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 
-/** LIMIT: the state of protection takes ten small requests. A suspension takes effect within the same time. */
-const guardMs = 3_000;
+/** LIMIT: the state of protection takes a dozen small requests. A suspension takes effect within the same time. */
+const objectsEveryMs = 3_000;
 
 export class LiveLocks {
   readonly #context: string;
-  readonly #view: ClusterView;
-  readonly #live: LiveClusterView;
+  readonly #scope: ClusterScope;
+  readonly #store: LockStore;
+  readonly #cluster: WatchedCluster;
   readonly #io: SourceIo;
   readonly #stopping = new AbortController();
   readonly #logs = new NewestEntries();
   readonly #observed: Observed[] = [];
   #watchedChanges: readonly Change[] = [];
-  readonly #logErrors = new Map<LogSources, string>();
+  readonly #logErrors = new Map<LogSources, Limit>();
   readonly #collectors = new Map<LogSources, Collector>();
-  #guard: { readonly read: Promise<[GuardReading, ObjectReadResult]>; until: number } | null = null;
-  #snapshot: (Snapshot & { readonly untilMs: number }) | null = null;
+  #content: Promise<PageContent> | null = null;
+  #contentUntil = Infinity;
 
   /** @throws KubeError if no kind of lock can be listed */
   static async start(options: LogSources, io: SourceIo): Promise<LiveLocks> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = kubeconfigOf(options);
     const client = createKubeClient(config);
-    const view = new ClusterView({ client, clock: io.clock, namespace, ownNamespace });
+    const scope = { client, clock: io.clock, namespace, ownNamespace };
     try {
-      await view.load();
-      await view.diagnose();
+      return new LiveLocks(config.currentContext, scope, await readCluster(scope), options, io);
     } catch (error) {
       client.close();
       throw error;
     }
-    return new LiveLocks(config.currentContext, view, options, io);
   }
 
-  private constructor(context: string, view: ClusterView, options: LogSources, io: SourceIo) {
+  private constructor(
+    context: string,
+    scope: ClusterScope,
+    read: ReadCluster,
+    options: LogSources,
+    io: SourceIo,
+  ) {
     this.#context = context;
-    this.#view = view;
+    this.#scope = scope;
+    this.#store = read.loader.locks;
     this.#io = io;
-    this.#live = new LiveClusterView(view, (seen) => this.#onWrite(seen));
+    this.#cluster = new WatchedCluster(scope, read, { objectsEveryMs, wrote: (seen) => this.#onWrite(seen) });
     // Each file is retried by itself, so that one that fails does not open the others again.
     for (const file of new Set(options.files)) void this.#followLogs({ ...options, files: [file] });
     if (options.files.length === 0) void this.#followLogs(options);
@@ -114,62 +127,46 @@ export class LiveLocks {
 
   /** Rejects when no locks can be watched any more. */
   get watching(): Promise<unknown> {
-    return this.#live.watching;
+    return this.#cluster.failed;
   }
 
-  async snapshot(): Promise<Snapshot> {
-    const { clock } = this.#io;
-    if (this.#snapshot !== null && clock.monotonicMs() < this.#snapshot.untilMs) return this.#snapshot;
-    await this.#live.refresh();
-    const protectionOf = await this.#readProtection();
-    const atMs = clock.monotonicMs();
-    const rows = this.#view.rows();
-    const caveats = [...this.#live.caveats, ...this.#logErrors.values()];
-    const nowMs = this.#nowMs();
-    const question = { fromMs: nowMs - pastMs, nowMs, namespace: null };
-    const snapshot = {
-      context: this.#context,
-      nowMs,
-      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(emptySummary(), question).seen),
-      locks: this.#locks(rows),
-      protection: protectionOf(rows),
-      caveats,
-    };
-    const tookMs = clock.monotonicMs() - atMs;
-    this.#snapshot = { ...snapshot, untilMs: atMs + Math.max(snapshotMs, tookMs / snapshotPart) };
-    return this.#snapshot;
+  /** A read that hangs is shared, so that requests do not pile up. */
+  content(): Promise<PageContent> {
+    if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
+      this.#contentUntil = Infinity;
+      this.#content = this.#readContent();
+      this.#content.catch(() => (this.#content = null));
+    }
+    return this.#content;
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#live.stop();
-    this.#view.scope.client.close();
+    await this.#cluster.stop();
+    this.#scope.client.close();
   }
 
-  /** A read that fails is shown as such, never as the last state that was known. */
-  async #readProtection(): Promise<(rows: readonly LockRow[]) => ShownProtection> {
-    const view = this.#view;
+  async #readContent(): Promise<PageContent> {
     const { clock } = this.#io;
-    if (this.#guard === null || clock.monotonicMs() >= this.#guard.until) {
-      // A read that hangs is shared, so that requests do not pile up.
-      const guard = { read: Promise.all([readProtection(view), readLockoutReports(view)]), until: Infinity };
-      const keep = (): void => void (guard.until = clock.monotonicMs() + guardMs);
-      guard.read.then(keep, keep);
-      this.#guard = guard;
-    }
-    try {
-      const [reading, reports] = await this.#guard.read;
-      return (rows) => ({
-        verdict: verdictOf(reading, view),
-        lockedOut: lockedOut(reports, reading, view, rows),
-      });
-    } catch (error) {
-      if (!(error instanceof KubeError)) throw error;
-      return () => ({ verdict: { answer: 'not known', sentence: error.message }, lockedOut: [] });
-    }
+    const snapshot = await this.#cluster.next();
+    const atMs = clock.monotonicMs();
+    const assessment = assess(snapshot);
+    const nowMs = this.#serverMs();
+    const question = { fromMs: nowMs - pastMs, nowMs, namespace: null };
+    const content = {
+      context: this.#context,
+      nowMs,
+      isOutdated: !this.#cluster.isLive,
+      seen: [...this.#collectors.values()].flatMap((each) => each.coverage(emptySummary(), question).seen),
+      locks: this.#locks(snapshot, assessment.rows),
+      protection: shownProtection(snapshot, assessment),
+      caveats: limitLines([...limitsOf(snapshot), ...this.#logErrors.values()]),
+    };
+    this.#contentUntil = atMs + Math.max(contentMs, (clock.monotonicMs() - atMs) / contentPart);
+    return content;
   }
 
-  #locks(rows: readonly LockRow[]): readonly ShownLock[] {
+  #locks({ seenAt }: Snapshot, rows: readonly LockRow[]): readonly ShownLock[] {
     const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
       lockKey(record),
     );
@@ -178,12 +175,12 @@ export class LiveLocks {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
       const entries = withoutDuplicateChanges(byLock.get(lockKey(lock)) ?? []);
       byLock.delete(lockKey(lock));
-      const createdMs = this.#view.locks.get(row)?.last?.state.createdAt ?? null;
+      const createdMs = this.#store.get(row)?.last?.state.createdAt ?? null;
       return {
         ...lock,
         row,
         createdMs,
-        now: { ...this.#holderOf(row), expiredMs: this.#expiredMs(row) },
+        now: { ...this.#currentHolder(row), expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
         entries,
         observed: observed.get(lockOfRecord(lock)),
       };
@@ -197,8 +194,8 @@ export class LiveLocks {
     return [...existing, ...deleted];
   }
 
-  #holderOf(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
-    const record = this.#view.locks.get(lock)?.record ?? null;
+  #currentHolder(lock: LockRef): Omit<CurrentHolder, 'expiredMs'> {
+    const record = this.#store.get(lock)?.record ?? null;
     const holder = record?.holder ?? null;
     return {
       holder: holder === null ? null : printable(holder, textMaxLength),
@@ -206,25 +203,25 @@ export class LiveLocks {
     };
   }
 
-  #expiredMs({ lease, leaseDurationMs, renewedAgoMs }: LockRow): number | null {
+  #expiredMs({ lease, leaseDurationMs, renewedAgoMs }: LockRow, seenAt: MonotonicMs): number | null {
     if (lease !== 'expired' || leaseDurationMs === null || renewedAgoMs === null) return null;
-    return this.#nowMs() - renewedAgoMs.min + leaseDurationMs;
+    return this.#serverMs(seenAt) - renewedAgoMs.min + leaseDurationMs;
   }
 
   /** Records changes of holder from the watch. Logs also name the writer, but omit unguarded locks and not every user may read them. */
   #onWrite(seen: SeenWrite): void {
     const { kind, namespace, name } = seen.lock;
-    const { holder } = this.#holderOf(seen.lock);
-    this.#view.locks.wrote(seen);
-    const { holder: newHolder } = this.#holderOf(seen.lock);
+    const { holder } = this.#currentHolder(seen.lock);
+    this.#store.wrote(seen);
+    const { holder: newHolder } = this.#currentHolder(seen.lock);
     if (holder === newHolder) return;
-    const change = parseChange({ lockKind: kind, namespace, name, holder, newHolder }, this.#nowMs());
+    const change = parseChange({ lockKind: kind, namespace, name, holder, newHolder }, this.#serverMs());
     if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
   }
 
   async #followLogs(options: LogSources): Promise<void> {
     const { signal } = this.#stopping;
-    const { namespace } = this.#view.scope;
+    const { namespace } = this.#scope;
     const onEntry = (entry: LockLogEntry): void => {
       if (namespace === null || entry.record.namespace === namespace) this.#logs.add(entry);
     };
@@ -241,16 +238,36 @@ export class LiveLocks {
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
         this.#collectors.delete(options);
-        this.#logErrors.set(options, `refusals are not known: ${error.message}`);
+        const consequence = 'refusals are not known';
+        this.#logErrors.set(
+          options,
+          error instanceof KubeError
+            ? { consequence, error }
+            : { consequence: `${consequence}: ${error.message}`, error: null },
+        );
         await this.#io.sleep(isTransient(error) ? backoff.nextMs() : logRetryMs, signal);
       }
     }
   }
 
-  #nowMs(): number {
-    const now = this.#view.locks.serverTimeAt(this.#io.clock.monotonicMs());
+  #serverMs(at = this.#io.clock.monotonicMs()): number {
+    const now = this.#store.serverTimeAt(at);
     return now === null ? this.#io.clock.wallMs() : Math.round((now.min + now.max) / 2);
   }
+}
+
+export function shownProtection(
+  { own }: Snapshot,
+  { verdict, lockedOut, causes }: Assessment,
+): ShownProtection {
+  // The notes of the page name all missing rights.
+  const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
+  const notable = notableCause(causes);
+  return {
+    verdict: isDenied ? { ...verdict, sentence: deniedClause } : verdict,
+    lockedOut,
+    notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
+  };
 }
 
 /** LIMIT: clock skew in a cluster is smaller, and watch events arrive within a second. */

@@ -55,7 +55,7 @@ export class Scenario {
 
   /** The first step, before lockwarden runs. Resolves to the leader. */
   async elect(candidates: readonly Elector[]): Promise<Elector> {
-    const leader = holderOf(await this.#nextRenewal('a candidate is elected and renews'), candidates);
+    const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
     const names = listed(candidates.map(({ identity }) => identity));
     this.#print(
@@ -168,7 +168,7 @@ export class Scenario {
     candidates: readonly Elector[],
   ): Promise<{ successor: Elector; gapMs: number }> {
     const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
-    const successor = holderOf(next, candidates);
+    const successor = candidateHolding(next, candidates);
     requireNoRefusals(candidates.filter(({ identity }) => identity !== last.holder));
     return { successor, gapMs: Date.parse(next.acquireTime) - Date.parse(last.renewTime) };
   }
@@ -225,7 +225,7 @@ function acquiredBy(holderIdentity: string, nowMs: number): object {
   return { holderIdentity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) };
 }
 
-function holderOf({ holder }: Lease, candidates: readonly Elector[]): Elector {
+function candidateHolding({ holder }: Lease, candidates: readonly Elector[]): Elector {
   const found = candidates.find(({ identity }) => identity === holder);
   if (found === undefined) throw failure(`\`${holder}\` has taken the lock, but is not a candidate`);
   return found;

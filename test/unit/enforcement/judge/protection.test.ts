@@ -1,27 +1,30 @@
 /** Each claim of protection, made false in turn. test/integration/claims.test.ts compares the claims with real thefts. */
 import { describe, expect, it } from 'vitest';
-import { selectNamespaces } from '../../../../src/enforcement/cel/admission-objects.ts';
+import { KubeError } from '../../../../src/api-server/errors.ts';
+import { LockStore } from '../../../../src/commands/history/lock-store.ts';
+import { assess, type Verdict } from '../../../../src/commands/inspect/cluster/assessment.ts';
 import type { LockRecord, LockRef, LockState } from '../../../../src/core/lock.ts';
 import type { Reason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { monotonicMs, secondOf, serverMs } from '../../../../src/core/time.ts';
-import { LockStore } from '../../../../src/commands/history/lock-store.ts';
-import { verdictOf, type Verdict } from '../../../../src/commands/inspect/cluster/verdict.ts';
+import { selectNamespaces } from '../../../../src/enforcement/cel/admission-objects.ts';
 import {
   protectionOf,
   protectionWhileDown,
   type Guard,
 } from '../../../../src/enforcement/judge/protection.ts';
 import { requesterNamed, type Target } from '../../../../src/enforcement/judge/thefts.ts';
-import type { LockPolicySpec } from '../../../../src/policy/api.ts';
-import { enforcementLabel } from '../../../../src/policy/built-in.ts';
-import type { PolicyStore } from '../../../../src/policy/store.ts';
 import { guardOf, type GuardFacts } from '../../../../src/enforcement/stand-in/guard.ts';
 import { neverRenewed } from '../../../../src/enforcement/stand-in/heartbeat-record.ts';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
-import { lease, t0 as listedAt, type Written } from '../../commands/history/support/leases.ts';
-import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
+import type { LockPolicySpec } from '../../../../src/policy/api.ts';
+import { enforcementLabel } from '../../../../src/policy/built-in.ts';
+import type { PolicyStore } from '../../../../src/policy/store.ts';
 import { record, stored, t0 } from '../../../support/locks.ts';
+import { lease, t0 as listedAt, type Written } from '../../commands/history/support/leases.ts';
+import { proof } from '../../commands/inspect/support/installed.ts';
+import { found, snapshotWith } from '../../commands/inspect/support/snapshots.ts';
+import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
 import { called, down, memoryOf } from './guards.ts';
 
 const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
@@ -313,16 +316,14 @@ describe('a cluster', () => {
     const locks = new LockStore();
     locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: listedAt });
     for (const ref of refs) locks.found(ref, lease(ref, written), monotonicMs(0));
-    const reading = {
-      nowMs: listedAt + laterMs,
-      guard: called,
-      obstacle: null,
-      lastProof: null,
-      suspension: null,
-      standIn: 'Ready',
-      doubt: null,
-    } as const;
-    return verdictOf(reading, { store, locks, ownNamespace, policyDoubt, listedAt: monotonicMs(laterMs) });
+    const errors = policyDoubt === null ? [] : [new KubeError('forbidden', policyDoubt)];
+    const heartbeat = found(proof(2 - laterMs / 1_000));
+    const snapshot = snapshotWith({
+      locks,
+      context: { policies: { store, statuses: [], errors } },
+      objects: { nowMs: listedAt + laterMs, heartbeat },
+    });
+    return assess({ ...snapshot, own: { ...snapshot.own, guard: called } }).verdict;
   }
 
   function answer(...given: Parameters<typeof verdict>): string {

@@ -10,7 +10,7 @@ import { coverageLines, type Coverage } from '../../../../reports/records/covera
 import { lockTitle, type Rejection } from '../../../inspect/logs/entry.ts';
 import { outcomeOf, outcomes, shortUsername, writerOf } from '../../../inspect/logs/rejections.ts';
 import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
-import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
+import { labelOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
 
 const width = 1160;
 const left = 220;
@@ -127,7 +127,7 @@ export function drawFigure(timeline: Timeline, linkTo?: (reviewUid: string) => s
 /** Draws all holders in one thin row of flexible width, for a list of locks. */
 export function drawStrip(timeline: Timeline): string {
   const x: Scale = (ms) => round(positionOf(timeline, ms) * width);
-  const shapes = timeline.spans.map((span) => bar(span, timeline, holderOf(span), x, 0));
+  const shapes = timeline.spans.map((span) => bar(span, timeline, labelOf(span), x, 0));
   for (const rejection of visibleRejections(timeline).slice(-listMax)) {
     const position = `x1="${x(rejection.atMs)}" x2="${x(rejection.atMs)}" y1="0" y2="${laneHeight}"`;
     shapes.push(`<line class="${rejection.record.enforcement}" ${position}>${tooltip(rejection)}</line>`);
@@ -153,7 +153,7 @@ function tick(label: string, x: number, y: number): string {
 function bar(span: Span, timeline: Timeline, lane: string, x: Scale, y: number): string {
   const { from, to, length } = timesOf(span, timeline);
   const prefix = span.kind === 'held' && span.holder !== lane ? `${lane}: ` : '';
-  const title = `${prefix}${holderOf(span)}\n${from} to ${to} (${length})`;
+  const title = `${prefix}${labelOf(span)}\n${from} to ${to} (${length})`;
   const open = span.isFromKnown && span.isToKnown ? '' : ' open';
   const position = `x="${x(span.fromMs)}" y="${y + (laneHeight - barHeight) / 2}"`;
   const size = `width="${Math.max(barMin, round(x(span.toMs) - x(span.fromMs)))}" height="${barHeight}" rx="2"`;
@@ -182,7 +182,7 @@ export function spanTable(timeline: Timeline): string {
     From: (span) => cell(timesOf(span, timeline).from, 'time'),
     To: (span) => cell(timesOf(span, timeline).to, 'time'),
     For: (span) => cell(timesOf(span, timeline).length, 'time'),
-    Holder: (span) => cell(holderOf(span)),
+    Holder: (span) => cell(labelOf(span)),
     'Written by': (span) => cell(span.pod ?? shortUsername(span.requester ?? '')),
   });
   if (timeline.incidents.length === 0) return holders;

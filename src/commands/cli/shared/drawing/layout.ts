@@ -18,7 +18,7 @@ const lanesMax = 12;
 /** One lane for each of the longest holders, by first appearance. Then one each for the other holders, free spans and unknown spans. */
 export function lanesOf(timeline: Timeline): readonly Lane[] {
   const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
-  const holders = [...Map.groupBy(held, holderOf)].map(([label, spans]): Lane => ({
+  const holders = [...Map.groupBy(held, labelOf)].map(([label, spans]): Lane => ({
     label,
     kind: 'held',
     spans,
@@ -77,7 +77,7 @@ export function timesOf(span: Span, timeline: Timeline): Record<'from' | 'to' | 
   };
 }
 
-export function holderOf({ kind, holder, cause }: Span): string {
+export function labelOf({ kind, holder, cause }: Span): string {
   if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
   return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
 }
@@ -90,7 +90,7 @@ export function summaryOf({ spans, rejections, fromMs, toMs }: Timeline): string
   );
   return [
     duration(toMs - fromMs),
-    counted(new Set(held.map(holderOf)).size, 'holder'),
+    counted(new Set(held.map(labelOf)).size, 'holder'),
     `${refused} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been refused' : 'refused'}`,
     ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
     ...(lengthOf(unknown) > 0 ? [`not known for ${duration(lengthOf(unknown))}`] : []),

@@ -13,7 +13,7 @@ import { lockTitle } from '../../../inspect/logs/entry.ts';
 import { outcomes, outcomeStyles, shortUsername } from '../../../inspect/logs/rejections.ts';
 import type { Span, Timeline } from '../../../inspect/logs/timeline.ts';
 import { rejectionTable } from '../rejection-table.ts';
-import { holderOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
+import { labelOf, lanesOf, positionOf, summaryOf, ticksOf, timesOf, visibleRejections } from './layout.ts';
 
 const unicode = {
   held: '█',
@@ -104,7 +104,7 @@ function tables(timeline: Timeline, width: number): string {
       ['FROM', (span) => timesOf(span, timeline).from],
       ['TO', (span) => timesOf(span, timeline).to],
       ['FOR', (span) => timesOf(span, timeline).length],
-      ['HOLDER', (span) => (span.cause === undefined ? nameOf(holderOf(span)) : `(lost: ${span.cause})`)],
+      ['HOLDER', (span) => (span.cause === undefined ? nameOf(labelOf(span)) : `(lost: ${span.cause})`)],
       ['WRITTEN BY', (span) => span.pod ?? shortUsername(span.requester ?? '-')],
     ],
     { fit: { width, shorten: ['HOLDER', 'WRITTEN BY'] } },

@@ -1,6 +1,6 @@
 /** Reads as many pods as `PodIndex` needs to find the pods of some holders. Every command finds them through this class. */
 import type { KubeClient } from '../../../../api-server/client.ts';
-import { isKind, nullIf } from '../../../../api-server/errors.ts';
+import { KubeError } from '../../../../api-server/errors.ts';
 import { readPodNamed } from '../../../../api-server/pod-reports.ts';
 import { scopedToNamespace, watchedObject, type WatchedResource } from '../../../../api-server/resource.ts';
 import { podNamesIn } from '../../../../core/holder-pod.ts';
@@ -8,12 +8,12 @@ import { emptyMemory } from '../../../../core/lock-memory.ts';
 import { describedLock } from '../../../../core/lock.ts';
 import type { Interval } from '../../../../core/time.ts';
 import type { PodFinder } from '../../../../reports/diagnosis/evidence.ts';
-import { holderAt, type Holder } from './holder.ts';
-import type { LockStore } from '../../../history/lock-store.ts';
-import { Workloads } from './workloads.ts';
-import { PodIndex } from './pod-index.ts';
 import { setNewest } from '../../../../reports/records/lru.ts';
-import { listEach, type ClusterScope } from '../read.ts';
+import type { LockStore } from '../../../history/lock-store.ts';
+import { listEach, orError, orNull, type ClusterScope } from '../read.ts';
+import { holderAt, type Holder } from './holder.ts';
+import { PodIndex } from './pod-index.ts';
+import { Workloads } from './workloads.ts';
 
 /**
  * Excludes finished pods. Their objects remain, but they hold no locks.
@@ -43,15 +43,12 @@ const noPods = new PodIndex([]);
 export class HolderPods {
   /** Null if pods could not be listed. */
   listed: PodList | null = null;
-  /** The API server's refusal of a list, if it leaves the state of a holder's pod unknown. */
-  #refusal: string | null = null;
-  readonly #scope: Pick<ClusterScope, 'client' | 'namespace'>;
-  /** Each list that was tried, or its refusal. */
-  readonly #tried = new Map<string | null, PodList | string>();
-
-  constructor(scope: Pick<ClusterScope, 'client' | 'namespace'>) {
-    this.#scope = scope;
-  }
+  /** Set once a watch keeps `listed` up to date. */
+  isWatched = false;
+  /** The error of a list, if it leaves the state of a holder's pod unknown. */
+  error: KubeError | null = null;
+  /** Each list that was tried, or its error. */
+  readonly #tried = new Map<string | null, PodList | KubeError>();
 
   get index(): PodIndex {
     return this.listed?.index ?? noPods;
@@ -61,37 +58,30 @@ export class HolderPods {
     return this.listed?.workloads ?? null;
   }
 
-  get caveats(): readonly string[] {
-    if (this.#refusal === null) return [];
-    return [
-      `whether pods run is not known: ${this.#refusal}; so stuck rollouts and idle candidates were not checked`,
-    ];
-  }
-
-  /** Lists the pods of the scope, and those of all namespaces if a holder is not among them. It repeats no list. @throws KubeError */
-  async find(holders: readonly Holder[]): Promise<void> {
-    const own = await this.#list(this.#scope.namespace);
-    if (typeof own === 'string') {
-      this.#refusal = own;
+  /** Lists the pods of the scope, and those of all namespaces if a holder is not among them. It repeats no list. */
+  async find(scope: ClusterScope, holders: readonly Holder[]): Promise<void> {
+    const own = await this.#list(scope.client, scope.namespace);
+    if (own instanceof KubeError) {
+      this.error = own;
       return;
     }
     this.listed ??= own;
-    await this.readNodes(holders);
+    await this.readNodes(scope, holders);
     const missing =
       this.index.namespaces === null ? [] : holders.filter((each) => this.#mayBeElsewhere(each));
     if (missing.length === 0) return;
-    const all = await this.#list(null);
-    if (typeof all !== 'string') await this.readNodes(holders, all);
-    const { index } = typeof all === 'string' ? own : all;
-    // A holder may be no pod at all. That is worth neither a caveat nor a watch on all pods.
+    const all = await this.#list(scope.client, null);
+    if (!(all instanceof KubeError)) await this.readNodes(scope, holders, all);
+    const { index } = all instanceof KubeError ? own : all;
+    // A holder may be no pod at all. That is worth neither a limit nor a watch on all pods.
     if (missing.every((each) => index.resolve(each) === null && own.index.resolve(each) === null)) return;
-    if (typeof all === 'string') this.#refusal = all;
+    if (all instanceof KubeError) this.error = all;
     else this.listed = all;
   }
 
-  /** Reads the specs of the pods that may stand behind the names of nodes, because a list has only their metadata. @throws KubeError */
-  async readNodes(holders: readonly Holder[], list = this.listed): Promise<void> {
-    if (list !== null) await this.#readNodes(holders, list).catch(nullIf('forbidden'));
+  /** Reads the specs of the pods that may stand behind the names of nodes, because a list has only their metadata. */
+  async readNodes({ client }: ClusterScope, holders: readonly Holder[], list = this.listed): Promise<void> {
+    if (list !== null) await orNull(this.#readNodes(client, holders, list));
   }
 
   /** Resolves the present and earlier holders of `locks` for a diagnosis. */
@@ -104,8 +94,11 @@ export class HolderPods {
     return pod === null ? podNamesIn(holder.identity).length > 0 : pod.state === 'unknown';
   }
 
-  async #readNodes(holders: readonly Holder[], { index, resource, askedNodes }: PodList): Promise<void> {
-    const { client } = this.#scope;
+  async #readNodes(
+    client: KubeClient,
+    holders: readonly Holder[],
+    { index, resource, askedNodes }: PodList,
+  ): Promise<void> {
     let requests = 0;
     for (const holder of holders) {
       if (requests >= requestsMax) return;
@@ -127,14 +120,8 @@ export class HolderPods {
     }
   }
 
-  /** Resolves to the message of the refusal if RBAC denies the list. */
-  async #list(namespace: string | null): Promise<PodList | string> {
-    const result =
-      this.#tried.get(namespace) ??
-      (await listPods(this.#scope.client, namespace).catch((error: unknown) => {
-        if (isKind(error, 'forbidden')) return error.message;
-        throw error;
-      }));
+  async #list(client: KubeClient, namespace: string | null): Promise<PodList | KubeError> {
+    const result = this.#tried.get(namespace) ?? (await orError(listPods(client, namespace)));
     this.#tried.set(namespace, result);
     return result;
   }

@@ -33,7 +33,7 @@ export interface ReadLock {
 }
 
 /** Null if the lock is free. */
-export function holderOf({ lock, memory }: ReadLock, now: Interval | null): Holder | null {
+export function presentHolder({ lock, memory }: ReadLock, now: Interval | null): Holder | null {
   const { stored, known } = memory;
   const tenancy = stored && tenancyOf(stored.state);
   if (stored === null || tenancy === null) return null;
@@ -51,7 +51,7 @@ export function holderOf({ lock, memory }: ReadLock, now: Interval | null): Hold
 
 /** The holder that had `identity` at `heldMs`. It may be the present one. */
 export function holderAt(read: ReadLock, identity: string, heldMs: number, now: Interval | null): Holder {
-  const present = holderOf(read, now);
+  const present = presentHolder(read, now);
   if (present?.identity !== identity)
     return {
       lock: read.lock,
@@ -71,7 +71,7 @@ export function holderAt(read: ReadLock, identity: string, heldMs: number, now: 
 
 /** The present holders, without those of heartbeats, which are nodes and API servers. */
 export function holdersIn(locks: LockStore, now: Interval | null): readonly Holder[] {
-  return [...locks.all()].flatMap((each) => (isHeartbeat(each.lock) ? null : holderOf(each, now)) ?? []);
+  return [...locks.all()].flatMap((each) => (isHeartbeat(each.lock) ? null : presentHolder(each, now)) ?? []);
 }
 
 function managersOf({ stored }: LockMemory): readonly string[] {

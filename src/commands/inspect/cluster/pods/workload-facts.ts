@@ -1,22 +1,25 @@
 /** Finds out what has become of the workloads whose locks have no leader, so that an abandoned lock is not taken for an outage. */
 import type { KubeClient } from '../../../../api-server/client.ts';
-import { workloadOf } from '../../../../core/pod-names.ts';
-import type { Interval } from '../../../../core/time.ts';
-import { at } from '../../../../core/locks/json.ts';
+import { nullIf } from '../../../../api-server/errors.ts';
+import { at, listAt } from '../../../../core/locks/json.ts';
+import { hashAndRandomSuffix, workloadOf } from '../../../../core/pod-names.ts';
 import { storedHolding, workloadKey, workloadResources } from '../../../../reports/diagnosis/abandoned.ts';
 import type { Fact, Loss } from '../../../../reports/diagnosis/evidence.ts';
-import { holderOf } from './holder.ts';
-import type { LockStore } from '../../../history/lock-store.ts';
-import type { HolderPods } from './holder-pods.ts';
+import type { LockLoader } from '../lock-loader.ts';
 import { getObject } from '../read.ts';
+import type { HolderPods } from './holder-pods.ts';
+import { presentHolder } from './holder.ts';
+
+export const abandonedUnread = 'whether locks were abandoned is not known';
 
 /** LIMIT: one small request each, all at once. The locks that were lost last come first. */
 const workloadsMax = 30;
 
 /** The live locks, with the pods that hold them. */
-export function holdingFacts(locks: LockStore, { index }: HolderPods, now: Interval | null): readonly Fact[] {
-  return [...locks.all()].flatMap((history) => {
-    const holder = holderOf(history, now);
+export function holdingFacts(loader: LockLoader): readonly Fact[] {
+  const [{ index }, now] = [loader.pods, loader.now()];
+  return [...loader.locks.all()].flatMap((history) => {
+    const holder = presentHolder(history, now);
     const pod = holder?.isLive === true ? index.resolve(holder) : null;
     if (pod?.state !== 'runs' || history.last === null) return [];
     return storedHolding(history.lock, history.last.state, `${pod.namespace}/${pod.name}`);
@@ -38,12 +41,27 @@ export async function readGoneWorkloads(
       const isListed = index.namespaces?.includes(namespace) ?? true;
       if (workload === null || !isListed || workloads?.hasReplicaOf({ namespace, name }) !== false) return [];
       const path = `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/${workloadResources[workload.kind]}/${encodeURIComponent(workload.name)}`;
-      return [[path, { workload: workloadKey(namespace, workload), atMs }] as const];
+      return [[path, { pod: name, workload: workloadKey(namespace, workload), atMs }] as const];
     });
-  const reads = [...new Map(withoutPods)].slice(0, workloadsMax).map(async ([path, known]) => {
+  const reads = [...new Map(withoutPods)].slice(0, workloadsMax).map(async ([path, { pod, ...known }]) => {
     const object = await getObject(client, path);
     const isScaledDown = at(object, 'spec', 'replicas') === 0;
-    return object === null || isScaledDown ? [{ kind: 'gone', isScaledDown, ...known } as const] : [];
+    const isGone = object === null && (await hasLostReplicaSet(client, pod));
+    return isGone || isScaledDown ? [{ kind: 'gone', isScaledDown, ...known } as const] : [];
   });
   return (await Promise.all(reads)).flat();
+}
+
+/**
+ * The kind and the namespace of a workload are guessed from its pod's name, so a missing object proves nothing: an operator, a Job or an Argo
+ * Rollout may have made the pod. Only a pod of a ReplicaSet names its owner exactly, unless Kubernetes has cut the name. @throws KubeError
+ */
+async function hasLostReplicaSet(client: KubeClient, pod: string): Promise<boolean> {
+  if (!new RegExp(`-${hashAndRandomSuffix}$`, 'u').test(pod)) return false;
+  const owner = pod.slice(0, pod.lastIndexOf('-'));
+  const query = { fieldSelector: `metadata.name=${owner}` };
+  const found = await client
+    .request({ method: 'GET', path: '/apis/apps/v1/replicasets', query })
+    .catch(nullIf('not-found'));
+  return found !== null && listAt(found.body, 'items').length === 0;
 }

@@ -1,11 +1,11 @@
 /**
  * A quick diagnosis for the commands that list locks. It reads no logs: only Events, and the pods of the locks that have no leader or have
- * a new one. Unreadable sources are left out, because those commands have another job.
+ * a new one. Events and pods that cannot be read are left out, because those commands have another job.
  */
-import { KubeError } from '../../../../api-server/errors.ts';
 import { readPodNamed } from '../../../../api-server/pod-reports.ts';
 import { scopedToNamespace } from '../../../../api-server/resource.ts';
 import { describeLock } from '../../../../core/lock.ts';
+import type { JsonObject } from '../../../../core/locks/json.ts';
 import { addStored, mayElect } from '../../../../reports/diagnosis/elections.ts';
 import { addEvent } from '../../../../reports/diagnosis/event-facts.ts';
 import { noEvidence, type Evidence } from '../../../../reports/diagnosis/evidence.ts';
@@ -14,20 +14,16 @@ import { withPodsCorrected } from '../../../../reports/diagnosis/known-pods.ts';
 import { mergedLosses } from '../../../../reports/diagnosis/merge.ts';
 import { nodeFacts, podFacts, podOfHolder } from '../../../../reports/diagnosis/pod-facts.ts';
 import { restartsOf } from '../../../../reports/diagnosis/restarts.ts';
-import { holderOf } from '../pods/holder.ts';
-import type { LockStore } from '../../../history/lock-store.ts';
-import type { JsonObject } from '../../../../core/locks/json.ts';
-import type { HolderPods } from '../pods/holder-pods.ts';
-import { listEach, readNodeLease, type ClusterScope } from '../read.ts';
-import { holdingFacts, readGoneWorkloads } from '../pods/workload-facts.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import { presentHolder } from '../pods/holder.ts';
+import { abandonedUnread, holdingFacts, readGoneWorkloads } from '../pods/workload-facts.ts';
+import { listEach, orNull, readNodeLease, type ClusterScope } from '../read.ts';
+import type { Reading } from '../reading.ts';
+import type { Findings } from '../snapshot.ts';
 
-export interface Brief {
+export interface Brief extends Pick<Findings, 'diagnosed' | 'abandoned'> {
   /** Without orderly handovers, and without old locks that a program has left behind. */
   readonly incidents: readonly Incident[];
-  /** For each lock whose holder restarts again and again, a sentence about it. */
-  readonly restarts: ReadonlyMap<string, string>;
-  /** For each lock that nobody needs any more, a clause that says why. */
-  readonly abandoned: ReadonlyMap<string, string>;
 }
 
 /** LIMIT: as long as Events are kept. */
@@ -35,29 +31,25 @@ const recentMs = 3_600_000;
 /** LIMIT: two small requests each, all at once. `lockwarden diagnose` reads more. */
 const podsMax = 30;
 
-export async function briefOf(
-  scope: ClusterScope,
-  locks: LockStore,
-  holderPods: HolderPods,
-  agoMs = recentMs,
-): Promise<Brief> {
-  const { client, clock, namespace, ownNamespace } = scope;
-  const now = locks.serverTimeAt(clock.monotonicMs());
-  const nowMs = now?.min ?? clock.wallMs();
+export async function briefOf(reading: Reading, loader: LockLoader, agoMs = recentMs): Promise<Brief> {
+  const { client, namespace, ownNamespace } = reading;
+  const { locks, pods: holderPods } = loader;
+  const now = loader.now();
+  const nowMs = now.min;
   const evidence = { ...noEvidence(), findPod: holderPods.finder(locks, now) };
   const holders = new Map<string, string | null>();
   for (const history of locks.all()) {
     const { lock, last, record } = history;
     if (last === null || !mayElect(lock, ownNamespace)) continue;
     addStored(evidence, lock, last.state, nowMs);
-    const [key, holder] = [describeLock(lock), holderOf(history, now)];
+    const [key, holder] = [describeLock(lock), presentHolder(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
     // The list lacks finished pods, so a guess is worth a request. No incident names it unless it exists.
     holders.set(key, pod === null ? podOfHolder(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`);
   }
   const events = { path: '/api/v1/events', fieldSelector: 'involvedObject.kind=Lease' };
   const add = ({ object }: { object: JsonObject }): void => addEvent(evidence, object);
-  await listEach(client, scopedToNamespace(events, namespace), add).catch(ignore);
+  await orNull(listEach(client, scopedToNamespace(events, namespace), add));
 
   const losses = mergedLosses(withPodsCorrected(evidence)).filter(
     ({ lock, next }) => holders.has(lock) && (next?.atMs ?? nowMs) > nowMs - agoMs,
@@ -68,11 +60,10 @@ export async function briefOf(
       .flatMap(({ lock, pod, holder }) => [pod ?? podOfHolder(lock, holder ?? ''), holders.get(lock) ?? null])
       .filter((each) => each !== null),
   );
-  const read = async (key: string) =>
-    [key, await readPod(scope, key, evidence, nowMs).catch(ignore)] as const;
+  const read = async (key: string) => [key, await orNull(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  const gone = await readGoneWorkloads(client, losses, holderPods).catch(ignore);
-  const facts = evidence.facts.concat(holdingFacts(locks, holderPods, now), gone ?? []);
+  const gone = await reading.attempt(abandonedUnread, readGoneWorkloads(client, losses, holderPods));
+  const facts = evidence.facts.concat(holdingFacts(loader), gone ?? []);
 
   const diagnosis = diagnosisOf({ ...evidence, facts });
   const abandoned = [...diagnosis.incidents, ...diagnosis.abandoned].flatMap(({ lock, abandoned: why }) =>
@@ -84,11 +75,11 @@ export async function briefOf(
       cause !== 'Released' &&
       (Date.parse(ledAgain ?? time) >= nowMs - agoMs || (ongoing && pods.get(pod ?? '') != null)),
   );
-  const restarts = [...Map.groupBy(incidents, ({ lock }) => lock)].flatMap(([lock, ofLock]) => {
-    const sentence = restartsOf(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
-    return sentence === null ? [] : [[lock, sentence] as const];
+  const diagnosed = [...Map.groupBy(incidents, ({ lock }) => lock)].map(([lock, ofLock]) => {
+    const restarts = restartsOf(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
+    return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
   });
-  return { incidents, restarts: new Map(restarts), abandoned: new Map(abandoned) };
+  return { incidents, diagnosed: new Map(diagnosed), abandoned: new Map(abandoned) };
 }
 
 async function readPod(
@@ -99,12 +90,7 @@ async function readPod(
 ): Promise<JsonObject | null> {
   const [namespace = '', name = ''] = key.split('/');
   const pod = await readPodNamed(client, { namespace, name });
-  const lease = await readNodeLease(client, pod).catch(ignore);
+  const lease = await orNull(readNodeLease(client, pod));
   facts.push(...podFacts(pod, nowMs), ...nodeFacts(key, lease, nowMs));
   return pod;
-}
-
-function ignore(error: unknown): null {
-  if (error instanceof KubeError) return null;
-  throw error;
 }

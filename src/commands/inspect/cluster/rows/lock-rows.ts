@@ -1,24 +1,28 @@
-/** Builds one row for each lock of a cluster: its holder, lease state, policies and findings. Pure. */
-import { describeLock, type Requester } from '../../../../core/lock.ts';
-import type { Interval, MonotonicMs } from '../../../../core/time.ts';
-import { olderKindOf } from '../../../../enforcement/failover/dual-lock.ts';
-import type { LeaselessProgram } from '../../../../core/locks/leaseless.ts';
+/** Builds one row for each lock of a cluster: its holder, lease state, policies, protection and findings. Pure. */
+import { describeLock, type LockRef } from '../../../../core/lock.ts';
 import type { FoundHolder, LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
+import type { LeaselessProgram } from '../../../../core/locks/leaseless.ts';
 import { mayBeLock } from '../../../../core/locks/registry.ts';
-import { outlookOf, type Outlook } from '../../../../enforcement/failover/outlook.ts';
+import type { Interval } from '../../../../core/time.ts';
+import type { Outlook } from '../../../../enforcement/failover/outlook.ts';
+import type { ProtectionGap } from '../../../../enforcement/judge/gaps.ts';
+import { lockViewOf, printableName, type LockView } from '../../../../enforcement/judge/lock-view.ts';
+import type { ProtectionState } from '../../../../enforcement/judge/protection.ts';
+import { isAddOnLock } from '../../../../policy/add-ons.ts';
 import { whyUnguarded } from '../../../../policy/built-in.ts';
-import { waiting } from '../../../../policy/policy.ts';
-import type { PolicyStore } from '../../../../policy/store.ts';
+import { isCamel } from '../../../history/client-form.ts';
 import { neededPolicy } from '../../../history/exception.ts';
 import { isProblem } from '../../../history/finding-codes.ts';
-import { holderOf } from '../pods/holder.ts';
-import type { Hazards, LockFinding } from '../../../history/lock-findings.ts';
-import { findingsAbout, leaselessFindings, type Diagnosed } from './row-findings.ts';
+import type { LockFinding } from '../../../history/lock-findings.ts';
 import type { LockHistory } from '../../../history/lock-history.ts';
-import { byName, type LockStore } from '../../../history/lock-store.ts';
-import { lockViewOf, printableName, type LockView } from '../../../../enforcement/judge/lock-view.ts';
+import { byName } from '../../../history/lock-store.ts';
 import { onePodPolicy } from '../../../history/one-pod-policy.ts';
-import type { HolderPod, PodIndex } from '../pods/pod-index.ts';
+import type { KnownState } from '../../../history/seen-write.ts';
+import { presentHolder, type Holder } from '../pods/holder.ts';
+import type { HolderPod } from '../pods/pod-index.ts';
+import type { Snapshot } from '../snapshot.ts';
+import { outlookIn, protectionIn } from './claims.ts';
+import { findingsAbout, leaselessFindings } from './row-findings.ts';
 
 /** A lock of one of the kinds that have no lease semantics. It is printable. */
 export interface LeaselessView {
@@ -26,13 +30,13 @@ export interface LeaselessView {
   readonly holders: readonly Pick<FoundHolder, 'identity' | 'role' | 'pod'>[];
 }
 
-export interface LockRow extends LockView {
+export interface LockRow extends LockView, ShownProtection {
   readonly pod: HolderPod | null;
   readonly renewedEveryMs: number | null;
   /** Bounds on the holder's clock minus the API server's. Without a watch, they come from the field manager's last stamp. */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
-  /** What would happen if the holder died now, according to policies and pods; null if the lock is free. */
+  /** What would happen if the holder died now, according to policies and pods; null if the lock is free, or if that is not known. */
   readonly ifHolderDies: Outlook | null;
   /** The fences that refuse late writes of its old holders; null without permission to read fences. */
   readonly fences: readonly string[] | null;
@@ -40,46 +44,57 @@ export interface LockRow extends LockView {
   readonly leaseless: LeaselessView | null;
 }
 
-export interface RowSources {
-  readonly locks: LockStore;
-  readonly store: PolicyStore;
-  readonly pods: PodIndex;
-  readonly ownNamespace: string;
-  /** Whether lockwarden is registered with the API server; null: it is not known. */
-  readonly registered: boolean | null;
-  /** Fence names by lock; null without permission to read fences. */
-  readonly fences: ReadonlyMap<string, readonly string[]> | null;
-  /** By lock; absent unless a diagnosis was made. */
-  readonly diagnosed?: ReadonlyMap<string, Diagnosed>;
-  /** Why nobody needs a lock any more, by lock; absent unless that was looked for. */
-  readonly abandoned?: ReadonlyMap<string, string>;
-  /** By lock; absent unless they were looked for. */
-  readonly hazards?: ReadonlyMap<string, Hazards>;
-  /** The evidence that replicas have reported, by lock; absent unless it was read. */
-  readonly sharedIdentities?: ReadonlyMap<string, string>;
-  /** By lock; absent unless they were looked for. */
-  readonly leaseless?: ReadonlyMap<string, LeaselessLock>;
-  /** The users that the holders of Camel's locks write as, by lock. */
-  readonly accounts?: ReadonlyMap<string, Requester>;
+interface ShownProtection {
+  /** Null if something that it depends on could not be read. */
+  readonly protection: ProtectionState | null;
+  /** The ways to steal it that pass. Null if its protection is not known. */
+  readonly gaps: readonly ProtectionGap[] | null;
+  /** False if it promises no time, so that there is nothing to enforce. */
+  readonly hasLease: boolean;
+  /** Present for the lock of an add-on in `kube-system` that a policy could protect. */
+  readonly isAddOn?: true;
 }
 
 /** The rows of all locks that exist, by namespace, name and kind. */
-export function rowsAt(at: MonotonicMs, sources: RowSources): readonly LockRow[] {
-  const withRecord = [...sources.locks.all()].flatMap((history) => rowOf(history, at, sources) ?? []);
-  return [...withRecord, ...withoutRecord(sources).map(leaselessRowOf)].sort(byName);
-}
-
-/** The locks without lease semantics that no replica sees. A watch may have shown a record since they were read. */
-export function withoutRecord({
-  locks,
-  leaseless,
-}: Pick<RowSources, 'locks' | 'leaseless'>): readonly LeaselessLock[] {
-  return [...(leaseless?.values() ?? [])].filter(
-    ({ lock }) => lock.kind !== 'Lease' && !mayBeLock(lock.kind, locks.get(lock)?.last?.object),
+export function rowsOf(snapshot: Snapshot): readonly LockRow[] {
+  const { locks, context } = snapshot;
+  const all = [...locks.all(), ...context.leaseless.values()].map(
+    ({ lock }) => [describeLock(lock), lock] as const,
   );
+  return [...new Map(all).values()].flatMap((lock) => rowOf(snapshot, lock) ?? []).sort(byName);
 }
 
-function leaselessRowOf(found: LeaselessLock): LockRow {
+/** Null if the object does not exist, or is no lock. A ConfigMap or Endpoints object that has lost its record is none. */
+export function rowOf(snapshot: Snapshot, lock: LockRef): LockRow | null {
+  const history = snapshot.locks.get(lock);
+  const found = snapshot.context.leaseless.get(describeLock(lock));
+  const last = history?.last ?? null;
+  const row =
+    history !== null && last !== null && mayBeLock(lock.kind, last.object)
+      ? rowWithRecord(snapshot, history, last)
+      : found !== undefined && lock.kind !== 'Lease'
+        ? rowWithoutRecord(found)
+        : null;
+  return row && { ...row, ...shownProtection(snapshot, lock) };
+}
+
+function shownProtection(snapshot: Snapshot, lock: LockRef): ShownProtection {
+  const { locks, context, ownNamespace } = snapshot;
+  const { record = null, last = null } = locks.get(lock) ?? {};
+  const { state = null, gaps = null } = protectionIn(snapshot, lock) ?? {};
+  // The gaps tell of a missing lease only while lockwarden is called.
+  const lacksLease =
+    context.leaseless.has(describeLock(lock)) ||
+    gaps?.[0]?.cause === 'Untimed' ||
+    (record?.holder != null &&
+      record.leaseDurationMs === null &&
+      context.policies.store.effectiveFor(lock) !== null);
+  // No policy covers lockwarden's own namespace, and a plain one would refuse the takeovers that Camel makes by design.
+  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !isCamel(last?.object);
+  return { protection: state, gaps, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
+}
+
+function rowWithoutRecord(found: LeaselessLock): Omit<LockRow, keyof ShownProtection> {
   const { lock, state, program, holders } = found;
   const identities = [...new Set(holders.map(({ identity }) => identity))];
   return {
@@ -103,26 +118,27 @@ export function leaselessViewOf({ program, holders }: LeaselessLock): LeaselessV
   };
 }
 
-function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): LockRow | null {
-  const { lock, last } = history;
-  // A ConfigMap or Endpoints object that has lost its record is no longer a lock.
-  if (last === null || !mayBeLock(lock.kind, last.object)) return null;
-  const { locks, store, pods, fences, ownNamespace } = sources;
+function rowWithRecord(
+  snapshot: Snapshot,
+  history: LockHistory,
+  last: KnownState,
+): Omit<LockRow, keyof ShownProtection> {
+  const { locks, context, findings, ownNamespace } = snapshot;
+  const { lock } = history;
+  const { store } = context.policies;
+  const at = snapshot.seenAt[lock.kind];
   const serverNow = locks.serverTimeAt(at);
   const effective = store.effectiveFor(lock);
-  const { settings = null, deadHolder = waiting } = effective ?? {};
-  const observation = locks.shown(lock, at)?.observation ?? null;
+  const seen = locks.shown(lock, at)?.observation ?? null;
+  // A watch may have shown a renewal since that moment.
+  const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
   const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
-  const found = lock.kind === 'Lease' ? sources.leaseless?.get(key) : undefined;
+  const found = lock.kind === 'Lease' ? context.leaseless.get(key) : undefined;
   // A watch may have shown another holder since it was read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
-  const knownPod = history.holderPod();
-  const holder = holderOf(history, serverNow);
-  const pod = leaseless?.holders[0]?.pod ?? (holder && pods.resolve(holder));
-  const diagnosed = sources.diagnosed?.get(key);
-  const unguardedWhy = whyNotJudged(view, sources);
-  const olderKind = olderKindOf(lock, (each) => locks.get(each)?.last?.state ?? null);
+  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, presentHolder(history, serverNow));
+  const unguardedWhy = whyNotJudged(view, snapshot);
   return {
     ...view,
     guarded: unguardedWhy === null,
@@ -130,33 +146,32 @@ function rowOf(history: LockHistory, at: MonotonicMs, sources: RowSources): Lock
     renewedEveryMs: history.cadence.typicalMs,
     clockOffsetMs: history.clockOffset(),
     client: leaseless?.program ?? history.client()?.name ?? null,
-    ifHolderDies: outlookOf({
-      ...lock,
-      state: last.state,
-      pod: knownPod,
-      deadHolder,
-      obstacle: null,
-      olderKind,
-    }),
-    fences: fences && (fences.get(key) ?? []),
+    ifHolderDies: outlookIn(snapshot, lock),
+    fences: context.fences && (context.fences.get(key) ?? []),
     findings: findingsAbout({
       view,
       pod,
       history,
       at,
       serverNow,
-      settings,
+      settings: effective?.settings ?? null,
       unguardedWhy,
       ownNamespace,
-      diagnosed,
-      abandoned: sources.abandoned?.get(key),
-      hazards: { ...sources.hazards?.get(key), 'shared-identity': sources.sharedIdentities?.get(key) },
+      diagnosed: findings.diagnosed.get(key),
+      abandoned: findings.abandoned.get(key),
+      hazards: { ...findings.hazards.get(key), 'shared-identity': findings.sharedIdentities.get(key) },
       onePodPolicy: () => onePodPolicy(lock, store),
       leaseless,
-      policy: neededPolicy(lock, last.object, effective, sources.accounts?.get(key) ?? null),
+      policy: neededPolicy(lock, last.object, effective, context.accounts.get(key) ?? null),
     }),
     leaseless: leaseless && leaselessViewOf(leaseless),
   };
+}
+
+/** A pod that is missing from an outdated list may have started since. */
+function podOf({ pods, arePodsCurrent }: Snapshot, holder: Holder | null): HolderPod | null {
+  const pod = holder && pods.resolve(holder);
+  return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
 }
 
 function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock {
@@ -168,8 +183,8 @@ function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock 
   };
 }
 
-function whyNotJudged(view: LockView, { registered, ownNamespace }: RowSources): string | null {
-  if (registered === false) return 'lockwarden is not registered in this cluster';
+function whyNotJudged(view: LockView, { objects, ownNamespace }: Snapshot): string | null {
+  if (objects.configuration.kind === 'missing') return 'lockwarden is not registered in this cluster';
   return view.guarded ? null : whyUnguarded(view, ownNamespace);
 }
 

@@ -1,15 +1,15 @@
 /** Finds the problems and anomalies in the row of a lock, each with an explanation. Pure. */
 import { flappingChanges, flappingWindowMs } from '../../../../core/flapping.ts';
 import type { LockRecord, LockRef } from '../../../../core/lock.ts';
+import { abandonmentsOf, type LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
 import { seconds } from '../../../../core/message.ts';
 import { isNeighbour, isOwnLock, neighbourAdvice } from '../../../../core/neighbours.ts';
 import { policyFor, withFloors, type Settings } from '../../../../core/settings.ts';
 import { span } from '../../../../core/span.ts';
 import type { Interval, MonotonicMs } from '../../../../core/time.ts';
-import type { Incident } from '../../../../reports/diagnosis/incident.ts';
-import { abandonmentsOf, type LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
-import { instant } from '../../../../text/print/words.ts';
+import type { LockView } from '../../../../enforcement/judge/lock-view.ts';
 import { printable } from '../../../../text/print/text.ts';
+import { instant } from '../../../../text/print/words.ts';
 import { camelHabit } from '../../../history/exception.ts';
 import type { FindingCode } from '../../../history/finding-codes.ts';
 import {
@@ -18,9 +18,7 @@ import {
   type Hazards,
   type LockFinding,
 } from '../../../history/lock-findings.ts';
-import type { HolderPod } from '../pods/pod-index.ts';
 import type { LockHistory } from '../../../history/lock-history.ts';
-import type { LockView } from '../../../../enforcement/judge/lock-view.ts';
 import {
   cadenceRemark,
   clockRemark,
@@ -28,6 +26,8 @@ import {
   unreadableRemark,
   untimedRemark,
 } from '../../../history/remarks.ts';
+import type { HolderPod } from '../pods/pod-index.ts';
+import type { Diagnosed } from '../snapshot.ts';
 
 interface FindingInputs {
   readonly view: LockView;
@@ -44,18 +44,11 @@ interface FindingInputs {
   /** The policy without which its program is refused. */
   readonly policy: string | null;
   /** Makes the policy that would leave one leader, if its identity is shared. */
-  readonly onePodPolicy?: () => string | null;
+  readonly onePodPolicy: () => string | null;
   readonly diagnosed?: Diagnosed | undefined;
   /** Why nobody needs the lock any more. */
   readonly abandoned?: string | undefined;
   readonly hazards?: Hazards | undefined;
-}
-
-/** The findings of a diagnosis about a lock. */
-export interface Diagnosed {
-  /** The incidents after which nobody has led. */
-  readonly open: readonly Incident[];
-  readonly restarts: string | null;
 }
 
 /** LIMIT: client-go's candidates retry every 2 s plus up to 120 % jitter: 4.4 s. Until then, an expired lock is no finding. */
@@ -99,7 +92,7 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
 
 function withPolicy(finding: LockFinding, { policy, onePodPolicy }: FindingInputs): LockFinding {
   const { code } = finding;
-  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy?.() : null;
+  const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy() : null;
   return cure == null ? finding : { ...finding, policy: cure };
 }
 

@@ -417,6 +417,7 @@ describe('lockwarden locks', () => {
 
   it('says that the lock of an uninstalled program is abandoned', async () => {
     setUp({ ...silent, holder: 'app-7d4b9c8f6d-bbbbb_1' }, null);
+    cluster.lists.set('/apis/apps/v1/replicasets', []);
     const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
     const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
     expect(text).toMatch(/"code": "abandoned",\s+"message": "the workload team\/app is gone/);

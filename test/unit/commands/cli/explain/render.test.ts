@@ -12,11 +12,9 @@ describe('explain', () => {
   it.each<[string, Situation]>([
     ['\nFences: lockfence/team/operator (Deny).\n', { fences }],
     ['\nFences: lockfence/team/operator (Deny).\n', { fences, namespace: 'kube-system' }],
-    ['Fences: not known', { fences: null }],
     ['While lockwarden is down, the stand-in refuses', {}],
     ['While lockwarden is down, a policy fails closed', { whileDown: 'Closed' }],
     ['While lockwarden is down, whoever may', { whileDown: 'Nothing' }],
-    ['While lockwarden is down: not known.', { whileDown: 'Unknown' }],
     ['Its record cannot be read (it is not JSON)', { state: unreadable }],
     [
       'Wait until that has run out, or set PrematureRecreation to Warn',
@@ -26,7 +24,7 @@ describe('explain', () => {
         tombstone: { state: held, observation: null, holderPod: null, attribution: 'other' },
       },
     ],
-    ['Not known: denied.', { state: null, caveat: 'denied' }],
+    ['\nFences are not known.\n', { limits: [{ consequence: 'fences are not known', error: null }] }],
     [`\nIf its holder is dead: ${command}\n`, {}],
     [`\nIts holder’s process has ended, so free it: ${command}\n`, { holderProcess: 'ended' }],
   ])('says %j', (text, situation) => expect(render(explained([], situation), 'table')).toContain(text));
@@ -35,7 +33,7 @@ describe('explain', () => {
     ['Fences', {}],
     ['If its holder died now', { holderProcess: 'ended' }],
     [/Nobody holds it|anybody may acquire/, { state: unreadable }],
-    ['Not known', { caveat: 'denied' }],
+    ['While lockwarden is down', { whileDown: 'Unknown' }],
     [command, { afterMs: 20_000 }],
   ])('omits %s', (text, situation) => expect(render(explained([], situation), 'table')).not.toMatch(text));
 
@@ -48,6 +46,11 @@ describe('explain', () => {
 });
 
 describe('render', () => {
+  it('names the rules that one policy has changed together', () =>
+    expect(render(explained([local('team', 'p', { enforcement: 'Audit' })]), 'table')).toMatch(
+      /FROM\nPrematureTakeover and \d+ other rules +Audit +lockpolicy\/team\/p\n\n/,
+    ));
+
   const explanation = explained([local('team', 'p', { message: 'ask the storage team' })]);
 
   it('draws a table under sentences', () => {

@@ -1,9 +1,10 @@
 /** What `locks`, `status` and the page make of a lock that was left behind by a renaming. */
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
 import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
 import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { lockPage, locksPage } from '../../../../../src/commands/cli/ui/page.ts';
 import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { lockPage, locksPage } from '../../../../../src/commands/cli/ui/page.ts';
 import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { instant } from '../../../../../src/text/print/words.ts';
@@ -79,12 +80,22 @@ describe.each([
     });
   });
 
+  it('is called so by `explain`', async () => {
+    setUp(old, c);
+    const { text } = await resultOf(
+      (io) => explain({ ...connection, lock: 'lease/old', output: 'table' }, io),
+      { clock },
+    );
+    expect(text).toContain(`It is abandoned: ${why}`);
+    expect(text).not.toMatch(/Problem|If its holder/);
+  });
+
   it('is no problem on the page', async () => {
     setUp(old, c);
     const options = { ...connection, files: [], sinceMs: 0, cluster: false, previous: false };
     const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
     onTestFinished(() => live.stop());
-    const [snapshot, query] = [await live.snapshot(), new URLSearchParams({ lock: 'team/' })];
+    const [snapshot, query] = [await live.content(), new URLSearchParams({ lock: 'team/' })];
     expect(locksPage(snapshot, query)).toContain('<h1>2 locks, no problems</h1>');
     expect(lockPage(snapshot, '/lease/team/old', query)).toContain(`abandoned</i> ${why}`);
   });

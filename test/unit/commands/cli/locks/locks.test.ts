@@ -1,17 +1,20 @@
 /** `lockwarden locks` as it is called: formats, exit codes, missing permissions, and a watch. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
-import { ClusterView } from '../../../../../src/commands/inspect/cluster/cluster-view.ts';
 import { locks, type LocksOptions } from '../../../../../src/commands/cli/locks/locks.ts';
 import { buildProgram } from '../../../../../src/commands/cli/program.ts';
-import { monotonicMs } from '../../../../../src/core/time.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
+import { describeLimit } from '../../../../../src/commands/inspect/cluster/limits.ts';
+import { readCluster } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
+import { limitsOf } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
+import { WatchedCluster } from '../../../../../src/commands/inspect/cluster/watched-cluster.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
+import { patience } from '../../../../support/patience.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf, testIo, type Result, type Surroundings } from '../support/io.ts';
-import { patience } from '../../../../support/patience.ts';
 
 const deployed = 'web-7d4b9c6f5d-x2b4k';
 const ownNamespace = 'lockwarden-system';
@@ -49,7 +52,7 @@ describe('lockwarden locks', () => {
     expect(exitCode).toBe(0);
     expect(errors).toBe('');
     expect(text.trimEnd().replaceAll(/ {2,}/g, '|').split('\n')).toEqual([
-      'lockwarden is not installed. 1 of 2 locks of team has a problem.',
+      'Not protected: lockwarden is not installed. 1 of 2 locks of team has a problem.',
       '',
       'LOCK|HOLDER|RENEWED|PROTECTION|FINDINGS',
       `lease/orders|${deployed}|3s|not protected|-`,
@@ -165,7 +168,7 @@ describe('lockwarden locks', () => {
     expect(await run({ namespace: 'taem' })).toEqual({ exitCode: 0, text: '', errors: none });
   });
 
-  it('names each missing permission, and shows the rest', async () => {
+  it('names the missing permissions in one line, and shows the rest', async () => {
     const core = '/api/v1/namespaces/team';
     for (const path of [
       `${core}/configmaps`,
@@ -178,16 +181,18 @@ describe('lockwarden locks', () => {
     const { exitCode, text, errors } = await run();
     expect(exitCode).toBe(0);
     expect(text).toMatch(/lease\/orders .* \(\?\) /);
-    const lines = errors.trimEnd().split('\n');
-    expect(lines).toHaveLength(5);
+    expect(errors).toMatch(
+      /^lockwarden: not everything is known: `eve` may not read configmaps or pods in `team`, .*\n$/,
+    );
+    const { limits } = JSON.parse((await run({ output: 'json' })).text) as { limits: string[] };
     for (const each of [
       /ConfigMaps are left out: `eve` may not list configmaps in the namespace `team`/,
       /what policies say is not complete: `eve` may not list namespaces/,
-      /which pods took locks is not known but from identities: .*`lockwarden-system`/,
+      /the pods of holders are only guessed from their identities: .*`lockwarden-system`/,
       /whether lockwarden is registered is not known: /,
       /whether pods run is not known: `eve` may not list pods/,
     ])
-      expect(lines).toContainEqual(expect.stringMatching(each));
+      expect(limits).toContainEqual(expect.stringMatching(each));
   });
 
   it('says that a finding was not checked, if it may not read what that needs', async () => {
@@ -196,9 +201,12 @@ describe('lockwarden locks', () => {
     cluster.forbidden.add('/api/v1/namespaces/team/pods');
     expect(JSON.parse((await run({ output: 'json' })).text)).toMatchObject({
       limits: [
-        expect.stringContaining('so stuck rollouts and idle candidates were not checked'),
+        expect.stringMatching(/^whether pods run is not known: `eve` may not list pods/),
         expect.stringMatching(/^other webhooks were not checked: `eve` may not list mutating/),
         expect.stringMatching(/^earlier near misses were not checked: `eve` may not list events/),
+        expect.stringMatching(
+          /^stuck rollouts and idle candidates were not checked: `eve` may not list pods/,
+        ),
         expect.stringMatching(/^shared identities were not checked: `eve` may not list events/),
       ],
       notChecked: ['shared-identity', 'near-miss'],
@@ -235,14 +243,6 @@ describe('lockwarden locks', () => {
     expect(json).toMatchObject({
       locks: [{ name: 'orders', lease: 'live', findings: [] }, { lease: 'expired' }],
     });
-  });
-
-  it('still says that pods are not known after a reload', async () => {
-    cluster.forbidden.add('/api/v1/pods');
-    const view = new ClusterView({ client: cluster.server.client, clock, namespace: null, ownNamespace });
-    await view.load();
-    await view.reloadContext();
-    expect(view.caveats).toEqual([expect.stringMatching(/^whether pods run is not known: /)]);
   });
 
   it('ends with the missing permission if it may list no kind of lock', async () => {
@@ -335,13 +335,27 @@ describe('lockwarden locks --watch', () => {
     expect([JSON.parse(first), JSON.parse(io.text)]).toMatchObject([{ lease: 'live' }, { lease: 'expired' }]);
   });
 
-  it('reports at once what it may not watch, also with JSON output', async () => {
+  it('reports what it may not watch, also with JSON output', async () => {
     cluster.forbidden.add('/api/v1/namespaces');
     cluster.unwatchable.add('/api/v1/namespaces/team/endpoints');
-    const { io, end } = await watch({ output: 'json' }, 3);
-    await expect.poll(() => io.errors, patience).toContain('may not watch endpoints in the namespace `team`');
+    const { io, until, end } = await watch({ output: 'json' }, 3);
+    await until(() => io.errors.includes('may not watch endpoints in the namespace `team`'));
     expect(io.errors).toContain('may not list namespaces');
     await end();
+  });
+
+  it('still does not know the pods after a reload', async () => {
+    cluster.forbidden.add('/api/v1/namespaces/team/pods');
+    const scope = { client: cluster.server.client, clock, namespace: 'team', ownNamespace };
+    const watched = new WatchedCluster(scope, await readCluster(scope), {
+      objectsEveryMs: 0,
+      wrote: () => undefined,
+    });
+    nowMs += 10_000;
+    const limits = limitsOf(await watched.next().finally(() => watched.stop()));
+    expect(limits.map(describeLimit)).toContainEqual(
+      expect.stringMatching(/^whether pods run is not known: /),
+    );
   });
 
   it('does not start to watch if --fail-on already matches', async () => {

@@ -76,7 +76,7 @@ it('the page shows it with the cure and the policy', async () => {
   };
   const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
   onTestFinished(() => live.stop());
-  expect(lockPage(await live.snapshot(), '/lease/team/orders', new URLSearchParams())).toMatch(
+  expect(lockPage(await live.content(), '/lease/team/orders', new URLSearchParams())).toMatch(
     /shared-identity<\/i> &\S+twins&\S+<p>Give each process its own identity.*<pre>.*kind: LockPolicy/s,
   );
 });

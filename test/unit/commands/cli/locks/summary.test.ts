@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { gapLines, nextStep } from '../../../../../src/commands/cli/locks/summary.ts';
-import type { ListedLock } from '../../../../../src/commands/inspect/locks/lock-listing.ts';
+import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { orders } from '../../history/support/leases.ts';
 
 it.each([
@@ -8,7 +8,7 @@ it.each([
   ['NoStamps', 'the lock has no stamps', 'explain lease/team/orders'],
   ['Exempt', 'a candidate is exempt', 'explain lease/team/orders'],
 ] as const)('a lock that is warning only because of %s names that cause', (cause, why, next) => {
-  const known: Partial<ListedLock> = {
+  const known: Partial<LockRow> = {
     ...orders,
     protection: 'WarningOnly',
     gaps: [{ cause, ways: ['Take'], subjects: [] }],
@@ -16,7 +16,7 @@ it.each([
     policies: [],
     findings: [],
   };
-  const rows = [known as ListedLock];
+  const rows = [known as LockRow];
   expect(gapLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
-  expect(nextStep(rows, 'Running', '-A')).toContain(next);
+  expect(nextStep({ rows, state: 'Running', cause: null, namespace: null })).toContain(next);
 });

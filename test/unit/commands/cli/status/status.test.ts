@@ -121,7 +121,7 @@ describe('a task that fails at a replica', () => {
   it.each([1, 60])(
     'calls for a new installation if its namespace is being deleted (proof %i s old)',
     async (age) => {
-      objects.set(heartbeat, proof(age));
+      objects.set(heartbeat, proof(age)).set(own, { status: { phase: 'Terminating' } });
       report(
         'FactWrites',
         0,

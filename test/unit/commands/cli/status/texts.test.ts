@@ -1,10 +1,5 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
 import { expect, it } from 'vitest';
-import { pathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import {
-  configurationPath,
-  desiredConfiguration,
-} from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import { bundleFor, secretData } from '../../../../../src/certificates/authority-state.ts';
 import { authoritySecretName } from '../../../../../src/certificates/secret-store.ts';
 import { certsStatus } from '../../../../../src/commands/cli/certs/status.ts';
@@ -14,27 +9,35 @@ import { status } from '../../../../../src/commands/cli/status/status.ts';
 import { statusTable } from '../../../../../src/commands/cli/status/table.ts';
 import { resume } from '../../../../../src/commands/cli/suspend/resume.ts';
 import { suspend } from '../../../../../src/commands/cli/suspend/suspend.ts';
-import { messageOf } from '../../../../../src/runtime/errors.ts';
-import type { ClusterStatus } from '../../../../../src/commands/inspect/status/report.ts';
-import { suspensionObject, suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { LockStore } from '../../../../../src/commands/history/lock-store.ts';
+import { statusOf } from '../../../../../src/commands/inspect/status/report.ts';
 import { objectAt } from '../../../../../src/core/locks/json.ts';
 import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
-import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
-import { PolicyStore } from '../../../../../src/policy/store.ts';
-import { instant } from '../../../../../src/text/print/words.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { pathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import {
+  configurationPath,
+  desiredConfiguration,
+} from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { suspensionObject, suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
 import {
   heartbeatLeaseName,
   inertObjects,
   standInObjects,
 } from '../../../../../src/enforcement/stand-in/policies.ts';
 import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
+import { PolicyStore } from '../../../../../src/policy/store.ts';
+import { messageOf } from '../../../../../src/runtime/errors.ts';
 import { electionName } from '../../../../../src/stored/names.ts';
 import { presenceName } from '../../../../../src/stored/presence.ts';
+import { instant } from '../../../../../src/text/print/words.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../../../api-server/support/manual-time.ts';
 import { day, stable } from '../../../certificates/support/rotation.ts';
-import { t0 } from '../../history/support/leases.ts';
+import { lease, t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
+import { found, missing, snapshotWith } from '../../inspect/support/snapshots.ts';
 import { testIo } from '../support/io.ts';
 
 const namespace = 'lockwarden-system';
@@ -202,19 +205,16 @@ it('a mistyped lock or namespace is named in the first line', async () => {
   expect(ofCerts.text).toMatch(/^lockwarden is installed in lockwarden-system, not in team\./);
 });
 
-it('a replica that answers without a heartbeat is starting or stopping', async () => {
-  run();
-  const io = testIo();
-  await status({ kubeconfig, namespace, output: 'json', wait: false, timeout: '5s' }, io);
-  const healthy = JSON.parse(io.text) as ClusterStatus;
-  const problems = [
-    { lock: `lease/${namespace}/${heartbeatLeaseName}`, code: 'expired', message: 'it ran out' } as const,
-  ];
-  const text = statusTable(
-    { ...healthy, switch: 'Awake', locks: { ...healthy.locks, problems } },
-    false,
-    100,
-  );
+it('a replica that answers without a heartbeat is starting or stopping', () => {
+  const lock = { kind: 'Lease', namespace, name: heartbeatLeaseName } as const;
+  const locks = new LockStore();
+  locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: t0 });
+  locks.found(lock, lease(lock, { renewedAgoMs: 60_000 }), monotonicMs(0));
+  const heartbeat = found({ spec: { holderIdentity: '', renewTime: microTime(t0 - 2_000) } });
+  const snapshot = snapshotWith({ locks, objects: { canary: 'proven', heartbeat } });
+  const report = statusOf(snapshot, { secret: missing, lease: missing });
+  const text = statusTable(report, false, 100);
   expect(text).toMatch(/^Protected: .* But it is starting or stopping\.\n[^]*get pods\n$/);
-  expect(text).not.toContain('it ran out');
+  expect(report.locks.problems).toMatchObject([{ code: 'expired' }]);
+  expect(text).not.toContain('ran out');
 });

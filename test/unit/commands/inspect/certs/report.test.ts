@@ -52,7 +52,7 @@ describe('the state of certificates', () => {
     ],
     [/`secret\/lockwarden-certs` in `lockwarden-system` does not exist/, { secret: missing }],
     [/cannot be used \(/, { secret: found({ data: { 'ca.crt': 'eA==' } }) }],
-    [/^`u` may not get secrets$/, { secret: { kind: 'refused', why: '`u` may not get secrets' } }],
+    [/^`u` may not get secrets$/, { secret: { kind: 'unread', why: '`u` may not get secrets' } }],
     [/nobody leads: `a_uid` has not renewed .* for 1m/, { lease: leaseOf('a_uid', 60 * second) }],
     [/nobody leads: nobody holds/, { lease: missing }],
     [/no replica has told of itself .* for 2m/, { replicas: replicasOf({ a: { agoMs: 120 * second } }) }],

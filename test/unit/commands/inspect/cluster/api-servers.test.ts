@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { askServers, type Asked } from '../../../../../src/commands/inspect/cluster/api-servers.ts';
+import { askServers, type OwnFindings } from '../../../../../src/commands/inspect/cluster/api-servers.ts';
 import type { Exposure } from '../../../../simulation/api-node.ts';
 import type { Cluster } from '../../../../simulation/cluster.ts';
 import { Network } from '../../../../simulation/network.ts';
@@ -12,8 +12,8 @@ import { play } from '../../../../simulation/scenario.ts';
 async function ask(
   fault: (cluster: Cluster) => unknown,
   exposure: Exposure = 'each has a name',
-): Promise<Asked> {
-  let asked: Asked = null;
+): Promise<OwnFindings> {
+  let asked: OwnFindings = null;
   await play(
     async ({ cluster }) => {
       const { scheduler, random, nodes } = cluster;

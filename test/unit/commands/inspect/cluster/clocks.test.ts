@@ -3,14 +3,15 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
 import { pathOfLock } from '../../../../../src/api-server/lock-resources.ts';
-import { systemClock } from '../../../../../src/runtime/clock.ts';
-import { ClusterView } from '../../../../../src/commands/inspect/cluster/cluster-view.ts';
 import { readInstallation } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
+import { readCluster } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
 import type { ClusterScope } from '../../../../../src/commands/inspect/cluster/read.ts';
+import { rowsOf } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { readExplanation } from '../../../../../src/commands/inspect/explain/read-explanation.ts';
 import { holdingOf } from '../../../../../src/commands/inspect/release/holding.ts';
 import { withReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
+import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { lease, orders, t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
 import { heartbeat, install, ownNamespace, proof } from '../support/installed.ts';
@@ -38,9 +39,7 @@ it.for([
   ['has run out if every clock says so', 60_000, t0 - 20_000, 'expired'],
 ] as const)('for `locks` and `release`, a lease %s', async ([, renewedAgoMs, slowestMs, verdict]) => {
   const scope = scopeWith(renewedAgoMs, slowestMs);
-  const view = new ClusterView(scope);
-  await view.load();
-  expect(view.rows()).toMatchObject([{ lease: verdict }]);
+  expect(rowsOf((await readCluster(scope)).snapshot)).toMatchObject([{ lease: verdict }]);
   expect(holdingOf(await findLock(scope, orders))?.lease).toBe(verdict);
 });
 

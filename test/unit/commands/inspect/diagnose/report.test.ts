@@ -142,6 +142,7 @@ it('checks the early release against the lock, the policies and the suspension o
 
 describe('a lock whose last pod is gone', () => {
   const deployment = '/apis/apps/v1/namespaces/team/deployments/app';
+  const replicaSets = '/apis/apps/v1/replicasets';
   const vacant = leaseObject(orders, { holder: `${a}_1`, renewed: -120, acquired: -600 });
 
   function otherLock(pod: string, created: number, transitions: number): JsonObject {
@@ -162,12 +163,26 @@ describe('a lock whose last pod is gone', () => {
   ])('after %s has the reason %j to be abandoned', async (_, reason, pod, other, replicas) => {
     cluster.lists.set(leases, other === null ? [vacant] : [vacant, other]);
     cluster.lists.set(pods, pod === null ? [] : [podObject(pod)]);
+    cluster.lists.set(replicaSets, []);
     if (replicas !== null) cluster.objects.set(deployment, { spec: { replicas } });
     const { abandoned, incidents } = await report();
     expect(abandoned).toMatchObject(
       reason === null ? [] : [{ abandoned: `the workload team/app ${reason}`, remedy: null }],
     );
     expect(incidents.filter(({ ongoing }) => ongoing)).toHaveLength(reason === null ? 1 : 0);
+  });
+
+  it('stays an incident if the ReplicaSet of its pod exists, in whatever namespace', async () => {
+    cluster.lists.set(leases, [vacant]);
+    const metadata = { name: a.slice(0, -6), namespace: 'other', uid: 'rs', resourceVersion: '1' };
+    cluster.lists.set(replicaSets, [{ metadata }]);
+    expect(await report()).toMatchObject({ incidents: [{ ongoing: true }], abandoned: [] });
+  });
+
+  it('stays an incident if its pod is named like that of a StatefulSet, because operators make such pods too', async () => {
+    cluster.lists.set(leases, [leaseObject(orders, { holder: 'orders-1', renewed: -120, acquired: -600 })]);
+    cluster.lists.set(replicaSets, []);
+    expect(await report()).toMatchObject({ incidents: [{ ongoing: true }], abandoned: [] });
   });
 
   it('stays an incident if its workload may not be read', async () => {

@@ -32,11 +32,15 @@ export class Cluster extends ServedModel {
     },
     clear: (): void => this.#listed.forEach((path) => this.objects.setList(path, [])),
   };
+  /** A test may replace `nowMs`, to let the API server's time pass. */
+  time = { nowMs: (): number => t0 };
   /** Answers all requests other than GET. */
   onWrite = (asked: Asked): void => asked.reply(500, {});
 
   static override async start(): Promise<Cluster> {
-    const cluster = new Cluster(await startFakeApiServer(), { nowMs: () => t0 });
+    const time = { nowMs: () => t0 };
+    const cluster = new Cluster(await startFakeApiServer(), { nowMs: () => time.nowMs() });
+    cluster.time = time;
     cluster.objects.set(configurationPath, {});
     return cluster;
   }

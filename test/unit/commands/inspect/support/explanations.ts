@@ -1,11 +1,12 @@
-import { emptyMemory, next } from '../../../../../src/core/lock-memory.ts';
-import { monotonicMs } from '../../../../../src/core/time.ts';
 import {
   explanationOf,
   type Explanation,
   type Subject,
 } from '../../../../../src/commands/inspect/explain/explanation.ts';
-import type { Policy } from '../../../../../src/policy/policy.ts';
+import { emptyMemory, next } from '../../../../../src/core/lock-memory.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { outlookOf } from '../../../../../src/enforcement/failover/outlook.ts';
+import { waiting, type Policy } from '../../../../../src/policy/policy.ts';
 import { resolve } from '../../../../../src/policy/resolve.ts';
 import { at, lock, record, stored, t0 } from '../../../../support/locks.ts';
 
@@ -17,6 +18,9 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
   const { afterMs = 2_000, namespace = lock.namespace } = situation;
   const ref = { ...lock, namespace };
   const { state = held } = situation;
+  const effective = resolve({ lock: ref, namespaceLabels: {}, policies, ownNamespace: 'lockwarden-system' });
+  const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
+  const deadHolder = effective?.deadHolder ?? waiting;
   return explanationOf({
     lock: ref,
     state,
@@ -24,15 +28,25 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
       state === null
         ? emptyMemory
         : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null }),
-    effective: resolve({ lock: ref, namespaceLabels: {}, policies, ownNamespace: 'lockwarden-system' }),
+    effective,
     now: at(t0 + afterMs)!,
     tombstone: null,
     holderProcess: 'unknown',
-    caveat: null,
+    limits: [],
     whileDown: 'Switch',
     fences: [],
-    holderPod: { namespace: 'team', name: 'a', uid: 'uid-a' },
-    releaseObstacle: null,
+    holderPod: pod,
+    ifHolderDies: state && outlookOf({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
+    object: null,
+    pod: null,
+    leaseless: null,
+    account: null,
+    cause: null,
+    faults: [],
+    findings: [],
+    isInstalled: true,
+    isJudgeKnown: true,
+    arePoliciesKnown: true,
     ...situation,
   });
 }

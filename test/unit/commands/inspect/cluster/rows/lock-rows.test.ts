@@ -1,22 +1,21 @@
 /** The rows of `lockwarden locks`: their content, findings and order. */
 import { describe, expect, it } from 'vitest';
 import { LocksPrinter, type PrintOptions } from '../../../../../../src/commands/cli/locks/table.ts';
-import type { LockRef } from '../../../../../../src/core/lock.ts';
-import { monotonicMs } from '../../../../../../src/core/time.ts';
+import { LockStore } from '../../../../../../src/commands/history/lock-store.ts';
+import { watchedWrite } from '../../../../../../src/commands/history/seen-write.ts';
+import { PodIndex } from '../../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
 import {
   problemsOf,
-  rowsAt,
+  rowsOf as rowsIn,
   type LockRow,
-  type RowSources,
 } from '../../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
-import { LockStore } from '../../../../../../src/commands/history/lock-store.ts';
-import { PodIndex } from '../../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
-import { watchedWrite } from '../../../../../../src/commands/history/seen-write.ts';
-import type { ListedLock } from '../../../../../../src/commands/inspect/locks/lock-listing.ts';
+import type { LockRef } from '../../../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../../../src/core/locks/annotation.ts';
+import { monotonicMs } from '../../../../../../src/core/time.ts';
 import { testIo } from '../../../cli/support/io.ts';
 import { hourMs, lease, orders, t0, type Written } from '../../../history/support/leases.ts';
 import { clusterPolicy, storeOf } from '../../../history/support/reports.ts';
+import { missing, snapshotWith, type Given } from '../../support/snapshots.ts';
 
 const start = monotonicMs(0);
 
@@ -34,19 +33,14 @@ function pods(running: readonly string[], namespaces: readonly string[] | null =
   return index;
 }
 
-function rowsOf(locks: LockStore, sources: Partial<RowSources> = {}, atMs = 0): readonly LockRow[] {
-  const defaults = { store: storeOf(), pods: pods([]), ownNamespace: 'lockwarden-system', fences: null };
-  return rowsAt(monotonicMs(atMs), { ...defaults, locks, registered: true, ...sources });
+function rowsOf(locks: LockStore, given: Partial<Given> = {}, atMs = 0): readonly LockRow[] {
+  return rowsIn(snapshotWith({ ...given, locks, atMs }));
 }
 
-function rowOf(written: Written, sources: Partial<RowSources> = {}, lock = orders): LockRow {
+function rowOf(written: Written, sources: Partial<Given> = {}, lock = orders): LockRow {
   const locks = lockStore();
   locks.found(lock, lease(lock, written), start);
   return rowsOf(locks, sources)[0]!;
-}
-
-function listed(row: LockRow): ListedLock {
-  return { ...row, protection: 'Enforcing', gaps: [], hasLease: true };
 }
 
 function findingsOf(row: LockRow | undefined): readonly string[] {
@@ -74,7 +68,7 @@ describe('a listed lock', () => {
   const bounded = { store: storeOf(clusterPolicy('leaseDuration: { min: 10s, max: 60s }')) };
   const dayOld = { createdAgoMs: 24 * hourMs };
 
-  it.each<[string, Written, Partial<RowSources>?]>([
+  it.each<[string, Written, Partial<Given>?]>([
     ['it is renewed within a policy’s bounds', {}, bounded],
     ['it is free', { holder: null, renewedAgoMs: 60_000 }],
     ['it is free and has no duration', { holder: null, durationS: null }],
@@ -83,12 +77,16 @@ describe('a listed lock', () => {
     ['its clock is off by less than a second', { renewedAgoMs: 3_900, stampedAgoMs: 3_000 }],
     ['it rarely changes hands', { ...dayOld, transitions: 100 }],
     ['it is new and has few changes', { transitions: 9, createdAgoMs: 60_000 }],
-    ['the registration is not known', {}, { registered: null }],
+    [
+      'the registration is not known',
+      {},
+      { objects: { configuration: { kind: 'unread', why: 'it is denied' } } },
+    ],
   ])('has no finding if %s', (_, written, sources = {}) =>
     expect(rowOf(written, sources).findings).toEqual([]),
   );
 
-  it.each<[Written, RegExp, Partial<RowSources>?]>([
+  it.each<[Written, RegExp, Partial<Given>?]>([
     [{ renewedAgoMs: 60_000 }, /^expired: its lease of 15 s ran out 44s ago/],
     [{ renewedAgoMs: null }, /^untimed: it is held without a renew time/],
     [{ durationS: null }, /^untimed: it is held without a duration/],
@@ -102,7 +100,7 @@ describe('a listed lock', () => {
     [
       {},
       /^unguarded: it is not judged: lockwarden is not registered in this cluster$/,
-      { registered: false },
+      { objects: { configuration: missing } },
     ],
   ])('with %j has the finding %s', (written, finding, sources = {}) =>
     expect(findingsOf(rowOf(written, sources))).toEqual([expect.stringMatching(finding)]),
@@ -187,11 +185,13 @@ describe('the holder’s pod', () => {
     const io = testIo();
     const options = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
     new LocksPrinter(options, io).printAll({
-      rows: [listed(takenBy('a', '2'))],
-      installation: 'Running',
+      rows: [{ ...takenBy('a', '2'), protection: 'Enforcing', gaps: [] }],
+      state: 'Running',
+      cause: null,
+      addOnPolicy: null,
       namespace: null,
       ownNamespace: 'lockwarden-system',
-      caveats: [],
+      limits: [],
       needWatch: [],
       blindSpots: [],
     });
@@ -260,7 +260,7 @@ describe('rows', () => {
   function printed(sortBy: PrintOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
     const io = testIo();
     const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
-    for (const rows of states) printer.printChanges(rows.map(listed));
+    for (const rows of states) printer.printChanges(rows);
     return io.text.replaceAll('lease/', '').trimEnd().split('\n');
   }
 

@@ -1,0 +1,94 @@
+/** Sums up a snapshot for every command: its rows, its causes, and the answer whether the cluster is protected. Pure. */
+import { span } from '../../../core/span.ts';
+import { counted } from '../../../text/print/words.ts';
+import { answerWords, causesOf, enforcementRemedy, type Answer, type Cause } from './causes.ts';
+import { lockedOut, type LockedOut } from './lockouts.ts';
+import { isJudgeKnown } from './rows/claims.ts';
+import { rowsOf, type LockRow } from './rows/lock-rows.ts';
+import type { Snapshot } from './snapshot.ts';
+import { surveyOf, type Survey } from './survey.ts';
+
+export interface Verdict extends Survey {
+  /** `yes` only if every theft of every election lock is refused, except those that are left out on purpose or promise no time. */
+  readonly answer: Answer;
+  readonly sentence: string;
+  /** False if something that the states of the locks depend on could not be read. */
+  readonly isCertain: boolean;
+  /** Whether the installation and its policies let no theft pass. A lock may still be exposed by the way its holder writes. */
+  readonly isEnforced: boolean;
+  /** The change that would make the default `Enforcing`, if lockwarden runs and it is milder. */
+  readonly remedy: string | null;
+}
+
+export interface Assessment {
+  readonly rows: readonly LockRow[];
+  readonly lockedOut: readonly LockedOut[];
+  /** The worst first. */
+  readonly causes: readonly Cause[];
+  readonly verdict: Verdict;
+  /** The first line: the answer, and the worst cause that lets no theft pass. */
+  readonly headline: string;
+  readonly tone: 'good' | 'doubtful' | 'bad';
+  readonly next: string;
+}
+
+export function assess(
+  snapshot: Snapshot,
+  rows = rowsOf(snapshot),
+  hasCertificateFindings = false,
+): Assessment {
+  const survey = surveyOf(snapshot, rows);
+  const evidence = { snapshot, rows, survey, lockedOut: lockedOut(snapshot, rows), hasCertificateFindings };
+  const causes = causesOf(evidence);
+  const limiting = causes.filter(({ answer }) => answer !== null);
+  const [worst] = limiting;
+  const notable = notableCause(causes);
+  const { lastProof } = snapshot.own;
+  const when = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  const verdict = {
+    answer: worst?.answer ?? 'yes',
+    sentence: worst?.why ?? `an API server asked lockwarden ${when}`,
+    isCertain: isJudgeKnown(snapshot) && rows.every(({ protection }) => protection !== null),
+    isEnforced: limiting.every(({ fails }) => fails === 'never'),
+    remedy: enforcementRemedy(snapshot, survey),
+    ...survey,
+  } as const;
+  const answer = worst === undefined ? protectedSentence(snapshot, survey) : worst.headline;
+  const isGrave = verdict.answer === 'no' || graveKinds.some((kind) => kind === notable?.kind);
+  return {
+    rows,
+    lockedOut: evidence.lockedOut,
+    causes,
+    verdict,
+    // Nothing may distract from a lock without a leader.
+    headline: [notable?.kind === 'LockedOut' ? null : answer, notable?.headline]
+      .filter((each) => each != null)
+      .join(' '),
+    tone: isGrave ? 'bad' : (worst ?? notable) === undefined ? 'good' : 'doubtful',
+    next: causes[0]?.remedy ?? 'Nothing needs to be done.',
+  };
+}
+
+const graveKinds = ['LockedOut', 'Terminating', 'SharedIdentity'] as const;
+
+function protectedSentence({ hasAllLocks }: Snapshot, { locks }: Survey): string {
+  const refused = locks.Enforcing === 0 ? 'thefts' : `every theft of ${counted(locks.Enforcing, 'lock')}`;
+  return `${answerWords.yes}: lockwarden refuses ${refused}.${hasAllLocks ? '' : ' Not all locks could be checked.'}`;
+}
+
+/** The worst cause that belongs in the first line although it lets no theft pass. */
+export function notableCause(causes: readonly Cause[]): Cause | undefined {
+  return causes.find(({ answer, headline }) => answer === null && headline !== null);
+}
+
+/** The worst cause that limits the protection of all locks. Commands about some locks show the other causes in their rows. */
+export function generalCause(causes: readonly Cause[]): Cause | null {
+  return (
+    causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
+  );
+}
+
+/** Whether `status` exits with 1. */
+export function isFailure(causes: readonly Cause[], isEnforcingWanted: boolean): boolean {
+  return causes.some(({ fails }) => fails === 'always' || (fails === 'enforcing' && isEnforcingWanted));
+}

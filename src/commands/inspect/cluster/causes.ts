@@ -1,0 +1,447 @@
+/**
+ * Ranks what is wrong with a cluster. Pure.
+ *
+ * INVARIANT: no command has an order of its own. Their first lines, next steps and exit codes all come from this list.
+ */
+import { describeLock } from '../../../core/lock.ts';
+import { textAt } from '../../../core/locks/json.ts';
+import {
+  blockerOf,
+  describeFailure,
+  headlineOf,
+  ownDryRun,
+  traitsOf,
+  worstOf,
+  type Failure,
+} from '../../../enforcement/judge/failures.ts';
+import { causesInLock } from '../../../enforcement/judge/gaps.ts';
+import { protectionStates } from '../../../enforcement/judge/protection.ts';
+import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
+import { addOnCommand } from '../../../policy/add-ons.ts';
+import { enforcementLabel } from '../../../policy/built-in.ts';
+import { bypassRemedy, type Bypass } from '../../../reports/records/bypass.ts';
+import { recentBypasses } from '../../../stored/bypasses.ts';
+import { printable } from '../../../text/print/text.ts';
+import { capitalised, counted, instant } from '../../../text/print/words.ts';
+import { gapOf, letsTheftsPass } from './api-servers.ts';
+import type { Obstacle } from './guard.ts';
+import { objectOf } from './installation.ts';
+import { factsUnread } from './lock-loader.ts';
+import type { LockedOut } from './lockouts.ts';
+import { invalidPoliciesIn, riskyPoliciesIn } from './policies.ts';
+import { isJudgeKnown } from './rows/claims.ts';
+import { problemsOf, type LockRow } from './rows/lock-rows.ts';
+import { followsFromOutage } from './rows/row-findings.ts';
+import { failedReadIn, type Snapshot } from './snapshot.ts';
+import type { Survey } from './survey.ts';
+
+export type Answer = 'yes' | 'partly' | 'no' | 'not known';
+
+export const answerWords: Readonly<Record<Answer, string>> = {
+  yes: 'Protected',
+  partly: 'Partly protected',
+  no: 'Not protected',
+  'not known': 'Protection is not known',
+};
+
+export interface Cause {
+  readonly kind: keyof typeof ranking;
+  /** Whether the cluster is protected if this is the worst cause. Null if it lets no theft pass. */
+  readonly answer: Exclude<Answer, 'yes'> | null;
+  /** A sentence for the first line. Null if it is not worth one. */
+  readonly headline: string | null;
+  /** A clause with the details. */
+  readonly why: string;
+  /** The next step, as a sentence. */
+  readonly remedy: string;
+  /** When `status` exits with 1 because of it: always, with --enforcing, or never. */
+  readonly fails: 'always' | 'enforcing' | 'never';
+  /** What `status --wait` waits for, as a noun. Absent if it does not wait for the end of this cause. */
+  readonly awaited?: string;
+}
+
+export interface Evidence {
+  readonly snapshot: Snapshot;
+  readonly rows: readonly LockRow[];
+  readonly survey: Survey;
+  readonly lockedOut: readonly LockedOut[];
+  /** Only `status` reads the certificates. */
+  readonly hasCertificateFindings: boolean;
+}
+
+type Found = (Pick<Cause, 'remedy'> & Partial<Omit<Cause, 'kind'>>) | null;
+
+/** The worst first. A cause that explains others comes before them, so that its remedy replaces theirs. */
+const ranking = {
+  LockedOut: lockedOutLocks,
+  Terminating: terminating,
+  TwoInstallations: twoInstallations,
+  Suspended: suspended,
+  NotCalled: notCalled,
+  ServerLetsPass: serverLetsPass,
+  SharedIdentity: sharedIdentity,
+  Unread: unread,
+  HoldersUnread: holdersUnread,
+  ReadFailed: readFailed,
+  MildDefault: mildDefault,
+  ReplicaFails: replicaFails,
+  StaleView: (evidence) => serverInDoubt(evidence, 'StaleView'),
+  NoHeartbeat: noHeartbeat,
+  Exposed: exposed,
+  Unproven: (evidence) => serverInDoubt(evidence, 'Unproven'),
+  Bypassed: bypassed,
+  BypassesUnread: bypassesUnread,
+  Chore: chore,
+} satisfies Record<string, (evidence: Evidence) => Found>;
+
+export function causesOf(evidence: Evidence): readonly Cause[] {
+  return (Object.keys(ranking) as Cause['kind'][]).flatMap((kind) => {
+    const found = ranking[kind](evidence);
+    return found === null ? [] : { kind, answer: null, headline: null, why: '', fails: 'never', ...found };
+  });
+}
+
+function limiting(
+  answer: Exclude<Answer, 'yes'>,
+  clause: string,
+): Pick<Cause, 'answer' | 'headline' | 'why'> {
+  return { answer, headline: `${answerWords[answer]}: ${clause}.`, why: clause };
+}
+
+const failureRemedy =
+  'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
+
+function logCommand({ ownNamespace }: Snapshot): string {
+  return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
+}
+
+function lockedOutLocks({ lockedOut: [first, ...others] }: Evidence): Found {
+  if (first === undefined) return null;
+  const locks = others.length === 0 ? `${first.lock} has` : `${others.length + 1} locks have`;
+  return {
+    headline: `No leader: ${locks} none because of lockwarden.`,
+    remedy: `Correct the policy that \`lockwarden explain ${first.lock}\` names, or run: lockwarden suspend --reason TEXT`,
+    fails: 'always',
+  };
+}
+
+/** Replicas can create nothing in a namespace that is being deleted, and nobody can stop the deletion. */
+function terminating({ snapshot: { objects, own } }: Evidence): Found {
+  if (
+    textAt(objectOf(objects.namespaceObject), 'status', 'phase') !== 'Terminating' ||
+    own.state === 'Elsewhere'
+  )
+    return null;
+  const clause = `the namespace ${objects.namespace} is being deleted`;
+  return {
+    ...(own.state === 'Down'
+      ? { ...limiting(own.obstacle?.isUnprovable ? 'not known' : 'no', clause), fails: 'always' }
+      : { headline: `${capitalised(clause)}.` }),
+    remedy: 'Wait until the namespace is gone, and repeat the command that installed lockwarden.',
+  };
+}
+
+function twoInstallations({ snapshot: { objects } }: Evidence): Found {
+  if (objects.installations === null) return null;
+  const { registered, bound, isRegisteredGone } = objects.installations;
+  if (isRegisteredGone)
+    return {
+      headline: `The webhook configuration is left from an installation in ${registered}, and keeps the one in ${bound} from starting.`,
+      remedy: `Run \`kubectl delete validatingwebhookconfiguration lockwarden\`, and repeat the command that installed lockwarden in ${bound}.`,
+    };
+  return {
+    headline: `There are two installations: ${registered} has the webhook, and ${bound} has taken its ClusterRoleBinding.`,
+    remedy: `Run \`kubectl -n ${bound} delete deployment lockwarden\`, and repeat the command that installed lockwarden in ${registered}. Do not uninstall either, because they share objects (docs/install.md#two-installations).`,
+  };
+}
+
+function suspended({ snapshot: { own, objects } }: Evidence): Found {
+  if (own.suspension === null) return null;
+  const isOverdue = Date.parse(own.suspension.until ?? '') < objects.nowMs;
+  return {
+    ...limiting('no', 'lockwarden is suspended'),
+    why: `${describeSuspension(own.suspension)}${isOverdue ? '; its time is over, but no replica has ended it' : ''}`,
+    remedy: 'To end the suspension: lockwarden resume',
+    fails: 'always',
+  };
+}
+
+function notCalled(evidence: Evidence): Found {
+  const { obstacle, failures, doubt } = evidence.snapshot.own;
+  if (obstacle === null) return null;
+  const { kind, why, awaited, isUnprovable = false } = obstacle;
+  const tried = kind === 'Starting' ? failures.find(({ replica }) => replica === ownDryRun) : undefined;
+  const mayBeBlocked = kind === 'Starting' || kind === 'Down';
+  const blocker = mayBeBlocked ? (blockerOf(failures, isUnprovable ? 'proof' : 'calls') ?? tried) : undefined;
+  return {
+    ...(blocker === undefined
+      ? wordsFor(kind, evidence)
+      : { ...limiting(isUnprovable ? 'not known' : 'no', headlineOf(blocker)), remedy: failureRemedy }),
+    why,
+    fails: 'always',
+    // Waiting does not grant a right.
+    ...((kind !== 'Unread' || doubt?.kind !== 'Denied') && { awaited: awaited + firstFailure(failures) }),
+  };
+}
+
+function wordsFor(kind: Obstacle['kind'], { snapshot, survey: { locks } }: Evidence): NonNullable<Found> {
+  const { ownNamespace, objects, own } = snapshot;
+  const pods = `kubectl -n ${ownNamespace} get pods; ${logCommand(snapshot)}`;
+  const no = (clause: string, remedy: string) => ({ ...limiting('no', clause), remedy });
+  switch (kind) {
+    case 'NotInstalled':
+      return no(
+        'lockwarden is not installed',
+        'To see whom it would refuse, run `lockwarden preflight`. To install it, follow docs/install.md.',
+      );
+    case 'TurnedOff':
+      return no('lockwarden is turned off', 'To turn it on, repeat the command that installed it.');
+    case 'Elsewhere':
+      return {
+        answer: 'no',
+        headline: objects.installations === null ? `lockwarden is not installed in ${ownNamespace}.` : null,
+        remedy: 'Run the command again without naming lockwarden’s namespace.',
+      };
+    case 'Starting':
+      return no(
+        'lockwarden is starting',
+        `Wait with \`lockwarden status --wait\`, or look at its pods: ${pods}`,
+      );
+    case 'Unread':
+      return unreadWords(own.doubt?.kind === 'Denied');
+    case 'Down': {
+      const rest =
+        locks.StandInOnly + locks.FailingClosed > 0
+          ? 'The API server itself refuses some thefts'
+          : 'Thefts pass';
+      return no(
+        `lockwarden does not answer${isJudgeKnown(snapshot) ? `. ${rest}` : ''}`,
+        `Look at its pods and their logs: ${pods}`,
+      );
+    }
+  }
+}
+
+function firstFailure([first]: readonly Failure[]): string {
+  return first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
+}
+
+export const deniedClause = 'you may not read everything that it depends on';
+
+function unreadWords(isDenied: boolean): NonNullable<Found> {
+  return isDenied
+    ? {
+        ...limiting('not known', deniedClause),
+        remedy: 'To know more, ask an administrator to run this command.',
+      }
+    : {
+        ...limiting('not known', 'a request to the API server has failed'),
+        remedy: 'Run the command again.',
+      };
+}
+
+function serverLetsPass({ snapshot }: Evidence): Found {
+  const gap = gapOf(snapshot.own.servers);
+  if (gap === null || !letsTheftsPass(gap)) return null;
+  const words =
+    gap.kind === 'Uncalled'
+      ? {
+          ...limiting('no', 'an API server does not call lockwarden, so thefts pass through it'),
+          remedy: 'Repair the way from that API server to lockwarden’s pods.',
+          awaited: `every API server to call lockwarden (${gap.why})`,
+        }
+      : {
+          ...limiting('no', 'the clocks of the API servers differ'),
+          remedy: 'Synchronise the clocks of the control plane.',
+        };
+  return { ...words, why: gap.why, fails: 'always' };
+}
+
+/** Protection against theft does not prevent this, so the first line must not look as if all were well. */
+function sharedIdentity({ snapshot, rows }: Evidence): Found {
+  const [first, ...others] = rows.filter(({ findings }) =>
+    findings.some(({ code }) => code === 'shared-identity'),
+  );
+  if (first === undefined || snapshot.own.state !== 'Running') return null;
+  const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+  return {
+    headline: `Several processes seem to lead ${describeLock(first)}${more}.`,
+    remedy: `To see how to leave one leader: lockwarden locks ${others.length === 0 ? `-n ${first.namespace}` : '-A'}`,
+  };
+}
+
+function unread({ snapshot }: Evidence): Found {
+  const { doubt, obstacle } = snapshot.own;
+  if (doubt === null || doubt.kind === 'ReplicaFails' || obstacle !== null) return null;
+  const words =
+    doubt.kind === 'Unreported'
+      ? {
+          ...limiting('not known', 'no replica has reported lately'),
+          remedy: `Look at the log: ${logCommand(snapshot)}`,
+        }
+      : unreadWords(doubt.kind === 'Denied');
+  return { ...words, why: `an API server asks lockwarden, but ${doubt.why}`, fails: 'enforcing' };
+}
+
+/** The settings are known, so --enforcing is met. */
+function holdersUnread({ snapshot, rows }: Evidence): Found {
+  if (!isJudgeKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
+  const error = snapshot.context.limits.find(({ consequence }) => consequence === factsUnread)?.error;
+  const why = `an API server asks lockwarden, but the pods of holders are not known: ${error?.message ?? ''}`;
+  return { ...unreadWords(error?.kind === 'forbidden'), why };
+}
+
+function readFailed({ snapshot }: Evidence): Found {
+  return failedReadIn(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
+}
+
+function refusesAny({ locks }: Survey): boolean {
+  return locks.Enforcing + locks.Partial > 0;
+}
+
+function mildDefault({ snapshot, survey }: Evidence): Found {
+  const remedy = enforcementRemedy(snapshot, survey);
+  if (remedy === null) return null;
+  const [name, meaning] = protectionStates[survey.byDefault];
+  const hasExceptions = refusesAny(survey) || survey.byDefault === 'Partial';
+  const clause = `the default is ${name}, so ${meaning}${hasExceptions ? '. Policies make exceptions' : ''}`;
+  return {
+    ...limiting(hasExceptions ? 'partly' : 'no', clause),
+    why: `${name}: ${meaning}; to enforce: ${remedy}`,
+    remedy: `Ask \`lockwarden review --may-enforce\`. To enforce: ${remedy}`,
+    fails: 'enforcing',
+  };
+}
+
+/** The change that makes the default `Enforcing`. Null unless lockwarden runs, and the default is known to be milder. */
+export function enforcementRemedy(
+  { own, context, ownNamespace }: Snapshot,
+  { byDefault }: Survey,
+): string | null {
+  const { store } = context.policies;
+  if (
+    own.state !== 'Running' ||
+    own.doubt !== null ||
+    letsTheftsPass(gapOf(own.servers)) ||
+    byDefault === 'Enforcing'
+  )
+    return null;
+  if (store.enforcement === 'Deny') return 'change the ClusterLockPolicy that covers all namespaces';
+  if (store.labelsOf(ownNamespace)[enforcementLabel] === undefined)
+    return 'start the replicas without --enforcement (the Helm value auditOnly)';
+  // A label that was set by hand survives an apply of other manifests, so the command that removes it is spelled out.
+  return `kubectl label namespace ${ownNamespace} ${enforcementLabel}-`;
+}
+
+function replicaFails({ snapshot }: Evidence): Found {
+  const failure = worstOf(snapshot.own.failures);
+  if (failure === undefined) return null;
+  return {
+    ...(traitsOf(failure).outdatesSettings
+      ? limiting('not known', headlineOf(failure))
+      : limiting('partly', `${headlineOf(failure)}, so a theft in two steps may pass`)),
+    why: `a replica ${describeFailure(failure)}`,
+    remedy: failureRemedy,
+    fails: 'always',
+    awaited: `a replica that ${describeFailure(failure)}`,
+  };
+}
+
+function serverInDoubt({ snapshot }: Evidence, kind: 'StaleView' | 'Unproven'): Found {
+  const { servers } = snapshot.own;
+  const gap = gapOf(servers);
+  if (servers === null || gap?.kind !== kind) return null;
+  const clause =
+    kind === 'Unproven'
+      ? `only ${servers.proven} of ${servers.count} API servers are proven`
+      : 'a replica’s view is stale';
+  return {
+    ...limiting('not known', clause),
+    why: gap.why,
+    remedy: `Ask again in a minute. If it stays so, look at the API servers, and at: kubectl -n ${snapshot.ownNamespace} logs deployment/lockwarden`,
+    fails: 'enforcing',
+  };
+}
+
+/** A replica answers, but the stand-in refuses until that replica has renewed the heartbeat. */
+function noHeartbeat({ snapshot }: Evidence): Found {
+  const { obstacle, standIn, servers, failures, lastProof } = snapshot.own;
+  // A replica that stops releases the heartbeat, and answers for some more seconds.
+  const isReleased = lastProof?.replica === '';
+  // With such a gap, the heartbeat is released on purpose, or follows another clock.
+  if (obstacle !== null || letsTheftsPass(gapOf(servers)) || (standIn !== 'Awake' && !isReleased))
+    return null;
+  const but = (clause: string, remedy: string): Found => ({
+    headline: `But ${clause}.`,
+    remedy,
+    ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
+  });
+  const blocker = blockerOf(failures, 'proof');
+  if (blocker !== undefined) return but(headlineOf(blocker), failureRemedy);
+  return lastProof === null || isReleased
+    ? but(
+        'it is starting or stopping',
+        `Look at its pods, and ask again: kubectl -n ${snapshot.ownNamespace} get pods`,
+      )
+    : but('its heartbeat is late', `The cause is not known. Look at the log: ${logCommand(snapshot)}`);
+}
+
+function exposed({ survey }: Evidence): Found {
+  const stealable = [...new Set(survey.exposed.flatMap(({ locks }) => locks))];
+  const [first] = stealable;
+  if (first === undefined) return null;
+  // No setting helps a lock that is exposed by the way its holder writes.
+  const isByHolders = survey.exposed.every(({ cause }) => causesInLock.includes(cause));
+  const clause = `${counted(stealable.length, 'lock')} can be stolen`;
+  return {
+    ...limiting(refusesAny(survey) || isByHolders ? 'partly' : 'no', clause),
+    why: `${clause}; see \`lockwarden explain ${first}\``,
+    remedy: `To see what would close the gap: lockwarden explain ${first}`,
+    fails: isByHolders ? 'never' : 'enforcing',
+  };
+}
+
+/** LIMIT: long enough for the person whom the alert has called to look. */
+const distrustMs = 600_000;
+
+/** The writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
+export function bypassesIn({ objects: { bypasses, nowMs } }: Snapshot): readonly Bypass[] {
+  return bypasses.kind === 'found' ? recentBypasses(bypasses.object, nowMs) : [];
+}
+
+/** A stored write outweighs the canary, whose own writes may take another way. */
+function bypassed({ snapshot }: Evidence): Found {
+  const [last] = bypassesIn(snapshot);
+  if (last === undefined) return null;
+  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: bypassRemedy };
+  const clause = `a write to ${last.lock} bypassed lockwarden at ${instant(last.atMs)}`;
+  return { ...limiting('partly', clause), remedy: bypassRemedy, fails: 'enforcing' };
+}
+
+function bypassesUnread({
+  snapshot: {
+    objects: { bypasses },
+  },
+}: Evidence): Found {
+  if (bypasses.kind !== 'unread') return null;
+  const why = `whether a write has bypassed lockwarden is not known: ${bypasses.why}`;
+  return { ...unreadWords(bypasses.failure === undefined), why };
+}
+
+/** The first thing that is left to do in a protected cluster. */
+function chore({ snapshot, rows, survey, hasCertificateFindings }: Evidence): Found {
+  const { own, context, ownNamespace } = snapshot;
+  const [policy] = [...riskyPoliciesIn(context.policies), ...invalidPoliciesIn(context.policies)];
+  const hasProblems = rows.some((row) =>
+    problemsOf(row).some(({ code }) => !followsFromOutage(code, row, ownNamespace)),
+  );
+  const remedy = [
+    policy !== undefined && `Correct ${policy.policy}.`,
+    own.failures.length > 0 && failureRemedy,
+    own.standIn === 'Missing' && 'To restore the stand-in, repeat the command that installed lockwarden.',
+    hasCertificateFindings && 'To see more about the certificates: lockwarden certs status',
+    hasProblems && 'To see the problems of the locks: lockwarden locks -A',
+    survey.addOns.length > 0 && `To protect the add-ons too, see: ${addOnCommand}`,
+  ].find((each) => each !== false);
+  return remedy === undefined ? null : { remedy };
+}

@@ -1,0 +1,147 @@
+/** Reads the objects that show whether lockwarden is called, is suspended, works, and has its stand-in in place. It stores nothing. */
+import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
+import { KubeError, nullIf } from '../../../api-server/errors.ts';
+import { patchConfigMap } from '../../../api-server/patch-config-map.ts';
+import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { pathOf } from '../../../enforcement/cel/admission-paths.ts';
+import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
+import { ownDryRun, type Failure } from '../../../enforcement/judge/failures.ts';
+import { lockoutsName } from '../../../enforcement/judge/lockout.ts';
+import { suspensionPlace } from '../../../enforcement/judge/suspension.ts';
+import { inertObjects } from '../../../enforcement/stand-in/policies.ts';
+import { bypassesName } from '../../../stored/bypasses.ts';
+import { CanaryLease } from '../../../stored/canary-lease.ts';
+import type { CanaryFailure } from '../../../stored/canary-outcome.ts';
+import { isStoppedByOthers } from '../../../stored/own-objects.ts';
+import { presenceLabels, presenceName } from '../../../stored/presence.ts';
+import type { OwnFindings } from './api-servers.ts';
+import { heartbeatPath, objectOf, readObject, resultOf, type ObjectReadResult } from './installation.ts';
+import type { Limit } from './limits.ts';
+import {
+  bindingPath,
+  findTwoInstallations,
+  namespaceOfService,
+  type TwoInstallations,
+} from './own-namespace.ts';
+import { getObject, orError } from './read.ts';
+import type { Reading } from './reading.ts';
+
+export interface GuardObjects {
+  /** lockwarden's own namespace, as the command was told. */
+  readonly namespace: string;
+  /** The API server's time after the last read, in Unix milliseconds. */
+  readonly nowMs: number;
+  readonly namespaceObject: ObjectReadResult;
+  readonly configuration: ObjectReadResult;
+  readonly suspension: ObjectReadResult;
+  readonly standIn: readonly ObjectReadResult[];
+  /** The ConfigMaps in which the replicas report themselves, the candidates that they refuse, and the writes that bypassed them. */
+  readonly roster: ObjectReadResult;
+  readonly lockouts: ObjectReadResult;
+  readonly bypasses: ObjectReadResult;
+  readonly heartbeat: ObjectReadResult;
+  readonly installations: TwoInstallations | null;
+  /** The command's own attempt on the canary, and the warnings in its answer. Null if the user may make none. */
+  readonly canary: 'proven' | CanaryFailure | null;
+  readonly canaryWarnings: readonly string[];
+  readonly ownFindings: OwnFindings;
+  /** The failures of replicas that the command has found by itself. */
+  readonly foundFailures: readonly Failure[];
+  readonly limits: readonly Limit[];
+}
+
+/** Call it after all other reads, because the heartbeat is out of date after ten seconds. */
+export async function readGuardObjects(
+  reading: Reading,
+  ownFindings: OwnFindings = null,
+): Promise<GuardObjects> {
+  const { client, ownNamespace: namespace } = reading;
+  const own = `/api/v1/namespaces/${namespace}`;
+  const canaryWarnings: string[] = [];
+  const readStandIn = (object: (typeof inertObjects)[number]) =>
+    reading.object('whether the stand-in is in place is not known', pathOf(object));
+  const objects = await allValues({
+    // A dry run on the canary tells about this moment, unlike the heartbeat.
+    canary: new CanaryLease(client, namespace).probe((each) => canaryWarnings.push(...each)),
+    namespaceObject: orError(getObject(client, own)).then(resultOf),
+    configuration: reading.object('whether lockwarden is registered is not known', configurationPath),
+    suspension: reading.object(
+      'whether lockwarden is suspended is not known',
+      suspensionPlace(namespace).path,
+    ),
+    standIn: Promise.all(inertObjects.map(readStandIn)),
+    roster: reading.object('the reports of the replicas are not known', `${own}/configmaps/${presenceName}`),
+    lockouts: reading.object('lockouts are not known', `${own}/configmaps/${lockoutsName}`),
+    bypasses: reading.object('bypasses are not known', `${own}/configmaps/${bypassesName}`),
+    installations: reading.attempt(secondInstallation, findTwoInstallations(client)),
+  });
+  const configuration = objectOf(objects.configuration);
+  const unbound = await reading.attempt(secondInstallation, findLostBinding(client, configuration));
+  const heartbeat = await reading.object('the last proof cannot be read', heartbeatPath(namespace));
+  const found = { heartbeat, canaryWarnings, ownFindings, foundFailures: unbound ?? [] };
+  return { ...objects, ...found, namespace, nowMs: reading.time().dateMs, limits: reading.takeLimits() };
+}
+
+/** `Promise.all` for the values of an object. */
+async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]: Awaited<T[Key]> }> {
+  const entries = Object.entries(reads).map(async ([key, read]) => [key, (await read) as unknown] as const);
+  return Object.fromEntries(await Promise.all(entries)) as { [Key in keyof T]: Awaited<T[Key]> };
+}
+
+const secondInstallation = 'whether there is a second installation is not known';
+
+/** What is known while the API server does not answer: nothing. The last known state must not be shown as the present one. */
+export function unreadGuardObjects(last: GuardObjects, error: KubeError): GuardObjects {
+  const unread = resultOf(error);
+  return {
+    ...last,
+    namespaceObject: unread,
+    configuration: unread,
+    suspension: unread,
+    standIn: [unread],
+    roster: unread,
+    lockouts: unread,
+    bypasses: unread,
+    heartbeat: unread,
+    canary: null,
+    limits: [{ consequence: 'the locks are shown as they were last seen', error }],
+  };
+}
+
+/** A second installation takes the ClusterRoleBinding from the first. The replicas notice that they lack rights, but cannot see why. */
+async function findLostBinding(
+  client: KubeClient,
+  configuration: JsonObject | null,
+): Promise<readonly Failure[]> {
+  const serving = namespaceOfService(configuration);
+  if (serving === null) return [];
+  const subjects = listAt(objectOf(await readObject(client, bindingPath)), 'subjects');
+  const account = subjects.find((each) => textAt(each, 'kind') === 'ServiceAccount');
+  if (account === undefined || subjects.some((each) => textAt(each, 'namespace') === serving)) return [];
+  // Another binding may grant the same rights.
+  const spec = {
+    user: `system:serviceaccount:${serving}:${textAt(account, 'name')}`,
+    groups: ['system:serviceaccounts', `system:serviceaccounts:${serving}`, 'system:authenticated'],
+    resourceAttributes: { verb: 'get', resource: 'pods' },
+  };
+  const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews';
+  const review = await client.request({ method: 'POST', path, body: { spec } }).catch(nullIf('forbidden'));
+  if (at(review?.body, 'status', 'allowed') !== false) return [];
+  const reason = `the ClusterRoleBinding \`lockwarden\` is for the namespace \`${textAt(account, 'namespace')}\`, as after a second installation; repeat the command that installed lockwarden in \`${serving}\``;
+  return [{ replica: 'every replica', task: 'PodLookups', reason }];
+}
+
+/** A replica that can neither write its report nor answer the canary has no way to say why. A dry run of that write may meet the same cause. */
+export async function tryReport(client: KubeClient, namespace: string): Promise<readonly Failure[]> {
+  const request = (sent: KubeRequest) => client.request({ ...sent, query: { dryRun: 'All' } });
+  try {
+    await patchConfigMap({ request }, { namespace, name: presenceName, labels: presenceLabels }, {});
+    return [];
+  } catch (error) {
+    if (!(error instanceof KubeError)) throw error;
+    // The user's own rights say nothing about the replicas.
+    const isCause =
+      (error.kind === 'forbidden' && error.missing === null) || isStoppedByOthers(error.message);
+    return isCause ? [{ replica: ownDryRun, task: 'ReplicaReports', reason: error.message }] : [];
+  }
+}

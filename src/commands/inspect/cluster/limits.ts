@@ -1,0 +1,45 @@
+/** What a command could not find out, and how it says so. Pure. */
+import type { KubeError } from '../../../api-server/errors.ts';
+import { type MissingPermission } from '../../../api-server/errors.ts';
+import { listed } from '../../../text/print/words.ts';
+
+export interface Limit {
+  /** A clause about what is not known. */
+  readonly consequence: string;
+  /** The request that was denied or has failed. Null if the consequence has its own reason. */
+  readonly error: KubeError | null;
+}
+
+/** JSON has one of these for each limit. */
+export function describeLimit({ consequence, error }: Limit): string {
+  return error === null ? consequence : `${consequence}: ${error.message}`;
+}
+
+/** Many requests may have one consequence, as when no pod may be read. The first one stands for them. */
+export function distinctLimits(limits: readonly Limit[]): readonly Limit[] {
+  return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
+}
+
+/** For people: one line for all missing rights, and one for each other reason. */
+export function limitLines(limits: readonly Limit[]): readonly string[] {
+  const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
+  const rights = byReason.flatMap(({ error }) => error?.missing ?? []);
+  if (rights.length < 2) return byReason.map(describeLimit);
+  const others = byReason.filter(({ error }) => error?.missing == null);
+  return [describeRights(rights), ...others.map(describeLimit)];
+}
+
+function describeRights(rights: readonly MissingPermission[]): string {
+  const places = [...Map.groupBy(rights, ({ namespace }) => namespace)].map(([namespace, all]) => {
+    const resources = all.map(({ verb, resource }) =>
+      verb === 'watch' ? `changes of ${resource}` : resource,
+    );
+    const place = namespace === null ? 'the whole cluster' : `\`${namespace}\``;
+    return `${listed([...new Set(resources)], 'or')} in ${place}`;
+  });
+  return `not everything is known: \`${rights[0]?.user ?? ''}\` may not read ${places.join(', or ')}`;
+}
+
+function firstOfEach(limits: readonly Limit[], keyOf: (limit: Limit) => string): readonly Limit[] {
+  return [...Map.groupBy(limits, keyOf).values()].flatMap((all) => all.slice(0, 1));
+}

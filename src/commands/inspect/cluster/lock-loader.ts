@@ -1,0 +1,120 @@
+/** Loads locks with the pods of their holders. Every command that shows locks gets them from here. */
+import { KubeError } from '../../../api-server/errors.ts';
+import { listPages } from '../../../api-server/list.ts';
+import { lockResources, pathOfLock } from '../../../api-server/lock-resources.ts';
+import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
+import { lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
+import type { Interval, MonotonicMs } from '../../../core/time.ts';
+import { factsResource, readShard, shardOf, type FactsOfLock } from '../../../stored/fact-shard.ts';
+import { LockStore } from '../../history/lock-store.ts';
+import { noDate } from './installation.ts';
+import { LeaselessLocks } from './leaseless-locks.ts';
+import { HolderPods } from './pods/holder-pods.ts';
+import { holdersIn, type Holder } from './pods/holder.ts';
+import { getObject, listEach, type ClusterScope } from './read.ts';
+import type { Reading } from './reading.ts';
+
+export const plurals = { Lease: 'Leases', ConfigMap: 'ConfigMaps', Endpoints: 'Endpoints' };
+
+export const factsUnread = 'the pods of holders are only guessed from their identities';
+
+export function leftOut(kind: LockKind): string {
+  return `${plurals[kind]} are left out`;
+}
+
+export class LockLoader {
+  readonly locks: LockStore;
+  readonly leaseless = new LeaselessLocks();
+  readonly pods = new HolderPods();
+  /**
+   * For each kind, the moment up to which `locks` has all writes.
+   * INVARIANT: locks are judged as of that moment, so that none seems to expire during slow reads or a lost connection.
+   */
+  readonly seenAt: Record<LockKind, MonotonicMs>;
+  /** The kinds that could not be listed. */
+  unlisted: readonly LockKind[] = [];
+
+  constructor(reading: Reading, locks = new LockStore()) {
+    const at = reading.clock.monotonicMs();
+    this.locks = locks;
+    this.seenAt = { Lease: at, ConfigMap: at, Endpoints: at };
+    locks.addClockSample(reading.time());
+  }
+
+  /** Bounds on the API server's time when the Leases were last seen. */
+  now(): Interval {
+    const now = this.locks.serverTimeAt(this.seenAt.Lease);
+    if (now === null) throw noDate();
+    return now;
+  }
+
+  holders(): readonly Holder[] {
+    return holdersIn(this.locks, this.now());
+  }
+
+  /** Resolves to the first error if no kind of lock can be listed, and otherwise to null. */
+  async list(reading: Reading): Promise<KubeError | null> {
+    const results = await Promise.all(
+      lockKinds.map((kind) => reading.settle(leftOut(kind), this.listKind(reading, kind))),
+    );
+    this.unlisted = lockKinds.filter((_, index) => results[index] instanceof KubeError);
+    return this.unlisted.length === lockKinds.length ? (results[0] ?? null) : null;
+  }
+
+  /** @throws KubeError */
+  async listKind({ client, clock, namespace: scope }: ClusterScope, kind: LockKind): Promise<undefined> {
+    const resource = scopedToNamespace(lockResources[kind], scope);
+    const add = ({ namespace, name, object }: WatchedObject): void => {
+      this.leaseless.saw({ kind, namespace, name }, object);
+      if (resource.passes?.(object) !== false)
+        this.locks.found({ kind, namespace, name }, object, clock.monotonicMs());
+    };
+    this.seenAt[kind] = clock.monotonicMs();
+    await listPages(client, resource, (page) => page.forEach(add), new AbortController().signal);
+    this.locks.listed(kind, clock.monotonicMs());
+    this.leaseless.listed(kind);
+  }
+
+  /** Loads one object, even if it is no lock, and needs no right to list. @throws KubeError */
+  async get({ client, clock }: ClusterScope, lock: LockRef): Promise<void> {
+    const object = await getObject(client, pathOfLock(lock));
+    // The shared facts may tell about a lock that was deleted.
+    this.locks.open(lock);
+    if (object === null) return;
+    this.locks.found(lock, object, clock.monotonicMs());
+    this.leaseless.saw(lock, object, true);
+  }
+
+  /** Adds the facts that replicas have shared, such as which pod took which lock. @throws KubeError */
+  async addFacts(scope: ClusterScope, only?: LockRef): Promise<void> {
+    const at = scope.clock.monotonicMs();
+    for (const { lock, facts } of await readFacts(scope, only)) this.locks.applyFacts(lock, facts, at);
+  }
+
+  /** Call it after the locks are loaded, so that the pod of a new holder is already in the list. */
+  async findPods(reading: Reading, holders = this.holders()): Promise<void> {
+    // A watch of pods follows one list, which must not be replaced by a wider one.
+    await (this.pods.isWatched ? this.pods.readNodes(reading, holders) : this.pods.find(reading, holders));
+    if (this.pods.error !== null) reading.note('whether pods run is not known', this.pods.error);
+  }
+
+  /** Call it after `addFacts`, because only the facts name the pods of some of these locks. */
+  async addLeaseless(reading: Reading): Promise<void> {
+    const holderPodOf = (lock: LockRef) => this.locks.holderPod(lock);
+    await this.leaseless.read(reading, { nowMs: this.now().min, holderPodOf });
+  }
+}
+
+/** Reads the facts that replicas have shared, such as which pod acquired which lock. With `only`, reads just the shard of that lock. */
+export async function readFacts(scope: ClusterScope, only?: LockRef): Promise<readonly FactsOfLock[]> {
+  const at = scope.clock.monotonicMs();
+  const shards = {
+    ...factsResource(scope.ownNamespace),
+    ...(only && { fieldSelector: `metadata.name=${shardOf(only)}` }),
+  };
+  const factsByShard: (readonly FactsOfLock[])[] = [];
+  await listEach(scope.client, shards, ({ name, object }) => {
+    factsByShard.push(readShard(name, object, new Map(), at).changed);
+  });
+  return factsByShard.flat();
+}

@@ -1,0 +1,165 @@
+/** Watches the locks of a cluster into a `LockStore`, and knows up to which moment the store is complete. */
+import type { KubeError } from '../../../api-server/errors.ts';
+import { lockResources } from '../../../api-server/lock-resources.ts';
+import { timerSleep, type Logger } from '../../../api-server/ports.ts';
+import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
+import { ServerTimeSamples, type ServerTimeSample } from '../../../api-server/server-time.ts';
+import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import { lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
+import type { JsonObject } from '../../../core/locks/json.ts';
+import { mayBeLeaseless } from '../../../core/locks/leaseless.ts';
+import { mayBeLock } from '../../../core/locks/registry.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import { counted } from '../../../text/print/words.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
+import type { LeaselessLocks } from './leaseless-locks.ts';
+import type { Limit } from './limits.ts';
+import { leftOut, plurals } from './lock-loader.ts';
+import type { ClusterScope } from './read.ts';
+
+export const silent: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
+
+/** LIMIT: a watch that has reconnected gets the events that it has missed at once. */
+const catchUpMs = 2_000;
+
+export interface LockReceiver {
+  /** Receives the lists and the API server's time. */
+  readonly locks: LockStore;
+  /** Receives the locks without lease semantics, if they are wanted. */
+  readonly leaseless?: LeaselessLocks;
+  /** Receives each write, and must pass it on to `locks`. */
+  wrote(seen: SeenWrite): void;
+}
+
+export class LockWatches {
+  /** Rejects with a KubeError when no kind of lock can be watched any more. */
+  readonly failed: Promise<never>;
+  readonly #samples: ServerTimeSamples;
+  readonly #watches: readonly KindWatch[];
+
+  constructor(scope: ClusterScope, receiver: LockReceiver) {
+    const onSample = (sample: ServerTimeSample): void => receiver.locks.addClockSample(sample);
+    this.#samples = new ServerTimeSamples(scope.client, { clock: scope.clock, sleep: timerSleep, onSample });
+    this.#samples.start();
+    this.#watches = lockKinds.map((kind) => new KindWatch(kind, scope, receiver));
+    this.failed = Promise.all(this.#watches.map(({ ended }) => ended.promise)).then(([error]) => {
+      throw error ?? new RangeError('there is no kind of lock');
+    });
+    // Prevent an unhandled rejection: `stop` may be called before anybody awaits this promise.
+    this.failed.catch(() => undefined);
+  }
+
+  /** The kinds that are watched, although a watch may be interrupted. */
+  get kinds(): readonly LockKind[] {
+    return this.#watches.filter(({ isListed, isEnded }) => isListed && !isEnded).map(({ kind }) => kind);
+  }
+
+  get isInterrupted(): boolean {
+    return this.#watches.some(({ error, isEnded }) => error !== null && !isEnded);
+  }
+
+  /** The kinds that cannot be watched at present. */
+  get limits(): readonly Limit[] {
+    return this.#watches.flatMap(({ kind, error, isEnded }) =>
+      error === null
+        ? []
+        : { consequence: isEnded ? leftOut(kind) : `${plurals[kind]} may be out of date`, error },
+    );
+  }
+
+  /** Sentences about the writes that may have been missed since the start. */
+  get gaps(): readonly string[] {
+    return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
+      if (isEnded || (isListed && interruptions === 0)) return [];
+      if (!isListed) return `${leftOut(kind)}: the API server had not listed them in time`;
+      return `the watch on ${plurals[kind]} was interrupted (${counted(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unjudged`;
+    });
+  }
+
+  /** The kinds whose watches have shown all writes up to `at`, provided that the API server answered then. */
+  currentAt(at: MonotonicMs): readonly LockKind[] {
+    return this.#watches
+      .filter(({ watch, error }) => {
+        const { connectedSince, restarts } = watch.status();
+        return (
+          error === null && connectedSince !== null && (restarts === 0 || at - connectedSince >= catchUpMs)
+        );
+      })
+      .map(({ kind }) => kind);
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#samples.stop(), ...this.#watches.map(({ watch }) => watch.stop())]);
+  }
+}
+
+/** Watches one kind of lock. A missing permission ends the watch, as does any error before the first list. Other errors are retried. */
+class KindWatch {
+  readonly kind: LockKind;
+  readonly watch: Watch;
+  readonly ended = Promise.withResolvers<KubeError>();
+  isListed = false;
+  isEnded = false;
+  /** Why it is not connected. */
+  error: KubeError | null = null;
+  interruptions = 0;
+
+  constructor(kind: LockKind, { client, clock, namespace }: ClusterScope, receiver: LockReceiver) {
+    this.kind = kind;
+    const passes = (object: JsonObject): boolean =>
+      mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeLeaseless(kind, object));
+    const resource = { ...scopedToNamespace(lockResources[kind], namespace), passes };
+    this.watch = new Watch(client, resource, this.#sink(kind, clock, receiver), {
+      clock,
+      sleep: timerSleep,
+      logger: silent,
+    });
+    this.watch.start();
+  }
+
+  #sink(kind: LockKind, clock: ClusterScope['clock'], receiver: LockReceiver): WatchSink {
+    const { locks, leaseless } = receiver;
+    /** An object that has lost its record is still known as a lock, so the store must hear of it. */
+    const isForStore = (lock: LockRef, object: JsonObject): boolean =>
+      mayBeLock(kind, object) || locks.get(lock) !== null;
+    const wrote = (operation: SeenWrite['operation'], { namespace, name, object }: WatchedObject): void => {
+      const lock = { kind, namespace, name };
+      if (operation === 'DELETE') leaseless?.gone(lock);
+      else leaseless?.saw(lock, object);
+      if (isForStore(lock, object))
+        receiver.wrote(watchedWrite(lock, operation, object, clock.monotonicMs()));
+    };
+    return {
+      listed: (page) => {
+        for (const { namespace, name, object } of page) {
+          const lock = { kind, namespace, name };
+          leaseless?.saw(lock, object);
+          if (isForStore(lock, object)) locks.found(lock, object, clock.monotonicMs());
+        }
+      },
+      synced: () => {
+        this.isListed = true;
+        locks.listed(kind, clock.monotonicMs());
+        leaseless?.listed(kind);
+      },
+      added: (object) => wrote('CREATE', object),
+      modified: (object) => wrote('UPDATE', object),
+      deleted: (object) => wrote('DELETE', object),
+      deletedUnseen: ({ namespace, name }) => {
+        leaseless?.gone({ kind, namespace, name });
+        locks.vanished({ kind, namespace, name }, clock.monotonicMs());
+      },
+      connected: () => (this.error = null),
+      disconnected: (error) => {
+        this.error = error;
+        this.interruptions += 1;
+        if (this.isListed && error.kind !== 'forbidden') return;
+        this.isEnded = true;
+        this.ended.resolve(error);
+        // A watch cannot be awaited from its own sink.
+        void this.watch.stop();
+      },
+    };
+  }
+}

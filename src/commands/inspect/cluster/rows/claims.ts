@@ -1,0 +1,99 @@
+/**
+ * What may be said about one lock, which need not exist: what happens to a theft, and what happens if its holder dies. Pure.
+ *
+ * INVARIANT: an answer is null if it depends on something that could not be read.
+ */
+import { describeLock, type LockRef, type LockState } from '../../../../core/lock.ts';
+import { secondOf, serverMs, type Interval } from '../../../../core/time.ts';
+import { olderKindOf } from '../../../../enforcement/failover/dual-lock.ts';
+import { missingRight } from '../../../../enforcement/failover/obstacles.ts';
+import { outlookOf, type Outlook } from '../../../../enforcement/failover/outlook.ts';
+import { protectionOf, withoutLease, type Protection } from '../../../../enforcement/judge/protection.ts';
+import { waysFor, type Target } from '../../../../enforcement/judge/thefts.ts';
+import type { Effective } from '../../../../policy/effective.ts';
+import { waiting } from '../../../../policy/policy.ts';
+import { lacksReleaseRight } from '../policies.ts';
+import type { Snapshot } from '../snapshot.ts';
+
+export function targetIn(
+  { locks, seenAt, context, objects }: Snapshot,
+  lock: LockRef,
+): Target & { readonly now: Interval } {
+  const key = describeLock(lock);
+  return {
+    lock,
+    memory: locks.memoryOf(lock),
+    now: locks.serverTimeAt(seenAt[lock.kind]) ?? secondOf(serverMs(objects.nowMs)),
+    holder: context.accounts.get(key) ?? null,
+    holderProcess: context.holderDetails?.get(key)?.process ?? 'running',
+  };
+}
+
+/** Whether it is known who judges the writes to locks, and by which settings. */
+export function isJudgeKnown({ own: { state, doubt, guard, standIn } }: Snapshot): boolean {
+  if (state === 'NotInstalled' && standIn === 'Off' && guard.webhook === 'absent') return true;
+  // A wrong namespace hides the heartbeat and the suspension.
+  if (doubt !== null || state === 'Elsewhere') return false;
+  return guard.webhook === 'called' || guard.isSuspended || standIn !== 'Unknown';
+}
+
+export function protectionIn(snapshot: Snapshot, lock: LockRef): Protection | null {
+  const { leaseless, policies, hasFacts } = snapshot.context;
+  const target = targetIn(snapshot, lock);
+  const isLeaseless = leaseless.has(describeLock(lock));
+  // The API server does not send such an object to lockwarden, whatever the policies say.
+  if (target.memory.stored?.state.reading.kind === 'none' || (isLeaseless && lock.kind !== 'Lease'))
+    return {
+      state: 'Nothing',
+      gaps: [{ cause: isLeaseless ? 'Untimed' : 'NoRecord', ways: waysFor(lock), subjects: [] }],
+    };
+  if (!isJudgeKnown(snapshot)) return null;
+  const protection = protectionOf(
+    snapshot.own.guard,
+    target,
+    policies.store.effectiveFor(lock)?.settings ?? null,
+  );
+  if (isLeaseless) return withoutLease(lock, protection);
+  if (hasFacts || protection.gaps.length === 0) return protection;
+  const gaps = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
+  return gaps.length === 0 ? null : { ...protection, gaps };
+}
+
+export function releasesEarly(effective: Effective | null): boolean {
+  const action = effective?.deadHolder.action;
+  return action === 'Release' || action === 'ReleaseSilent';
+}
+
+/** Also null if nobody holds the lock. */
+export function outlookIn(snapshot: Snapshot, lock: LockRef): Outlook | null {
+  const { locks, context } = snapshot;
+  const stateOf = (each: LockRef): LockState | null => locks.get(each)?.last?.state ?? null;
+  const state = stateOf(lock);
+  if (state === null || context.policies.errors.length > 0) return null;
+  const effective = context.policies.store.effectiveFor(lock);
+  const obstacle = releasesEarly(effective) ? releaseObstacleIn(snapshot, lock.namespace) : null;
+  const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
+  if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
+  return outlookOf({
+    kind: lock.kind,
+    state,
+    pod: locks.holderPod(lock),
+    deadHolder: effective?.deadHolder ?? waiting,
+    obstacle,
+    olderKind: olderKindOf(lock, stateOf),
+    ...context.holderDetails?.get(describeLock(lock)),
+  });
+}
+
+/** Why lockwarden releases no lock of a namespace early. Null if it does, and undefined if that is not known. */
+function releaseObstacleIn(
+  { own, objects, context }: Snapshot,
+  namespace: string,
+): string | null | undefined {
+  if (own.state === 'Suspended') return 'lockwarden is suspended';
+  if (objects.configuration.kind === 'missing') return 'lockwarden is not installed, or is turned off';
+  if (own.doubt !== null || own.state === 'Elsewhere') return undefined;
+  if (own.state === 'Down') return 'lockwarden does not answer';
+  const stop = context.releaseStops.get(namespace);
+  return stop ?? (lacksReleaseRight(context.policies, namespace) ? missingRight(namespace) : stop);
+}

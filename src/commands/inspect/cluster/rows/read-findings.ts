@@ -1,0 +1,53 @@
+/** Reads the evidence for the findings that a lock cannot show by itself. */
+import { KubeError } from '../../../../api-server/errors.ts';
+import { configurationPath } from '../../../../enforcement/cel/webhook-configuration.ts';
+import { mayElect } from '../../../../reports/diagnosis/elections.ts';
+import type { LockLoader } from '../lock-loader.ts';
+import { presentHolder } from '../pods/holder.ts';
+import type { Policies } from '../policies.ts';
+import { getObject, orError, type ClusterScope } from '../read.ts';
+import type { Reading } from '../reading.ts';
+import { noFindings, type Findings } from '../snapshot.ts';
+import { briefOf } from './brief-diagnosis.ts';
+import { readHazards } from './hazards.ts';
+import { readSharedIdentities } from './lock-events.ts';
+
+/**
+ * @param isThorough whether to look for restarts and risks too. Otherwise it only tells an abandoned lock from an outage, and reads shared
+ * identities, which is one request while all locks have leaders.
+ */
+export async function readFindings(
+  reading: Reading,
+  loader: LockLoader,
+  policies: Policies,
+  isThorough: boolean,
+): Promise<Findings> {
+  const brief = isThorough || hasVacantLock(reading, loader) ? await briefOf(reading, loader) : null;
+  const hazards = isThorough ? await readHazards(reading, loader, policies) : null;
+  // Only replicas report shared identities.
+  const mayShare = loader.locks.size > 0 && (await readIsRegistered(reading)) !== false;
+  const unread = 'shared identities were not checked';
+  const shared = mayShare
+    ? await reading.attempt(unread, readSharedIdentities(reading, loader.now().min))
+    : null;
+  return {
+    ...noFindings,
+    ...brief,
+    ...hazards,
+    sharedIdentities: shared ?? new Map(),
+    limits: reading.takeLimits(),
+  };
+}
+
+export function hasVacantLock({ ownNamespace }: ClusterScope, loader: LockLoader): boolean {
+  const elections = [...loader.locks.all()].filter(
+    ({ lock, record }) => record !== null && mayElect(lock, ownNamespace),
+  );
+  return elections.some((each) => presentHolder(each, loader.now())?.isLive !== true);
+}
+
+/** Null if the webhook configuration cannot be read. */
+export async function readIsRegistered({ client }: Reading): Promise<boolean | null> {
+  const configuration = await orError(getObject(client, configurationPath));
+  return configuration instanceof KubeError ? null : configuration !== null;
+}

@@ -1,0 +1,104 @@
+/** All that a command has read from a cluster: each object, or the reason why it could not be read. Pure functions decide from it. */
+import type { KubeError } from '../../../api-server/errors.ts';
+import type { LockKind, Requester } from '../../../core/lock.ts';
+import type { LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
+import type { ProcessState } from '../../../core/process.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import type { HeldLock } from '../../../enforcement/failover/outlook.ts';
+import type { PolicyStore } from '../../../policy/store.ts';
+import type { Incident } from '../../../reports/diagnosis/incident.ts';
+import type { Hazards } from '../../history/lock-findings.ts';
+import type { LockStore } from '../../history/lock-store.ts';
+import type { GuardObjects } from './guard-objects.ts';
+import { guardStateOf, type GuardState } from './guard.ts';
+import { distinctLimits, type Limit } from './limits.ts';
+import type { PodIndex } from './pods/pod-index.ts';
+import type { Policies } from './policies.ts';
+
+export interface Snapshot {
+  readonly ownNamespace: string;
+  readonly locks: LockStore;
+  /** For each kind, the moment as of which its locks are judged. */
+  readonly seenAt: Readonly<Record<LockKind, MonotonicMs>>;
+  /** Whether all kinds of lock were listed, in all namespaces that the command is about. */
+  readonly hasAllLocks: boolean;
+  readonly pods: PodIndex;
+  /** False while the watch of pods is interrupted. */
+  readonly arePodsCurrent: boolean;
+  readonly context: LockContext;
+  readonly findings: Findings;
+  readonly objects: GuardObjects;
+  /** The state of lockwarden, as it follows from `objects`. */
+  readonly own: GuardState;
+  /** The limits of the lists and watches. `limitsOf` adds those of the other parts. */
+  readonly lockLimits: readonly Limit[];
+}
+
+/** What the rows of locks depend on, besides the locks. The maps are by `describeLock`. */
+export interface LockContext {
+  readonly policies: Policies;
+  /** Whether the facts that replicas share were read. Without them, the pod of every holder seems to be unknown to lockwarden. */
+  readonly hasFacts: boolean;
+  /** Null if they could not be read. */
+  readonly fences: ReadonlyMap<string, readonly string[]> | null;
+  readonly leaseless: ReadonlyMap<string, LeaselessLock>;
+  /** The users that holders write as, where that matters. */
+  readonly accounts: ReadonlyMap<string, Requester>;
+  /** By namespace, why early releases are stopped, or null. A namespace is absent if that was not read. */
+  readonly releaseStops: ReadonlyMap<string, string | null>;
+  /** Only `explain` reads these, because each lock takes several requests. */
+  readonly holderDetails?: ReadonlyMap<string, HolderDetails>;
+  readonly limits: readonly Limit[];
+}
+
+export interface HolderDetails extends Pick<HeldLock, 'report' | 'fencing' | 'olderKind'> {
+  readonly process: ProcessState;
+}
+
+/** The evidence from Events, pods and other webhooks. The maps are by `describeLock`. */
+export interface Findings {
+  readonly diagnosed: ReadonlyMap<string, Diagnosed>;
+  /** Why nobody needs a lock any more. */
+  readonly abandoned: ReadonlyMap<string, string>;
+  readonly hazards: ReadonlyMap<string, Hazards>;
+  readonly sharedIdentities: ReadonlyMap<string, string>;
+  /** Clauses about what no request can show. */
+  readonly blindSpots: readonly string[];
+  readonly limits: readonly Limit[];
+}
+
+export interface Diagnosed {
+  /** The incidents after which nobody has led. */
+  readonly open: readonly Incident[];
+  readonly restarts: string | null;
+}
+
+export const noFindings: Findings = {
+  diagnosed: new Map(),
+  abandoned: new Map(),
+  hazards: new Map(),
+  sharedIdentities: new Map(),
+  blindSpots: [],
+  limits: [],
+};
+
+export function emptyContext(store: PolicyStore): LockContext {
+  const none = new Map<string, never>();
+  const byLock = { fences: none, leaseless: none, accounts: none, releaseStops: none };
+  return { ...byLock, policies: { store, statuses: [], errors: [] }, hasFacts: true, limits: [] };
+}
+
+export function limitsOf({ lockLimits, context, findings, objects }: Snapshot): readonly Limit[] {
+  return distinctLimits([...lockLimits, ...context.limits, ...findings.limits, ...objects.limits]);
+}
+
+/** The state of lockwarden always follows from its objects, so both change together. */
+export function withObjects(snapshot: Omit<Snapshot, 'objects' | 'own'>, objects: GuardObjects): Snapshot {
+  return { ...snapshot, objects, own: guardStateOf(objects, snapshot.context.policies) };
+}
+
+/** The first request for a policy or an object of lockwarden that has failed although RBAC allows it. */
+export function failedReadIn({ objects, context }: Snapshot): KubeError | null {
+  const errors = [...objects.limits.map(({ error }) => error), ...context.policies.errors];
+  return errors.find((error) => error !== null && error.kind !== 'forbidden') ?? null;
+}

@@ -1,0 +1,79 @@
+/** Counts the locks by their protection. A lock whose protection is not known is in no count. Pure. */
+import { emptyMemory } from '../../../core/lock-memory.ts';
+import { describeLock } from '../../../core/lock.ts';
+import { builtInDefaults } from '../../../core/settings.ts';
+import { describeGap, keyOfGap, type GapText, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
+import {
+  noLocks,
+  protectionOf,
+  type ProtectionCounts,
+  type ProtectionState,
+} from '../../../enforcement/judge/protection.ts';
+import { builtInSettings } from '../../../policy/built-in.ts';
+import type { LockRow } from './rows/lock-rows.ts';
+import type { Snapshot } from './snapshot.ts';
+
+/** The locks that can be stolen for one cause. The text is about the first of them. */
+export interface Exposure extends GapText {
+  readonly cause: ProtectionGap['cause'];
+  readonly locks: readonly string[];
+}
+
+export interface Survey {
+  /** The state of a Lease that no policy singles out by its name or namespace. */
+  readonly byDefault: ProtectionState;
+  readonly locks: ProtectionCounts;
+  /** Of `locks`, those that the built-in defaults leave out on purpose. */
+  readonly leftOut: ProtectionCounts;
+  /** Of `leftOut`, the locks of add-ons in `kube-system`, which a policy could protect. */
+  readonly addOns: readonly string[];
+  /** Of `locks`, those that promise no time, so that there is nothing to enforce. */
+  readonly leaseless: ProtectionCounts;
+  /** Empty while lockwarden is suspended or not called, because that is then the one cause. */
+  readonly exposed: readonly Exposure[];
+}
+
+export function surveyOf(snapshot: Snapshot, rows: readonly LockRow[]): Survey {
+  const { guard } = snapshot.own;
+  const [locks, leftOut, leaseless] = [noLocks(), noLocks(), noLocks()];
+  const addOns: string[] = [];
+  const exposed = new Map<string, Exposure & { readonly locks: string[] }>();
+  for (const row of rows) {
+    const { protection: state, gaps } = row;
+    if (state === null) continue;
+    locks[state] += 1;
+    if (!row.hasLease) leaseless[state] += 1;
+    else if (builtInSettings(row, snapshot.ownNamespace) !== builtInDefaults && row.enforcement !== 'Deny') {
+      leftOut[state] += 1;
+      if (row.isAddOn === true) addOns.push(describeLock(row));
+    } else if (guard.webhook === 'called' && !guard.isSuspended)
+      for (const gap of gaps ?? []) {
+        const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
+        exposed.set(keyOfGap(gap), exposure);
+        exposure.locks.push(describeLock(row));
+      }
+  }
+  return {
+    byDefault: defaultIn(snapshot),
+    locks,
+    leftOut,
+    addOns,
+    leaseless,
+    exposed: [...exposed.values()],
+  };
+}
+
+/** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
+const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
+
+function defaultIn({ own: { guard }, context }: Snapshot): ProtectionState {
+  // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks. Failures say nothing about the default.
+  const selectsAll = {
+    ...guard,
+    failures: [],
+    isViewStale: false,
+    failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore',
+  };
+  const target = { lock: anyLock, memory: emptyMemory, now: null };
+  return protectionOf(selectsAll, target, context.policies.store.resolve(anyLock)?.settings ?? null).state;
+}

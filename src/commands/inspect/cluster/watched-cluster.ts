@@ -1,0 +1,165 @@
+/** Keeps a snapshot up to date, for `locks --watch` and the page. Locks and pods are watched, and the other parts are read again. */
+import { isTransient, KubeError } from '../../../api-server/errors.ts';
+import { timerSleep } from '../../../api-server/ports.ts';
+import type { VanishedObject, WatchedObject } from '../../../api-server/resource.ts';
+import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import type { PodRef } from '../../../core/facts.ts';
+import type { MonotonicMs } from '../../../core/time.ts';
+import type { SeenWrite } from '../../history/seen-write.ts';
+import { unreadGuardObjects } from './guard-objects.ts';
+import type { Limit } from './limits.ts';
+import type { LockLoader } from './lock-loader.ts';
+import { LockWatches, silent } from './lock-watches.ts';
+import { finishSnapshot, readContext, type ReadCluster } from './read-cluster.ts';
+import { orError, type ClusterScope } from './read.ts';
+import { Reading } from './reading.ts';
+import { readFindings } from './rows/read-findings.ts';
+import { withObjects, type LockContext, type Snapshot } from './snapshot.ts';
+
+/** LIMIT: a few small requests. Policies and shared facts rarely change. */
+const contextEveryMs = 10_000;
+/** LIMIT: it lists Events, which is too much for every redraw. */
+const findingsEveryMs = 30_000;
+
+export interface WatchOptions {
+  /** How often lockwarden's own objects are read. */
+  readonly objectsEveryMs: number;
+  /** Receives each write, and must pass it on to the locks of the snapshot. */
+  readonly wrote: (seen: SeenWrite) => void;
+}
+
+export class WatchedCluster {
+  readonly #scope: ClusterScope;
+  readonly #loader: LockLoader;
+  readonly #objectsEveryMs: number;
+  readonly #watches: LockWatches;
+  readonly #podWatch: Watch | null;
+  readonly #readAt: Record<'context' | 'findings' | 'objects', number>;
+  readonly #listLimits: readonly Limit[];
+  #snapshot: Snapshot;
+  #podError: KubeError | null = null;
+  #isAnswered = true;
+
+  constructor(
+    scope: ClusterScope,
+    { snapshot, loader }: ReadCluster,
+    { objectsEveryMs, wrote }: WatchOptions,
+  ) {
+    const { client, clock } = scope;
+    const at = clock.monotonicMs();
+    const pods = loader.pods.listed?.resource ?? null;
+    this.#scope = scope;
+    this.#loader = loader;
+    this.#objectsEveryMs = objectsEveryMs;
+    this.#snapshot = snapshot;
+    this.#listLimits = snapshot.lockLimits;
+    this.#readAt = { context: at, findings: at, objects: at };
+    this.#podWatch =
+      pods && new Watch(client, pods, this.#podSink(), { clock, sleep: timerSleep, logger: silent });
+    this.#podWatch?.start();
+    loader.pods.isWatched = true;
+    this.#watches = new LockWatches(scope, { locks: loader.locks, leaseless: loader.leaseless, wrote });
+  }
+
+  /** Rejects when no kind of lock can be watched any more. */
+  get failed(): Promise<never> {
+    return this.#watches.failed;
+  }
+
+  /** False while the last snapshot shows the locks as they were before the connection was lost. */
+  get isLive(): boolean {
+    return this.#isAnswered && !this.#watches.isInterrupted;
+  }
+
+  /** Never rejects with a KubeError. One call must end before the next begins. */
+  async next(): Promise<Snapshot> {
+    const at = this.#scope.clock.monotonicMs();
+    // A watch can be silent for a long time before it fails, so only an answer shows that the connection works.
+    const reading = await orError(Reading.begin(this.#scope));
+    this.#isAnswered = !(reading instanceof KubeError);
+    const read =
+      reading instanceof KubeError ? this.#withoutAnswer(reading) : await this.#readAgain(reading, at);
+    const error = this.#podError;
+    const podLimits = error === null ? [] : [{ consequence: 'pods may be out of date', error }];
+    this.#snapshot = {
+      ...read,
+      seenAt: { ...this.#loader.seenAt },
+      arePodsCurrent: error === null,
+      lockLimits: [...this.#listLimits, ...this.#watches.limits, ...podLimits],
+    };
+    return this.#snapshot;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#podWatch?.stop(), this.#watches.stop()]);
+  }
+
+  #withoutAnswer(error: KubeError): Snapshot {
+    // The watches may hang like this request. Ending them makes them catch up before they count again.
+    if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
+    this.#readAt.objects = -Infinity;
+    return withObjects(this.#snapshot, unreadGuardObjects(this.#snapshot.objects, error));
+  }
+
+  async #readAgain(reading: Reading, at: MonotonicMs): Promise<Snapshot> {
+    const [last, loader] = [this.#snapshot, this.#loader];
+    for (const kind of this.#watches.currentAt(at)) loader.seenAt[kind] = at;
+    const context = this.#takeTurn('context', at, contextEveryMs)
+      ? await this.#readContext(reading)
+      : last.context;
+    const findings = this.#takeTurn('findings', at, findingsEveryMs)
+      ? await readFindings(reading, loader, context.policies, true)
+      : last.findings;
+    return this.#takeTurn('objects', at, this.#objectsEveryMs)
+      ? finishSnapshot(reading, loader, { lockLimits: [], context, findings })
+      : withObjects({ ...last, context, findings }, last.objects);
+  }
+
+  /** Without its policies, a lock would get false findings. So a failed read keeps the last ones, and its errors put them in doubt. */
+  async #readContext(reading: Reading): Promise<LockContext> {
+    const context = await readContext(reading, this.#loader);
+    const { errors } = context.policies;
+    return errors.some(isTransient)
+      ? { ...context, policies: { ...this.#snapshot.context.policies, errors } }
+      : context;
+  }
+
+  #takeTurn(part: 'context' | 'findings' | 'objects', at: MonotonicMs, everyMs: number): boolean {
+    const isDue = at - this.#readAt[part] >= everyMs;
+    if (isDue) this.#readAt[part] = at;
+    return isDue;
+  }
+
+  #podSink(): WatchSink {
+    const { index: pods, workloads } = this.#loader.pods;
+    const put = (pod: WatchedObject): void => {
+      pods.put(pod);
+      workloads?.put(pod);
+    };
+    const remove = (pod: VanishedObject): void => {
+      pods.remove(pod);
+      workloads?.remove(pod);
+    };
+    // The first list replaces the known pods, because some may be gone by now.
+    let firstList: PodRef[] | null = [];
+    return {
+      listed: (page) => {
+        for (const pod of page) {
+          const { namespace, name, uid } = pod;
+          put(pod);
+          firstList?.push({ namespace, name, uid });
+        }
+      },
+      synced: () => {
+        if (firstList !== null) pods.reset(firstList);
+        firstList = null;
+      },
+      added: put,
+      modified: put,
+      deleted: remove,
+      deletedUnseen: remove,
+      connected: () => (this.#podError = null),
+      disconnected: (error) => (this.#podError = error),
+    };
+  }
+}

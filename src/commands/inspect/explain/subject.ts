@@ -1,0 +1,87 @@
+/** Picks from a snapshot what `explain` needs to know about one lock. Pure. */
+import { describeLock, type LockRef } from '../../../core/lock.ts';
+import { recordOf } from '../../../core/stamps.ts';
+import { blockerOf, describeFailure, worstOf } from '../../../enforcement/judge/failures.ts';
+import { protectionWhileDown, thiefOf, type Protection } from '../../../enforcement/judge/protection.ts';
+import { waysFor } from '../../../enforcement/judge/thefts.ts';
+import { assess, generalCause } from '../cluster/assessment.ts';
+import type { LockWithHolder } from '../cluster/one-lock.ts';
+import { isJudgeKnown, outlookIn, protectionIn, targetIn } from '../cluster/rows/claims.ts';
+import { rowOf, shownFindings } from '../cluster/rows/lock-rows.ts';
+import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
+import { policyFaultsOf } from './cluster-faults.ts';
+import type { Subject } from './explanation.ts';
+
+export function subjectIn(
+  snapshot: Snapshot,
+  lock: LockRef,
+  found: LockWithHolder,
+  fenceFaults: readonly string[],
+): Subject {
+  const { context, own } = snapshot;
+  const { store, errors } = context.policies;
+  const key = describeLock(lock);
+  const row = rowOf(snapshot, lock);
+  const target = targetIn(snapshot, lock);
+  const protection = protectionIn(snapshot, lock);
+  // The API server does not send an object without a record to lockwarden, whatever the policies say.
+  const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
+  const account = context.accounts.get(key) ?? null;
+  const record = recordOf(found.state);
+  const fences = context.fences && (context.fences.get(key) ?? []);
+  const failure = own.obstacle?.isUnprovable ? blockerOf(own.failures, 'proof') : worstOf(own.failures);
+  return {
+    ...found,
+    ...whileDownIn(snapshot, lock, protection),
+    lock,
+    now: target.now,
+    object: snapshot.locks.get(lock)?.last?.object,
+    pod: row?.pod ?? null,
+    findings: row === null ? [] : shownFindings(row),
+    leaseless: context.leaseless.get(key) ?? null,
+    account,
+    effective,
+    arePoliciesKnown: errors.length === 0,
+    isJudgeKnown: isJudgeKnown(snapshot),
+    isInstalled: own.obstacle?.kind !== 'NotInstalled' && own.obstacle?.kind !== 'TurnedOff',
+    ...(protection === null
+      ? failure && { failure: `a replica ${describeFailure(failure)}` }
+      : { protection }),
+    ...(effective && { thief: thiefOf(target, effective.settings) }),
+    cause: generalCause(assess(snapshot, row === null ? [] : [row]).causes),
+    ifHolderDies: outlookIn(snapshot, lock),
+    fences,
+    faults: [
+      ...policyFaultsOf(store, lock, record?.holder == null ? null : { record, requester: account }),
+      ...(fences?.length && own.state === 'Suspended'
+        ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']
+        : []),
+      ...fenceFaults,
+    ],
+    limits: limitsOf(snapshot),
+  };
+}
+
+function whileDownIn(
+  snapshot: Snapshot,
+  lock: LockRef,
+  protection: Protection | null,
+): Pick<Subject, 'whileDown' | 'gapWhileDown'> {
+  const { own, context } = snapshot;
+  const target = targetIn(snapshot, lock);
+  if (target.memory.stored?.state.reading.kind === 'none')
+    return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
+  if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
+    return { whileDown: 'Unknown' };
+  const { by, gap } = protectionWhileDown(
+    own.guard,
+    target,
+    context.policies.store.effectiveFor(lock)?.settings ?? null,
+  );
+  if (by !== 'Closed' && context.leaseless.has(describeLock(lock)))
+    return { whileDown: 'Nothing', gapWhileDown: { cause: 'Untimed', ways: waysFor(lock), subjects: [] } };
+  const dependsOnStandIn = lock.kind === 'Lease' && gap?.cause === 'NoStandIn';
+  return dependsOnStandIn && own.standIn === 'Unknown'
+    ? { whileDown: 'Unknown' }
+    : { whileDown: by, gapWhileDown: gap };
+}

@@ -1,0 +1,216 @@
+/** For any snapshot, the commands say the same, and say nothing that depends on an object that was not read. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { KubeError } from '../../../../../src/api-server/errors.ts';
+import { render } from '../../../../../src/commands/cli/explain/render.ts';
+import { firstLine } from '../../../../../src/commands/cli/locks/summary.ts';
+import { banner } from '../../../../../src/commands/cli/ui/banner.ts';
+import { LockStore } from '../../../../../src/commands/history/lock-store.ts';
+import { assess, isFailure } from '../../../../../src/commands/inspect/cluster/assessment.ts';
+import { answerWords } from '../../../../../src/commands/inspect/cluster/causes.ts';
+import type { GuardObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
+import { resultOf } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import type { Snapshot } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
+import { explanationOf } from '../../../../../src/commands/inspect/explain/explanation.ts';
+import { subjectIn } from '../../../../../src/commands/inspect/explain/subject.ts';
+import { listingOf } from '../../../../../src/commands/inspect/locks/lock-listing.ts';
+import { statusOf } from '../../../../../src/commands/inspect/status/report.ts';
+import { shownProtection } from '../../../../../src/commands/inspect/ui/live-locks.ts';
+import { monotonicMs } from '../../../../../src/core/time.ts';
+import { noLocks } from '../../../../../src/enforcement/judge/protection.ts';
+import { withReport, type ServerReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
+import { PolicyStore } from '../../../../../src/policy/store.ts';
+import { lease, orders, t0 } from '../../history/support/leases.ts';
+import { ownNamespace, proof, standIn } from '../support/installed.ts';
+import { found, missing, snapshotWith } from '../support/snapshots.ts';
+
+/** Most clusters are healthy in most respects. Otherwise the worst causes would hide all others. */
+function mostly<const T>(usual: T, ...others: readonly T[]): fc.Arbitrary<T> {
+  return fc.oneof(
+    { arbitrary: fc.constant(usual), weight: 4 },
+    { arbitrary: fc.constantFrom(...others), weight: 1 },
+  );
+}
+
+const clusters = fc.record({
+  configuration: mostly<string>('filled', 'empty', 'missing'),
+  heartbeatAgeS: mostly<number | null>(2, 60, null),
+  isSuspended: mostly(false, true),
+  hasStandIn: mostly(true, false),
+  hasBypass: mostly(false, true),
+  failingTask: mostly<string | null>(null, 'PodLookups', 'PolicyWatch', 'Summary'),
+  servers: mostly<Partial<ServerReport>>(
+    {},
+    { proven: 2 },
+    { isViewStale: true },
+    { clockSkewMs: { min: 19_000, max: 21_000 } },
+  ),
+  enforcement: mostly<string>('Deny', 'Audit', 'Warn'),
+  deadHolder: fc.constantFrom('Wait', 'Release'),
+  stop: mostly<string | null>(null, 'early releases are stopped'),
+  holder: fc.constantFrom('its pod is known', 'its pod is known', 'its pod is not known', 'nobody'),
+});
+type Cluster = typeof clusters extends fc.Arbitrary<infer T> ? T : never;
+
+const parts = [
+  'configuration',
+  'heartbeat',
+  'suspension',
+  'standIn',
+  'roster',
+  'bypasses',
+  'policies',
+  'facts',
+  'stop',
+] as const;
+const hidings = fc.record({
+  parts: fc.subarray([...parts], { minLength: 1, maxLength: 2 }),
+  error: fc.constantFrom(
+    new KubeError('forbidden', 'it is denied'),
+    new KubeError('server-error', 'it fails'),
+  ),
+});
+interface Hiding {
+  readonly parts: readonly (typeof parts)[number][];
+  readonly error: KubeError;
+}
+
+const pod = { namespace: 'team', name: 'orders-7d4b9c6f5d-x2b4k', uid: 'uid-pod' };
+const holder = `${pod.name}_0d9a1c1e-7f5a-4a51-9d0e-2f3a4b5c6d7e`;
+const asserted = [{ uid: 'uid-orders', version: 1, acquireTime: null, transitions: null, holder, pod }];
+const facts = { asserted, deleted: null };
+const start = monotonicMs(0);
+
+function locksOf(cluster: Cluster, hasFacts: boolean): LockStore {
+  const locks = new LockStore();
+  locks.addClockSample({ sentAt: start, receivedAt: start, dateMs: t0 });
+  locks.found(
+    orders,
+    lease(orders, { acquiredAgoMs: 60_000, holder: cluster.holder === 'nobody' ? null : holder }),
+    start,
+  );
+  if (hasFacts && cluster.holder === 'its pod is known') locks.applyFacts(orders, facts, start);
+  return locks;
+}
+
+function objectsOf(cluster: Cluster): Partial<GuardObjects> {
+  const { configuration, heartbeatAgeS, failingTask } = cluster;
+  const servers = {
+    count: 3,
+    proven: 3,
+    uncalled: [],
+    clockSkewMs: null,
+    isViewStale: false,
+    ...cluster.servers,
+  };
+  const failures = failingTask === null ? [] : [{ replica: 'a', task: failingTask, reason: 'no' }];
+  const bypass = {
+    lock: 'lease/team/other',
+    change: 'takeover',
+    holder: 'a',
+    newHolder: 'b',
+    atMs: t0 - 5_000,
+  };
+  const bypasses = { atMs: t0, notAllowed: [], found: cluster.hasBypass ? [bypass] : [] };
+  return {
+    ...(configuration !== 'filled' && {
+      configuration: configuration === 'empty' ? found({ webhooks: [] }) : missing,
+    }),
+    heartbeat:
+      heartbeatAgeS === null
+        ? missing
+        : found(withReport(proof(heartbeatAgeS), { ...servers, by: 'a', atMs: t0 })),
+    suspension: cluster.isSuspended ? found({ metadata: {} }) : missing,
+    standIn: standIn.map((each) => (cluster.hasStandIn ? found(each) : missing)),
+    roster: found({ data: { a: JSON.stringify({ saidAtMs: t0, failures }) } }),
+    bypasses: found({ data: { a: JSON.stringify(bypasses) } }),
+  };
+}
+
+function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): Snapshot {
+  const isHidden = (part: Hiding['parts'][number]): boolean => hiding?.parts.includes(part) === true;
+  const store = new PolicyStore(ownNamespace);
+  const spec = { enforcement: cluster.enforcement, deadHolder: { action: cluster.deadHolder } };
+  if (!isHidden('policies'))
+    store.put({ ref: { kind: 'ClusterLockPolicy', namespace: '', name: 'all' }, generation: 1, spec });
+  const errors = hiding === null ? [] : [hiding.error];
+  const unread = errors.flatMap((error) =>
+    (hiding?.parts ?? []).map(
+      (part) => [part, part === 'standIn' ? [resultOf(error)] : resultOf(error)] as const,
+    ),
+  );
+  return snapshotWith({
+    locks: locksOf(cluster, !isHidden('facts')),
+    objects: { ...objectsOf(cluster), ...Object.fromEntries(unread) },
+    context: {
+      policies: { store, statuses: [], errors: isHidden('policies') ? errors : [] },
+      hasFacts: !isHidden('facts'),
+      releaseStops: new Map(isHidden('stop') ? [] : [['team', cluster.stop]]),
+    },
+  });
+}
+
+/** What each command makes of a snapshot. */
+function outputsOf(snapshot: Snapshot) {
+  const { memory, last } = snapshot.locks.open(orders);
+  const holderPod = snapshot.locks.holderPod(orders);
+  const lock = {
+    memory,
+    state: last?.state ?? null,
+    holderPod,
+    holderProcess: 'running',
+    tombstone: null,
+  } as const;
+  const listing = listingOf(snapshot, 'team');
+  return {
+    status: statusOf(snapshot, { secret: missing, lease: missing }),
+    listing,
+    row: listing.rows[0]!,
+    explanation: explanationOf(subjectIn(snapshot, orders, lock, [])),
+    page: banner(shownProtection(snapshot, assess(snapshot))),
+  };
+}
+
+const runs = { numRuns: 400 };
+
+it('the commands agree', () => {
+  const answers = new Set<string>();
+  const property = fc.property(clusters, fc.option(hidings, { freq: 2 }), (cluster, hiding) => {
+    const { status, listing, row, explanation, page } = outputsOf(snapshotOf(cluster, hiding));
+    const { answer, locks } = status.protection;
+    answers.add(answer);
+
+    expect(explanation.protection).toBe(row.protection ?? 'Unknown');
+    expect(explanation.ifHolderDies).toEqual(row.ifHolderDies);
+    expect(locks).toEqual({ ...noLocks(), ...(row.protection !== null && { [row.protection]: 1 }) });
+    expect(status.summary.headline.startsWith(`${answerWords[answer]}: `)).toBe(true);
+    expect(page).toContain(`<b>${answerWords[answer]}</b>`);
+    // No command gives an all-clear alone.
+    expect(page.includes('class="good"')).toBe(status.protected);
+    expect(firstLine(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
+    expect(render(explanation, 'table').includes('every theft is refused.\n')).toBe(status.protected);
+    if (status.protected) expect(isFailure(status.summary.causes, true)).toBe(false);
+    if (status.state !== 'Running') expect(isFailure(status.summary.causes, false)).toBe(true);
+    if (cluster.isSuspended) expect(row.ifHolderDies?.action).not.toBe('Release');
+  });
+  fc.assert(property, runs);
+  expect(answers.size).toBe(4);
+});
+
+it('an object that was not read never becomes a claim', () => {
+  const promised = new Set<unknown>();
+  const property = fc.property(clusters, hidings, (cluster, hiding) => {
+    const [truth, shown] = [outputsOf(snapshotOf(cluster)), outputsOf(snapshotOf(cluster, hiding))];
+    promised.add(shown.row.protection).add(shown.row.ifHolderDies?.action);
+
+    if (shown.status.protected) expect(truth.status.protected).toBe(true);
+    if (shown.status.protection.answer === 'no') expect(truth.status.protected).toBe(false);
+    if (shown.status.protection.remedy !== null) expect(truth.status.protection.remedy).not.toBeNull();
+    expect([truth.row.protection, null]).toContain(shown.row.protection);
+    expect([truth.row.ifHolderDies?.action, undefined]).toContain(shown.row.ifHolderDies?.action);
+    expect([truth.explanation.takeover?.outcome, undefined]).toContain(shown.explanation.takeover?.outcome);
+    expect([truth.explanation.whileDown, 'Unknown']).toContain(shown.explanation.whileDown);
+  });
+  fc.assert(property, runs);
+  expect([...promised]).toEqual(expect.arrayContaining(['Enforcing', 'Release', null]));
+});
