@@ -3,7 +3,6 @@
  * wait longer after each error.
  */
 import { Backoff, type BackoffOptions } from './backoff.ts';
-import { KubeError } from './errors.ts';
 import type { Sleep } from './ports.ts';
 
 export interface LoopOptions {
@@ -11,7 +10,7 @@ export interface LoopOptions {
   readonly check: (signal: AbortSignal) => Promise<number>;
   /** Called with what `check` threw. The next check follows in `retryInMs`. */
   readonly onError: (error: unknown, retryInMs: number) => void;
-  /** The shortest wait after an error. Default: what the API server asks for. */
+  /** The shortest wait after an error. Default: what the error asks for. */
   readonly retryAfterMs?: (error: unknown) => number;
   readonly backoff?: BackoffOptions;
   /** A fixed delay after each error, instead of a back-off; `wake` ends it early. For cheap periodic checks. */
@@ -97,7 +96,8 @@ export class Loop {
   }
 }
 
-/** The wait that the API server has asked for, or 0. */
+/** The wait that an error asks for, as those of the API server do, or 0. */
 export function retryAfterOf(error: unknown): number {
-  return error instanceof KubeError ? error.retryAfterMs : 0;
+  const asked = error instanceof Error && 'retryAfterMs' in error ? error.retryAfterMs : 0;
+  return typeof asked === 'number' ? asked : 0;
 }

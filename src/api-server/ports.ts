@@ -1,4 +1,4 @@
-/** The injected dependencies of this layer: clock, sleep and logger. */
+/** The dependencies that background work is given: clock, sleep and logger. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { MonotonicMs } from '../core/time.ts';
 
