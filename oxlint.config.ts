@@ -104,10 +104,11 @@ export default defineConfig({
     {
       // The code of a replica. The exceptions handle sockets and files, or make the real `sleep`.
       files: [
-        'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/serve}/**/*.ts',
+        'src/{api-server,certificates,enforcement,policy,reports,replica/metrics,replica/probe,replica/serve,runtime}/**/*.ts',
       ],
       excludeFiles: [
-        'src/api-server/{client,deadline,exec-plugin,oidc,ports,stored-login,until}.ts',
+        'src/api-server/{client,deadline,login/exec-plugin,login/oidc,login/stored-login}.ts',
+        'src/runtime/{ports,until}.ts',
         'src/reports/records/sink.ts',
       ],
       rules: {

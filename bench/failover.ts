@@ -4,7 +4,7 @@
  * that the process computes, and how often it asks the API server.
  */
 import type { KubeClient } from '../src/api-server/client.ts';
-import { timerSleep } from '../src/api-server/ports.ts';
+import { timerSleep } from '../src/runtime/ports.ts';
 import type { LockRef } from '../src/core/lock.ts';
 import { monotonicMs } from '../src/core/time.ts';
 import { Failover } from '../src/enforcement/failover/failover.ts';

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
 import { createKubeClient, type KubeClient } from '../src/api-server/client.ts';
-import { loadKubeconfig } from '../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../src/api-server/login/kubeconfig.ts';
 import { heartbeatLeaseName } from '../src/enforcement/stand-in/policies.ts';
 import {
   changeSwitch,

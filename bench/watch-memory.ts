@@ -5,7 +5,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
-import { timerSleep } from '../src/api-server/ports.ts';
+import { timerSleep } from '../src/runtime/ports.ts';
 import { systemClock } from '../src/runtime/clock.ts';
 import { type KubeClient } from '../src/api-server/client.ts';
 import { objectAt } from '../src/core/locks/json.ts';

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { until } from '../../src/api-server/until.ts';
+import { until } from '../../src/runtime/until.ts';
 import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf } from '../../test/unit/api-server/support/cluster.ts';
 

@@ -1,5 +1,5 @@
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import {
   startControlPlane,

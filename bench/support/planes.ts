@@ -1,5 +1,5 @@
 /** Embedded control planes for benchmarks, with and without lockwarden. */
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { type KubeClient } from '../../src/api-server/client.ts';
 import { Applier, objectsOf } from '../../test/integration/support/manifests.ts';
 import {

@@ -1,7 +1,7 @@
 /** Uses dry runs to wait until a rule is in force. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { until } from '../../src/api-server/until.ts';
+import { until } from '../../src/runtime/until.ts';
 import { failureOf, type Namespace, type Plural } from '../../test/unit/api-server/support/cluster.ts';
 
 /** A held lock, and a write to it that must be refused. */

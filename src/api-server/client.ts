@@ -13,7 +13,7 @@ import { messageOf, systemCodeOf } from '../runtime/errors.ts';
 import { Connections } from './connections.ts';
 import { Deadline } from './deadline.ts';
 import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
-import type { MonotonicClock, Sleep } from './ports.ts';
+import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { parseJson } from '../core/locks/json.ts';
 import { addressOf } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';

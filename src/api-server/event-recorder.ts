@@ -3,12 +3,12 @@
  * written are dropped and counted. An event that repeats soon increases the count of the existing Event.
  */
 import { randomBytes } from 'node:crypto';
-import { Backoff } from './backoff.ts';
+import { Backoff } from '../runtime/backoff.ts';
 import type { KubeClient } from './client.ts';
 import { isTransient, KubeError, nullIf } from './errors.ts';
 import { eventName, eventOf, eventsPath, keyOf, seriesOf, type EventContent, type Series } from './event.ts';
-import { Loop } from './loop.ts';
-import type { Logger, MonotonicClock, Sleep } from './ports.ts';
+import { Loop } from '../runtime/loop.ts';
+import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 
 export interface EventRecorderOptions {
   readonly instance: string;

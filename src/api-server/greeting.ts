@@ -2,7 +2,7 @@
 import { listAt, textAt } from '../core/locks/json.ts';
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
-import type { MonotonicClock } from './ports.ts';
+import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
 export interface Greeting extends ServerTimeSample {

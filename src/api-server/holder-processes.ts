@@ -14,7 +14,7 @@ import {
 import type { KubeClient } from './client.ts';
 import { isMissing } from './errors.ts';
 import { podReportOf, podReports } from './pod-reports.ts';
-import { abortAfter, timerSleep, type Sleep } from './ports.ts';
+import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
 
 /** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
 export interface ProcessAnswer {

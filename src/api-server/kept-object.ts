@@ -4,12 +4,12 @@
  * The object is read, compared, and replaced only if its version is unchanged. The owner calls `keep` in its control loop, and `invalidate` when
  * the object may have changed. If neither the object nor the desired state has changed, no request is sent.
  */
-import { Backoff, type BackoffOptions } from './backoff.ts';
+import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { timeoutMsDefault, type KubeClient } from './client.ts';
 import { isKind, isMissing, KubeError } from './errors.ts';
 import { objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
-import type { MonotonicClock } from './ports.ts';
+import type { MonotonicClock } from '../runtime/ports.ts';
 
 export interface KeptObjectOptions {
   readonly client: KubeClient;

@@ -2,7 +2,7 @@
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
 import { nullIf, type KubeError } from './errors.ts';
 import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
-import type { Logger, MonotonicClock, Sleep } from './ports.ts';
+import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { isOlder, selectorsOf, watchedObject, type WatchedObject, type WatchedResource } from './resource.ts';
 import { Watch, type WatchSink } from './watch.ts';
 

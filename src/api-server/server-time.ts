@@ -1,8 +1,8 @@
 /** Samples the API server's clock from `Date` headers. */
 import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
 import type { KubeClient, KubeRequest } from './client.ts';
-import { Loop } from './loop.ts';
-import type { MonotonicClock, Sleep } from './ports.ts';
+import { Loop } from '../runtime/loop.ts';
+import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
 /** A response's date (whole seconds, rounded down), written between two moments of the monotonic clock. */
 export interface ServerTimeSample {

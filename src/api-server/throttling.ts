@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go
  */
 import { isKind, KubeError } from './errors.ts';
-import type { MonotonicClock, Sleep } from './ports.ts';
+import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
 interface Limits {
   readonly timeoutMs: number;

@@ -8,14 +8,14 @@
  * Objects that fail the resource's filter are dropped as they are parsed. For the others, only the key and uid are kept.
  */
 import type { MonotonicMs } from '../core/time.ts';
-import { Backoff, type BackoffOptions } from './backoff.ts';
+import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
 import { answerBytesMax, type KubeClient, type KubeStream } from './client.ts';
 import { errorOfEvent, KubeError } from './errors.ts';
 import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
 import { JsonLines } from './json-lines.ts';
 import { listPages, presentVersion } from './list.ts';
-import { Pacer, urgently } from './pacer.ts';
-import type { Logger, MonotonicClock, Sleep } from './ports.ts';
+import { Pacer, urgently } from '../runtime/pacer.ts';
+import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { hasMissedNothing } from './quiet.ts';
 import {
   acceptFor,

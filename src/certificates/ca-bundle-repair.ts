@@ -7,7 +7,7 @@ import { messageOf } from '../runtime/errors.ts';
 import type { KubeClient } from '../api-server/client.ts';
 import { isKind } from '../api-server/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../core/locks/json.ts';
-import type { Logger, MonotonicClock } from '../api-server/ports.ts';
+import type { Logger, MonotonicClock } from '../runtime/ports.ts';
 import { configurationPath } from '../enforcement/cel/webhook-configuration.ts';
 import { bundleOf } from './observed-bundle.ts';
 

@@ -1,7 +1,7 @@
 /** The leader's loop that plans the next step of a rotation, and writes it to the Secret. A leader may stop after any step. */
 import { isKind, KubeError } from '../api-server/errors.ts';
-import { Loop } from '../api-server/loop.ts';
-import type { Logger, Sleep } from '../api-server/ports.ts';
+import { Loop } from '../runtime/loop.ts';
+import type { Logger, Sleep } from '../runtime/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../runtime/errors.ts';

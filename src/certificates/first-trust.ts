@@ -2,7 +2,7 @@
  * Keeps a replica out of the Service until API servers have had the time to load its CA. A replica that runs serves its older leaf
  * meanwhile (choose-leaf.ts), but one that has just started has none.
  */
-import type { MonotonicClock } from '../api-server/ports.ts';
+import type { MonotonicClock } from '../runtime/ports.ts';
 import { stampResolutionMs } from '../core/time.ts';
 import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
 

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { listAt, textAt, type JsonObject } from '../core/locks/json.ts';
-import type { MonotonicClock } from '../api-server/ports.ts';
+import type { MonotonicClock } from '../runtime/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
 /** The input of every decision about certificates, besides the certificates themselves. */

@@ -2,8 +2,8 @@
  * The certificate that this replica serves. It is chosen again whenever the source, the webhook configuration or the time may have changed
  * the result, and replaced without dropping a connection.
  */
-import { Loop } from '../api-server/loop.ts';
-import type { Logger, Sleep } from '../api-server/ports.ts';
+import { Loop } from '../runtime/loop.ts';
+import type { Logger, Sleep } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { bundleToPublish } from './bundle.ts';
 import { chainOf, type Certificate, type Leaf } from './certificate.ts';

@@ -13,7 +13,7 @@ import { inspect } from 'node:util';
 import { systemClock, type Clock } from '../runtime/clock.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { objectAt, textAt } from '../core/locks/json.ts';
-import type { Logger } from '../api-server/ports.ts';
+import type { Logger } from '../runtime/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
 import { isEndOfTerm, liveTerm } from './live-term.ts';
 import { step } from './machine.ts';

@@ -1,7 +1,7 @@
 /** The elector's options, callbacks and defaults. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../runtime/clock.ts';
-import type { Logger, Sleep } from '../api-server/ports.ts';
+import type { Logger, Sleep } from '../runtime/ports.ts';
 import { nearest } from '../text/input/nearest.ts';
 import type { ElectionLock } from './lease-lock.ts';
 import type { LiveTerm } from './term.ts';

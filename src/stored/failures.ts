@@ -3,7 +3,7 @@
  * also works if it cannot store anything. Pure.
  */
 import { z } from 'zod';
-import type { Failure } from '../enforcement/judge/failures.ts';
+import type { Failure } from '../enforcement/claims/failures.ts';
 import { parseJson } from '../core/locks/json.ts';
 
 /** The keys are stored, so they must keep their names. */

@@ -3,7 +3,7 @@ import type { KubeRequest } from '../api-server/client.ts';
 import { isRefusal, type KubeError } from '../api-server/errors.ts';
 import { configurationName } from '../enforcement/cel/webhook-configuration.ts';
 import { canaryName } from '../core/canary.ts';
-import type { Task } from '../enforcement/judge/failures.ts';
+import type { Task } from '../enforcement/claims/failures.ts';
 import { lockoutsName } from '../enforcement/judge/lockout.ts';
 import { textAt } from '../core/locks/json.ts';
 import { heartbeatLeaseName, standInNames } from '../enforcement/stand-in/policies.ts';

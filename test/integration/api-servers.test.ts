@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } fr
 
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { greet } from '../../src/api-server/greeting.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { garbageCollector } from '../../src/core/identity.ts';
 import type { LockKind } from '../../src/core/lock.ts';
@@ -14,8 +14,8 @@ import type { Reason } from '../../src/core/reasons.ts';
 import type { Explanation } from '../../src/commands/inspect/explain/explanation.ts';
 import { readExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
 import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
-import type { ProtectionState } from '../../src/enforcement/judge/protection.ts';
-import { waysFor, type Way } from '../../src/enforcement/judge/thefts.ts';
+import type { ProtectionState } from '../../src/enforcement/claims/protection.ts';
+import { waysFor, type Way } from '../../src/enforcement/claims/thefts.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { LockPolicySpec } from '../../src/policy/api.ts';
 import {

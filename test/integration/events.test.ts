@@ -1,7 +1,7 @@
 /** Reads Events through the core API, as `kubectl get events` and `kubectl describe` do. */
 import { afterAll, beforeAll, expect, inject, test, vi } from 'vitest';
 
-import { timerSleep } from '../../src/api-server/ports.ts';
+import { timerSleep } from '../../src/runtime/ports.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { EventRecorder } from '../../src/api-server/event-recorder.ts';
 import type { EventContent } from '../../src/api-server/event.ts';

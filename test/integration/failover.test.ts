@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Elector } from '../../src/commands/sandbox/demo/elector.ts';
 import {

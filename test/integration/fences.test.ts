@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { fenceProve } from '../../src/commands/cli/fence/prove.ts';
 import { fenceSuggest } from '../../src/commands/cli/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';

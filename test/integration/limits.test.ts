@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
-import { requestToken } from '../../src/api-server/identity.ts';
+import { requestToken } from '../../src/api-server/login/identity.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
 import { objectsWith } from '../../tools/render.ts';

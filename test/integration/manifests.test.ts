@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { requestToken } from '../../src/api-server/identity.ts';
+import { requestToken } from '../../src/api-server/login/identity.ts';
 import { pathOf } from '../../src/enforcement/cel/admission-paths.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { desiredConfiguration } from '../../src/enforcement/cel/webhook-configuration.ts';
 import {
   failureOf,

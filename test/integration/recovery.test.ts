@@ -13,7 +13,7 @@ import { splitBundle } from '../../src/certificates/bundle.ts';
 import { readAuthority } from '../../src/certificates/read-authority.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
 import { presenceName } from '../../src/stored/presence.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';

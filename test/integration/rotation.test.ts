@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest'
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { Namespace, textOf } from '../unit/api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';

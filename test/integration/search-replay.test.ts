@@ -11,7 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, inject, test } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { recordOf } from '../../src/core/stamps.ts';
 import { parseReview } from '../../src/enforcement/judge/review.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';

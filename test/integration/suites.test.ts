@@ -8,7 +8,7 @@ import { test, type TestIo, type TestOptions } from '../../src/commands/cli/poli
 import { systemClock } from '../../src/runtime/clock.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { LiveCluster } from '../../src/commands/policy-tests/live/cluster.ts';
 import { Session } from '../../src/commands/policy-tests/live/session.ts';

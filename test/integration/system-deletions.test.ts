@@ -5,7 +5,7 @@ import { systemDeleters } from '../../src/core/identity.ts';
 import { lockKinds } from '../../src/core/lock.ts';
 import { reasons, type Reason } from '../../src/core/reasons.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ClusterLockPolicySpec } from '../../src/policy/api.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import {

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
 import { textOf } from '../unit/api-server/support/cluster.ts';

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, inject, test, vi } from 'vitest';
 
-import { timerSleep } from '../../src/api-server/ports.ts';
+import { timerSleep } from '../../src/runtime/ports.ts';
 import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { LockWatches } from '../../src/replica/serve/lock-watch.ts';
@@ -8,7 +8,7 @@ import type { TrackedLock } from '../../src/replica/serve/tracked-lock.ts';
 import { createKubeClient, type KubeClient, type KubeStream } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { isObject, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { WatchedObject, WatchedResource } from '../../src/api-server/resource.ts';
 import { Watch } from '../../src/api-server/watch.ts';
 import { nodeNamespace } from '../../src/policy/built-in.ts';

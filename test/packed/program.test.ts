@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';

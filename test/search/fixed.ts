@@ -1,7 +1,7 @@
 /** The searches of `npm run test:all`, the cheapest first. Their depths are fixed, and together they take about a minute of one core. */
 import { compatible, strict, type Reason } from '../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../src/core/settings.ts';
-import { protectionWhileCalled } from '../../src/enforcement/judge/protection.ts';
+import { protectionWhileCalled } from '../../src/enforcement/claims/protection.ts';
 import { serverTime } from './replica.ts';
 import { describeStory, search } from './search.ts';
 import type { Depth } from './steps.ts';

@@ -1,5 +1,5 @@
 /** A process on simulated time. It runs only when one of its timers or some input is due, so it can be paused and killed at any moment. */
-import type { Sleep } from '../../src/api-server/ports.ts';
+import type { Sleep } from '../../src/runtime/ports.ts';
 import type { Clock } from '../../src/runtime/clock.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import type { Scheduler, Timer } from './scheduler.ts';

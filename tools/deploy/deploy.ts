@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommanderError } from 'commander';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { exitCodeOf, LockwardenError, messageOf } from '../../src/runtime/errors.ts';
 import { version } from '../../src/runtime/version.ts';

@@ -1,7 +1,7 @@
 /** Waits for the new pods. `kubectl rollout status` would wait ten minutes for pods that cannot start, and name no reason. */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { isRefusal, KubeError } from '../../src/api-server/errors.ts';
-import type { MonotonicClock } from '../../src/api-server/ports.ts';
+import type { MonotonicClock } from '../../src/runtime/ports.ts';
 import { isOlder } from '../../src/api-server/resource.ts';
 import { getObject } from '../../src/commands/inspect/cluster/read.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';

@@ -11,7 +11,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { Random } from '../../test/simulation/random.ts';
 import { describeMutant, linesIn, placeOf, plantMutants, type Mutant } from './mutants.ts';
 
-const folders = ['core', 'judge', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
+const folders = ['core', 'judge', 'claims', 'failover', 'stand-in', 'election', 'certificates', 'serve'];
 /** The searches run only this code. */
 const searched = /^src\/(core|enforcement\/judge)\//;
 const groupSize = 40;

@@ -1,6 +1,6 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { contextNamespace } from '../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../api-server/login/kubeconfig.ts';
 import { namespaceOf } from '../../replica/config.ts';
 import type { LockKind, LockRef } from '../../core/lock.ts';
 import { usageError } from '../../runtime/errors.ts';

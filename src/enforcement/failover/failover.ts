@@ -4,7 +4,7 @@
  * While leaders are healthy, this does nothing. From when a renewal is late until the lease expires, it asks `plan.ts` for
  * the next step. `inquiries.ts` finds the evidence that the plan asks for, and `releaser.ts` writes.
  */
-import { Loop } from '../../api-server/loop.ts';
+import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { tenancyOf } from '../../core/process.ts';
 import { samePair, type Stored } from '../../core/stored.ts';

@@ -2,7 +2,7 @@
 import type { KubeClient } from '../../api-server/client.ts';
 import { listPages } from '../../api-server/list.ts';
 import { readPod } from '../../api-server/pod-reports.ts';
-import type { MonotonicClock } from '../../api-server/ports.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { WatchedResource } from '../../api-server/resource.ts';
 import { collectionOf } from '../cel/admission-paths.ts';
 import type { PodRef } from '../../core/facts.ts';

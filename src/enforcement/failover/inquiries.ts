@@ -2,10 +2,10 @@
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError } from '../../api-server/errors.ts';
 import { pathOfLock } from '../../api-server/lock-resources.ts';
-import { retryAfterOf } from '../../api-server/loop.ts';
+import { retryAfterOf } from '../../runtime/loop.ts';
 import { podReports } from '../../api-server/pod-reports.ts';
-import type { Logger, MonotonicClock, Sleep } from '../../api-server/ports.ts';
-import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
+import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
+import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock } from '../../core/lock.ts';
 import { isHolderPod } from '../../core/process.ts';

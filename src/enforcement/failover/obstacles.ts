@@ -1,8 +1,8 @@
 /** The reasons not to release a lock early: the stop after a wrong proof, the rate limit, and missing permissions. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { isAllowed } from '../../api-server/identity.ts';
-import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import { isAllowed } from '../../api-server/login/identity.ts';
+import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
 import { ReleaseLimit } from './release-limit.ts';
 import { readStopReason, stopReleases } from './stop.ts';
 

@@ -1,7 +1,7 @@
 /** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
 import { isKind, isTransient, isUnanswered } from '../../api-server/errors.ts';
 import type { EventContent } from '../../api-server/event.ts';
-import type { Sleep } from '../../api-server/ports.ts';
+import type { Sleep } from '../../runtime/ports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
 import { quote, seconds, shortened } from '../../core/message.ts';

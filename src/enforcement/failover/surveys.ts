@@ -2,7 +2,7 @@
 import type { KubeClient } from '../../api-server/client.ts';
 import { isKind, KubeError } from '../../api-server/errors.ts';
 import { podReportOf, readPod } from '../../api-server/pod-reports.ts';
-import type { Logger, MonotonicClock } from '../../api-server/ports.ts';
+import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { PodReport } from '../../core/process.ts';
 import type { DeadHolder } from '../../policy/policy.ts';

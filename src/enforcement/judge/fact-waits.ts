@@ -3,7 +3,7 @@
  * All waits of a review, with its pod lookup, share one deadline.
  */
 import { lookupDeadlineMs } from '../../api-server/holder-processes.ts';
-import type { MonotonicClock, Sleep } from '../../api-server/ports.ts';
+import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { headStartMs, missingFor, type Case, type Missing } from '../../core/missing.ts';

@@ -2,7 +2,7 @@
 import { canaryEntryName } from '../cel/webhook-configuration.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { LeaseRecord } from '../../election/record.ts';
-import type { Guard } from '../judge/protection.ts';
+import type { Guard } from '../claims/protection.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { instantOf } from '../../core/locks/recorded-time.ts';
 import { notLocks } from '../../policy/built-in.ts';

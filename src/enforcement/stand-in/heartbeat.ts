@@ -10,9 +10,9 @@
  * is read only if a write is due, and the last one was not this replica's own.
  */
 import type { KubeClient } from '../../api-server/client.ts';
-import type { Logger, Sleep } from '../../api-server/ports.ts';
+import type { Logger, Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { Loop } from '../../api-server/loop.ts';
+import { Loop } from '../../runtime/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { isOlder } from '../../api-server/resource.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';

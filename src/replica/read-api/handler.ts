@@ -4,7 +4,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { TokenBucket } from '../../api-server/token-bucket.ts';
+import { TokenBucket } from '../../runtime/token-bucket.ts';
 import { Authorizer, type Caller } from './authorizer.ts';
 import type { ReadContext } from './context.ts';
 import { ContinueTokens } from './continue-tokens.ts';

@@ -1,5 +1,5 @@
 /** Starts and stops the components of a replica. Each belongs to one group, and the groups give the order. */
-import type { Logger } from '../../api-server/ports.ts';
+import type { Logger } from '../../runtime/ports.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 
 /** The groups start from top to bottom, and stop from bottom to top. */

@@ -5,7 +5,7 @@ import { heartbeatLeaseName } from '../../enforcement/stand-in/policies.ts';
 import { configurationPath } from '../../enforcement/cel/webhook-configuration.ts';
 import { recordOf } from '../../election/record.ts';
 import { instantOf } from '../../core/locks/recorded-time.ts';
-import { Backoff } from '../../api-server/backoff.ts';
+import { Backoff } from '../../runtime/backoff.ts';
 import { clusterIdentity } from '../../api-server/cluster-identity.ts';
 import { ownName } from '../../api-server/own-user.ts';
 import { pathOfLock } from '../../api-server/lock-resources.ts';

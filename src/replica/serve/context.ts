@@ -2,7 +2,7 @@
 import { getHeapStatistics } from 'node:v8';
 import type { KubeClient } from '../../api-server/client.ts';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
-import { timerSleep, type Sleep } from '../../api-server/ports.ts';
+import { timerSleep, type Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
 import type { Suspension } from '../../enforcement/judge/suspension.ts';

@@ -2,10 +2,10 @@
 import type { KubeClient } from '../../api-server/client.ts';
 import { isRefusal } from '../../api-server/errors.ts';
 import { observedClient } from '../../api-server/observed-client.ts';
-import type { MonotonicClock } from '../../api-server/ports.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { ServeConfig } from '../config.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { reasonMax, taskNames, type Failure, type Task } from '../../enforcement/judge/failures.ts';
+import { reasonMax, taskNames, type Failure, type Task } from '../../enforcement/claims/failures.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
 import { accessOf, outcomeOf } from '../../stored/own-objects.ts';

@@ -4,7 +4,7 @@
  * Policies are required, or an exempt lock would be judged. Locks are optional: without their history, reviews are judged by the stamps
  * alone, as in a process that has just started.
  */
-import type { Sleep } from '../../api-server/ports.ts';
+import type { Sleep } from '../../runtime/ports.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 

@@ -1,6 +1,6 @@
 /** Runs for election as long as the replica lives. Losing the Lease only stops the leader's tasks: followers answer reviews too. */
 import { randomUUID } from 'node:crypto';
-import { Backoff } from '../../api-server/backoff.ts';
+import { Backoff } from '../../runtime/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { collectionOfLocks } from '../../api-server/lock-resources.ts';

@@ -5,7 +5,7 @@
  * never reaches this process.
  */
 import { lockResources } from '../../api-server/lock-resources.ts';
-import type { Logger } from '../../api-server/ports.ts';
+import type { Logger } from '../../runtime/ports.ts';
 import { scopedToNamespace, type WatchedObject, type WatchedResource } from '../../api-server/resource.ts';
 import { Watch, type WatchSink } from '../../api-server/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';

@@ -12,7 +12,7 @@ import {
   tookMostOfLease,
   usualGapsMin,
 } from '../../reports/records/near-miss.ts';
-import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 import type { Events, Uses } from './context.ts';
 import type { LockChange, LongGap } from './tracked-lock.ts';
 

@@ -1,8 +1,8 @@
 /** The facilities that a replica needs from the machine, besides its clock and its log. The simulation passes in its own. */
 import type { Registry } from 'prom-client';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
-import { loadKubeconfig } from '../../api-server/kubeconfig.ts';
-import { timerSleep, type Sleep } from '../../api-server/ports.ts';
+import { loadKubeconfig } from '../../api-server/login/kubeconfig.ts';
+import { timerSleep, type Sleep } from '../../runtime/ports.ts';
 import { webCryptoIssuer, type Issuer } from '../../certificates/issuer.ts';
 import type { ServeConfig } from '../config.ts';
 import { createApp, type AppOptions } from '../webhook/app.ts';

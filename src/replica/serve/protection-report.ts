@@ -1,5 +1,5 @@
 /** The state of protection as this replica sees it. The leader also counts the locks in each state, for the metrics. */
-import { Loop } from '../../api-server/loop.ts';
+import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
 import { recordOf } from '../../core/stamps.ts';
@@ -18,8 +18,8 @@ import {
   type Protection,
   type ProtectionCounts,
   type ProtectionWhileDown,
-} from '../../enforcement/judge/protection.ts';
-import type { Target } from '../../enforcement/judge/thefts.ts';
+} from '../../enforcement/claims/protection.ts';
+import type { Target } from '../../enforcement/claims/thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { guardOf } from '../../enforcement/stand-in/guard.ts';
 import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
@@ -28,7 +28,7 @@ import type { Prober } from './canary/prober.ts';
 import type { Roster } from './roster.ts';
 import type { Uses } from './context.ts';
 import type { Holders } from './facts/holders.ts';
-import { Pacer } from '../../api-server/pacer.ts';
+import { Pacer } from '../../runtime/pacer.ts';
 import type { WebhookWriter } from './webhook-writer.ts';
 
 interface Options extends Uses<'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'> {

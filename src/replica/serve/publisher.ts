@@ -1,5 +1,5 @@
 /** A loop that keeps this replica's key in a shared ConfigMap. Each replica patches only its own key, so no two writes compete. */
-import { Loop, type LoopOptions } from '../../api-server/loop.ts';
+import { Loop, type LoopOptions } from '../../runtime/loop.ts';
 import { patchConfigMap, type ConfigMapRef } from '../../api-server/patch-config-map.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { JsonObject } from '../../core/locks/json.ts';

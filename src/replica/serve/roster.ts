@@ -1,8 +1,8 @@
 /** Reports this replica's state to the others, and watches theirs. */
 import { objectAt, type JsonObject } from '../../core/locks/json.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
-import { abortAfter, untilAborted } from '../../api-server/ports.ts';
-import type { Failure } from '../../enforcement/judge/failures.ts';
+import { abortAfter, untilAborted } from '../../runtime/ports.ts';
+import type { Failure } from '../../enforcement/claims/failures.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { CertificateSource } from '../config.ts';
 import type { Uses } from './context.ts';

@@ -1,12 +1,12 @@
 /** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and is given the earlier ones that it uses. */
-import { every, untilAborted } from '../../api-server/ports.ts';
+import { every, untilAborted } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Report } from '../../enforcement/judge/handler.ts';
 import type { Shown } from '../../enforcement/judge/lock-table.ts';
 import { pulseMs } from '../../enforcement/judge/pauses.ts';
-import type { Protection } from '../../enforcement/judge/protection.ts';
+import type { Protection } from '../../enforcement/claims/protection.ts';
 import { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../../reports/records/logger.ts';
 import { RecentRejections } from '../../reports/records/recent-rejections.ts';

@@ -1,5 +1,5 @@
 /** Takes a replica out of service: it answers the remaining calls, resigns, and wakes the stand-in if it is the last one. */
-import { abortAfter, untilAborted } from '../../api-server/ports.ts';
+import { abortAfter, untilAborted } from '../../runtime/ports.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { HttpsListener } from '../webhook/https.ts';
 import type { Uses } from './context.ts';

@@ -1,6 +1,6 @@
 /** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
 import { isKind, nullIf } from '../../api-server/errors.ts';
-import { Loop, retryAfterOf } from '../../api-server/loop.ts';
+import { Loop, retryAfterOf } from '../../runtime/loop.ts';
 import { ObservedObject } from '../../api-server/observed-object.ts';
 import { suspensionName } from '../../enforcement/cel/suspension.ts';
 import { messageOf } from '../../runtime/errors.ts';

@@ -2,7 +2,7 @@
  * Notices that an administrator has turned lockwarden off by deleting its webhook configuration. Without this, the missing canary proofs
  * would look like an outage, and wake the stand-in.
  */
-import { Loop } from '../../api-server/loop.ts';
+import { Loop } from '../../runtime/loop.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
 import type { Uses } from './context.ts';

@@ -7,8 +7,8 @@ import { timeoutMsDefault } from '../../api-server/client.ts';
 import { KubeError, nullIf } from '../../api-server/errors.ts';
 import { listAt, type JsonObject } from '../../core/locks/json.ts';
 import { KeptObject, type KeepResult } from '../../api-server/kept-object.ts';
-import { Loop } from '../../api-server/loop.ts';
-import { untilAborted } from '../../api-server/ports.ts';
+import { Loop } from '../../runtime/loop.ts';
+import { untilAborted } from '../../runtime/ports.ts';
 import {
   configurationName,
   configurationsPath,

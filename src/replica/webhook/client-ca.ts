@@ -2,8 +2,8 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { Loop } from '../../api-server/loop.ts';
-import type { Logger, MonotonicClock, Sleep } from '../../api-server/ports.ts';
+import { Loop } from '../../runtime/loop.ts';
+import type { Logger, MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import { messageOf, usageError } from '../../runtime/errors.ts';
 
 /** LIMIT: a kubelet takes about a minute to update a mounted file. It swaps a symlink, which a watch of the file would miss. */

@@ -4,7 +4,7 @@
  */
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
-import { repeat, type Logger, type MonotonicClock, type Sleep } from '../../api-server/ports.ts';
+import { repeat, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
@@ -14,7 +14,7 @@ import type { RecentRejections } from './recent-rejections.ts';
 import { changeMessage, changeRecord, recordMessages, rejectionRecord, mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { refusalEvent } from './refusal-event.ts';
-import { TokenBucket, type RateLimit } from '../../api-server/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 
 export interface DecisionReporterOptions {
   readonly instance: string;

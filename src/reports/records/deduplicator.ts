@@ -6,7 +6,7 @@ import type { MonotonicMs } from '../../core/time.ts';
 import { setNewest } from './lru.ts';
 import { mergeRecords } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
-import { TokenBucket } from '../../api-server/token-bucket.ts';
+import { TokenBucket } from '../../runtime/token-bucket.ts';
 
 /** LIMIT: a record has at most 6 KiB, so these take 6 MiB. */
 const groupsMaxDefault = 1_000;

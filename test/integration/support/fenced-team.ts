@@ -2,7 +2,7 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { withToken } from '../../../src/api-server/identity.ts';
+import { withToken } from '../../../src/api-server/login/identity.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { anchorObjects } from '../../../src/enforcement/cel/anchors.ts';
 import { collectionOf } from '../../../src/enforcement/cel/admission-paths.ts';

@@ -6,7 +6,7 @@ import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
-import { timerSleep } from '../../../src/api-server/ports.ts';
+import { timerSleep } from '../../../src/runtime/ports.ts';
 import { createHandler } from '../../../src/enforcement/judge/handler.ts';
 import { Judge } from '../../../src/enforcement/judge/judge.ts';
 import { parseReview } from '../../../src/enforcement/judge/review.ts';

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { createComponent } from '../../../src/commands/sandbox/component.ts';
 import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../../src/commands/sandbox/free-port.ts';

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 import type { KubeClient, KubeResponse } from '../../../src/api-server/client.ts';
-import { requestToken } from '../../../src/api-server/identity.ts';
+import { requestToken } from '../../../src/api-server/login/identity.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../../src/commands/sandbox/kubeconfig.ts';

@@ -1,7 +1,7 @@
 /** Names and API requests that many integration tests need. */
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { failureOf } from '../../unit/api-server/support/cluster.ts';
 
 export const ownNamespace = 'lockwarden-system';

@@ -2,7 +2,7 @@
 import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { rejectionMessage } from '../../../src/reports/records/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
 import { readState, type ClusterState } from '../../../tools/kind/state.ts';

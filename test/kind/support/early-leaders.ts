@@ -1,8 +1,8 @@
 /** Unmodified leaders that are elected before lockwarden is installed, and the known ways to steal their locks. */
 import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/api-server/client.ts';
-import { grant, requestToken, withToken } from '../../../src/api-server/identity.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
+import { grant, requestToken, withToken } from '../../../src/api-server/login/identity.ts';
+import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf, microTime } from '../../unit/api-server/support/cluster.ts';
 import { Applier } from '../../integration/support/manifests.ts';

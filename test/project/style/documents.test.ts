@@ -54,7 +54,7 @@ it('docs/ARCHITECTURE.md names every file that writes to a cluster', () => {
   const [, listed = ''] = /## What writes to the cluster([^#]*)/.exec(read('docs/ARCHITECTURE.md')) ?? [];
   const writers = files('src/**/*.ts')
     // The client only declares the methods, and a login posts to its provider.
-    .filter((path) => !/^src\/api-server\/(?:client|oidc)\.ts$/.test(path))
+    .filter((path) => !/^src\/api-server\/(?:client|login\/oidc)\.ts$/.test(path))
     .filter((path) => !/^src\/commands\/(?:policy-tests|sandbox)\//.test(path))
     .filter((path) =>
       /method: [^,\n]*'(?:POST|PUT|PATCH|DELETE)'|patchConfigMap\(|new KeptObject/.test(read(path)),

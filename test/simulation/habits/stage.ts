@@ -1,7 +1,7 @@
 /** A namespace in which the pods of one program write one lock, and compare each answer with the manual. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
 import type { KubeError } from '../../../src/api-server/errors.ts';
-import type { ProtectionState } from '../../../src/enforcement/judge/protection.ts';
+import type { ProtectionState } from '../../../src/enforcement/claims/protection.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { secondTime } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';

@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { timerSleep } from '../../../src/api-server/ports.ts';
+import { timerSleep } from '../../../src/runtime/ports.ts';
 import { changeSink, Watch } from '../../../src/api-server/watch.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { timerSleep } from '../../../src/api-server/ports.ts';
+import { timerSleep } from '../../../src/runtime/ports.ts';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { secretData } from '../../../src/certificates/authority-state.ts';

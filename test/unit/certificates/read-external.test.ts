@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { timerSleep } from '../../../src/api-server/ports.ts';
+import { timerSleep } from '../../../src/runtime/ports.ts';
 import { readExternal, type ExternalFiles } from '../../../src/certificates/read-external.ts';
 import { noOffer } from '../../../src/certificates/source.ts';
 import { secretData } from '../../../src/certificates/authority-state.ts';

@@ -1,6 +1,6 @@
 /** `lockwarden diagnose`: says why leaders lost their locks. Read-only. */
 import { createKubeClient } from '../../../api-server/client.ts';
-import { contextNamespace } from '../../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
 import { unnamed, type LockName } from '../../../reports/diagnosis/lock-names.ts';
 import { usageError } from '../../../runtime/errors.ts';

@@ -7,7 +7,7 @@ import {
   protectionStates,
   protectionsWhileDown,
   type ProtectionState,
-} from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/protection.ts';
 import { addOnCommand, isAddOnLock } from '../../../policy/add-ons.ts';
 import { isUnguardedNamespace } from '../../../policy/built-in.ts';
 import { printData, type DataFormat } from '../../../text/print/data.ts';

@@ -1,6 +1,6 @@
 /** `lockwarden fence prove`: checks fences with a dry-run write as each candidate at each API server. */
 import { createKubeClient } from '../../../api-server/client.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { describeFence } from '../../../enforcement/fence/api.ts';
 import type { ClusterFlags } from '../../inspect/cluster/connect.ts';

@@ -2,7 +2,7 @@
 import type { LockRef } from '../../../core/lock.ts';
 import { span } from '../../../core/span.ts';
 import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { protectionStates } from '../../../enforcement/judge/protection.ts';
+import { protectionStates } from '../../../enforcement/claims/protection.ts';
 import { clockCell, durationCell, nothing } from '../../../text/print/cells.ts';
 import type { Column } from '../../../text/print/table.ts';
 import { styleOf } from '../shared/finding-text.ts';

@@ -1,5 +1,5 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
-import { contextNamespace } from '../../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
 import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
 import type { SeenWrite } from '../../history/seen-write.ts';

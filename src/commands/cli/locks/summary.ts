@@ -1,7 +1,7 @@
 /** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import { describeGap, keyOfGap } from '../../../enforcement/judge/gaps.ts';
-import { describeCounts, noLocks, type ProtectionState } from '../../../enforcement/judge/protection.ts';
+import { describeGap, keyOfGap } from '../../../enforcement/claims/gaps.ts';
+import { describeCounts, noLocks, type ProtectionState } from '../../../enforcement/claims/protection.ts';
 import { addOnCommand, addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
 import { counted, uncapitalised } from '../../../text/print/words.ts';
 import { problemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';

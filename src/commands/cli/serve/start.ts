@@ -3,14 +3,14 @@
  * cluster is changed by accident.
  */
 import { Readable } from 'node:stream';
-import { untilAborted } from '../../../api-server/ports.ts';
-import { until } from '../../../api-server/until.ts';
+import { untilAborted } from '../../../runtime/ports.ts';
+import { until } from '../../../runtime/until.ts';
 import { systemClock } from '../../../runtime/clock.ts';
 import type { ServeOptions } from '../../../replica/config.ts';
 import { unnamed } from '../../../reports/diagnosis/lock-names.ts';
 import { misusedFlag } from '../../../runtime/errors.ts';
 import { localAddress } from '../../../api-server/local-address.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { diagnosisReport } from '../../inspect/diagnose/report.ts';
 import { showProgress } from '../../../text/print/progress.ts';
 import { takesColour } from '../../../text/print/terminal.ts';

@@ -1,5 +1,5 @@
 /** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
-import { contextNamespace } from '../../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { namespaceOf } from '../../../replica/config.ts';
 import { printData, type DataFormat } from '../../../text/print/data.ts';
 import { showProgress } from '../../../text/print/progress.ts';

@@ -1,8 +1,8 @@
 /** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
 import { describedLock } from '../../../core/lock.ts';
 import { span } from '../../../core/span.ts';
-import { describeFailure } from '../../../enforcement/judge/failures.ts';
-import { describeCounts, noLocks, protectionOrder } from '../../../enforcement/judge/protection.ts';
+import { describeFailure } from '../../../enforcement/claims/failures.ts';
+import { describeCounts, noLocks, protectionOrder } from '../../../enforcement/claims/protection.ts';
 import { addOnCommand } from '../../../policy/add-ons.ts';
 import { painter, type Style } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';

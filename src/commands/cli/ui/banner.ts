@@ -1,5 +1,5 @@
 /** The state of protection, at the top of each page, in the words of `lockwarden status`. Pure. */
-import { describeCounts } from '../../../enforcement/judge/protection.ts';
+import { describeCounts } from '../../../enforcement/claims/protection.ts';
 import { answerWords, type Answer } from '../../inspect/cluster/causes.ts';
 import type { ShownProtection } from '../../inspect/ui/live-locks.ts';
 import { escape } from '../shared/drawing/html.ts';

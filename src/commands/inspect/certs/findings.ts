@@ -4,7 +4,7 @@ import { missingFrom, notServing, splitBundle } from '../../../certificates/bund
 import { nameOf } from '../../../certificates/certificate.ts';
 import { whyNotServable } from '../../../certificates/verify.ts';
 import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
-import { blockerOf, describeFailure } from '../../../enforcement/judge/failures.ts';
+import { blockerOf, describeFailure } from '../../../enforcement/claims/failures.ts';
 import { electionName } from '../../../stored/names.ts';
 import { presenceName, type Replica } from '../../../stored/presence.ts';
 import { authoritySecretName } from '../../../certificates/secret-store.ts';

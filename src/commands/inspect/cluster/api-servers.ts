@@ -1,6 +1,6 @@
 /** Tries the canary on new connections, and says how the findings about single API servers limit protection. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import type { MonotonicClock } from '../../../api-server/ports.ts';
+import type { MonotonicClock } from '../../../runtime/ports.ts';
 import { canaryThieves } from '../../../core/canary.ts';
 import { span } from '../../../core/span.ts';
 import { CanaryLease } from '../../../stored/canary-lease.ts';
@@ -10,7 +10,7 @@ import {
   proofsToBlame,
   skewOf,
   type Attempt,
-} from '../../../stored/canary-path.ts';
+} from '../../../replica/probe/canary-path.ts';
 import type { ServerReport } from '../../../enforcement/stand-in/server-report.ts';
 import { describeFailedCall } from './failed-call.ts';
 

@@ -13,9 +13,9 @@ import {
   traitsOf,
   worstOf,
   type Failure,
-} from '../../../enforcement/judge/failures.ts';
-import { causesInLock } from '../../../enforcement/judge/gaps.ts';
-import { protectionStates } from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/failures.ts';
+import { causesInLock } from '../../../enforcement/claims/gaps.ts';
+import { protectionStates } from '../../../enforcement/claims/protection.ts';
 import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
 import { addOnCommand } from '../../../policy/add-ons.ts';
 import { enforcementLabel } from '../../../policy/built-in.ts';

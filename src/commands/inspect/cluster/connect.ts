@@ -1,7 +1,7 @@
 /** Connects a command to the cluster that its flags name. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 
 export interface ClusterFlags {
   readonly kubeconfig?: string;

@@ -5,7 +5,7 @@ import { patchConfigMap } from '../../../api-server/patch-config-map.ts';
 import { at, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import { pathOf } from '../../../enforcement/cel/admission-paths.ts';
 import { configurationPath } from '../../../enforcement/cel/webhook-configuration.ts';
-import { ownDryRun, type Failure } from '../../../enforcement/judge/failures.ts';
+import { ownDryRun, type Failure } from '../../../enforcement/claims/failures.ts';
 import { lockoutsName } from '../../../enforcement/judge/lockout.ts';
 import { suspensionPlace } from '../../../enforcement/judge/suspension.ts';
 import { inertObjects } from '../../../enforcement/stand-in/policies.ts';

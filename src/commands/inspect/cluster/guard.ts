@@ -8,8 +8,8 @@ import {
   doubtAboutSettings,
   ownDryRun,
   type Failure,
-} from '../../../enforcement/judge/failures.ts';
-import type { Guard } from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/failures.ts';
+import type { Guard } from '../../../enforcement/claims/protection.ts';
 import { readSuspension, type Suspension } from '../../../enforcement/judge/suspension.ts';
 import { awakeUntilIn, isIntermittent } from '../../../enforcement/stand-in/failed-calls.ts';
 import { guardOf, isBeating, type GuardFacts } from '../../../enforcement/stand-in/guard.ts';

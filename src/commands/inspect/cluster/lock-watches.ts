@@ -1,7 +1,7 @@
 /** Watches the locks of a cluster into a `LockStore`, and knows up to which moment the store is complete. */
 import type { KubeError } from '../../../api-server/errors.ts';
 import { lockResources } from '../../../api-server/lock-resources.ts';
-import { timerSleep, type Logger } from '../../../api-server/ports.ts';
+import { timerSleep, type Logger } from '../../../runtime/ports.ts';
 import { scopedToNamespace, type WatchedObject } from '../../../api-server/resource.ts';
 import { ServerTimeSamples, type ServerTimeSample } from '../../../api-server/server-time.ts';
 import { Watch, type WatchSink } from '../../../api-server/watch.ts';

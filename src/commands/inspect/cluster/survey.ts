@@ -2,13 +2,13 @@
 import { emptyMemory } from '../../../core/lock-memory.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
-import { describeGap, keyOfGap, type GapText, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
+import { describeGap, keyOfGap, type GapText, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
 import {
   noLocks,
   protectionOf,
   type ProtectionCounts,
   type ProtectionState,
-} from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/protection.ts';
 import { builtInSettings } from '../../../policy/built-in.ts';
 import type { LockRow } from './rows/lock-rows.ts';
 import type { Snapshot } from './snapshot.ts';

@@ -1,6 +1,6 @@
 /** Keeps a snapshot up to date, for `locks --watch` and the page. Locks and pods are watched, and the other parts are read again. */
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
-import { timerSleep } from '../../../api-server/ports.ts';
+import { timerSleep } from '../../../runtime/ports.ts';
 import type { VanishedObject, WatchedObject } from '../../../api-server/resource.ts';
 import { Watch, type WatchSink } from '../../../api-server/watch.ts';
 import type { PodRef } from '../../../core/facts.ts';

@@ -11,14 +11,14 @@ import { overridden, withFloors, type Settings } from '../../../core/settings.ts
 import { recordOf } from '../../../core/stamps.ts';
 import type { Interval } from '../../../core/time.ts';
 import type { Outlook } from '../../../enforcement/failover/outlook.ts';
-import { describeGap, type GapText, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
+import { describeGap, type GapText, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
 import type {
   Protection,
   ProtectionState,
   ProtectionWhileDown,
-} from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/protection.ts';
 import { suspendedSettings } from '../../../enforcement/judge/suspension.ts';
-import { requesterNamed, takeoverNow } from '../../../enforcement/judge/thefts.ts';
+import { requesterNamed, takeoverNow } from '../../../enforcement/claims/thefts.ts';
 import { isUnguardedNamespace } from '../../../policy/built-in.ts';
 import type { Effective, Field } from '../../../policy/effective.ts';
 import { describeNeed, effectOfRule } from '../../../policy/lint/needs.ts';

@@ -1,9 +1,9 @@
 /** Picks from a snapshot what `explain` needs to know about one lock. Pure. */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { recordOf } from '../../../core/stamps.ts';
-import { blockerOf, describeFailure, worstOf } from '../../../enforcement/judge/failures.ts';
-import { protectionWhileDown, thiefOf, type Protection } from '../../../enforcement/judge/protection.ts';
-import { waysFor } from '../../../enforcement/judge/thefts.ts';
+import { blockerOf, describeFailure, worstOf } from '../../../enforcement/claims/failures.ts';
+import { protectionWhileDown, thiefOf, type Protection } from '../../../enforcement/claims/protection.ts';
+import { waysFor } from '../../../enforcement/claims/thefts.ts';
 import { assess, generalCause } from '../cluster/assessment.ts';
 import type { LockWithHolder } from '../cluster/one-lock.ts';
 import { isJudgeKnown, outlookIn, protectionIn, targetIn } from '../cluster/rows/claims.ts';

@@ -1,6 +1,6 @@
 /** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import type { Failure } from '../../../enforcement/judge/failures.ts';
+import type { Failure } from '../../../enforcement/claims/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
 import { describeBypass } from '../../../reports/records/bypass.ts';
 import { instant } from '../../../text/print/words.ts';

@@ -4,7 +4,7 @@ import type { KubeClient } from '../../../api-server/client.ts';
 import { isKind, KubeError, nullIf } from '../../../api-server/errors.ts';
 import { eventName, eventOf, eventsPath } from '../../../api-server/event.ts';
 import { ownName } from '../../../api-server/own-user.ts';
-import type { MonotonicClock } from '../../../api-server/ports.ts';
+import type { MonotonicClock } from '../../../runtime/ports.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { objectAt } from '../../../core/locks/json.ts';
 import {

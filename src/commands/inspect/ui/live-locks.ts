@@ -1,5 +1,5 @@
 /** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
-import { Backoff } from '../../../api-server/backoff.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import { createKubeClient } from '../../../api-server/client.ts';
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
 import type { LockRef } from '../../../core/lock.ts';

@@ -8,7 +8,7 @@ import {
   untilAllowed,
   withToken,
   type Subject,
-} from '../../../api-server/identity.ts';
+} from '../../../api-server/login/identity.ts';
 import { kinds } from '../../../core/locks/lock-object.ts';
 import type { Actor, Principal, Test } from '../test-case.ts';
 import { CreatedObjects } from './created.ts';

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isKind, KubeError } from '../../../api-server/errors.ts';
 import { labelsOf } from '../../../api-server/resource.ts';
-import { until } from '../../../api-server/until.ts';
+import { until } from '../../../runtime/until.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
 import type { Labels } from '../../../policy/selector.ts';

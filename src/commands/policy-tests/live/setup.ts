@@ -1,6 +1,6 @@
 /** Creates the policies of a suite on a cluster. Existing ones are neither changed nor deleted. */
 import { isDeepStrictEqual } from 'node:util';
-import { until } from '../../../api-server/until.ts';
+import { until } from '../../../runtime/until.ts';
 import { at, listAt, textAt } from '../../../core/locks/json.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { createKubeClient } from '../../../api-server/client.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { Elector, leaseLock, type ElectorOptions, type LeaseClient } from '../../../election/elector.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { textAt } from '../../../core/locks/json.ts';

@@ -5,10 +5,10 @@
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import * as identity from '../../../api-server/identity.ts';
+import * as identity from '../../../api-server/login/identity.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
-import { loadKubeconfig } from '../../../api-server/kubeconfig.ts';
-import { until } from '../../../api-server/until.ts';
+import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
+import { until } from '../../../runtime/until.ts';
 import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
 import { fenceObjects } from '../../../enforcement/fence/objects.ts';
 import { apiVersion, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';

@@ -6,7 +6,7 @@ import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError, nullIf } from '../../../api-server/errors.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import { microTime } from '../../../core/locks/recorded-time.ts';
-import { until } from '../../../api-server/until.ts';
+import { until } from '../../../runtime/until.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { seconds } from '../../../core/message.ts';
 import type { Reason } from '../../../core/reasons.ts';

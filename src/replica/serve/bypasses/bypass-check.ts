@@ -4,7 +4,7 @@
  * Only one replica is asked about a write, so each publishes what it has allowed and what it has not (`stored/bypasses.ts`). The answer to
  * a patch has the lists of all. The first replica to claim a bypass there reports it.
  */
-import { abortAfter, repeat } from '../../../api-server/ports.ts';
+import { abortAfter, repeat } from '../../../runtime/ports.ts';
 import { endsOthersLease } from '../../../core/decide.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { podOf } from '../../../core/identity.ts';

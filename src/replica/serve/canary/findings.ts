@@ -1,6 +1,6 @@
 /** The conclusions from a view. Pure. */
 import type { ServerReport } from '../../../enforcement/stand-in/server-report.ts';
-import { skewOf } from '../../../stored/canary-path.ts';
+import { skewOf } from '../../probe/canary-path.ts';
 import { isSuspect, roundMs, tickMs, working, type Server, type View } from './view.ts';
 
 /** LIMIT: as for the heartbeat, one late and one lost probe do not end a proof. */

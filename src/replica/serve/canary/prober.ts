@@ -3,7 +3,7 @@
  * (docs/decisions/0008-canary.md). Each answer changes the view as it arrives, so a slow server cannot delay the heartbeat.
  */
 import { KubeError } from '../../../api-server/errors.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop } from '../../../runtime/loop.ts';
 import type { ObservedObject } from '../../../api-server/observed-object.ts';
 import { moved } from '../../../api-server/watch.ts';
 import { revealsSuspension } from '../../../enforcement/cel/webhook-configuration.ts';
@@ -11,8 +11,8 @@ import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
 import { worseOf, type ServerReport } from '../../../enforcement/stand-in/server-report.ts';
 import { isConclusive } from '../../../stored/canary-outcome.ts';
-import { CanaryConnection, isFailedCall, proofsToBlame, type Probed } from '../../../stored/canary-path.ts';
-import { KeptCanary } from '../../../stored/canary-kept.ts';
+import { CanaryConnection, isFailedCall, proofsToBlame, type Probed } from '../../probe/canary-path.ts';
+import { KeptCanary } from '../../probe/canary-kept.ts';
 import { electionName } from '../../../stored/names.ts';
 import type { Basics, Uses } from '../context.ts';
 import type { WebhookWriter } from '../webhook-writer.ts';

@@ -13,7 +13,7 @@ import {
   proofsToBlame,
   skewOf,
   type Probed,
-} from '../../../stored/canary-path.ts';
+} from '../../probe/canary-path.ts';
 import { serversMax } from './listed-servers.ts';
 
 /** The result of a probe or a greeting. All times are on the monotonic clock. */

@@ -4,9 +4,9 @@
  */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { isKind, isMissing, KubeError, nullIf, sentenceOfMissing } from '../../../api-server/errors.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop } from '../../../runtime/loop.ts';
 import { messageOf } from '../../../runtime/errors.ts';
-import type { Task } from '../../../enforcement/judge/failures.ts';
+import type { Task } from '../../../enforcement/claims/failures.ts';
 import { shardNames, shardObject, type Marks } from '../../../stored/fact-shard.ts';
 import type { Uses } from '../context.ts';
 

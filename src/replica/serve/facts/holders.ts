@@ -2,12 +2,12 @@
  * Finds out which pod holds a lock, and as which user it writes. A replica knows both for the takeovers that it has judged, and reads the
  * other holders' pods in the background. A pod that no replica knew becomes a shared fact. The user is kept for the checks of policies.
  */
-import { Backoff } from '../../../api-server/backoff.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import { isKind } from '../../../api-server/errors.ts';
 import { requesterIn } from '../../../api-server/holder-requester.ts';
-import { Loop, retryAfterOf } from '../../../api-server/loop.ts';
+import { Loop, retryAfterOf } from '../../../runtime/loop.ts';
 import { podReportOf, readPodNamed } from '../../../api-server/pod-reports.ts';
-import { TokenBucket } from '../../../api-server/token-bucket.ts';
+import { TokenBucket } from '../../../runtime/token-bucket.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { expiryOf } from '../../../core/expiry.ts';
 import { matchOf } from '../../../core/found-pod.ts';

@@ -9,7 +9,7 @@ import { mergeFacts, noFacts, type LockFacts } from '../../../core/shared-facts.
 import type { MonotonicMs } from '../../../core/time.ts';
 import { isKind, isRefusal, KubeError, nullIf } from '../../../api-server/errors.ts';
 import { objectAt, textAt } from '../../../core/locks/json.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop } from '../../../runtime/loop.ts';
 import { isOlder, watchedObject, type WatchedObject } from '../../../api-server/resource.ts';
 import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
 import { Watch, type WatchSink } from '../../../api-server/watch.ts';

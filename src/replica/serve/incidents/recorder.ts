@@ -5,9 +5,9 @@
  * INVARIANT: while all renewals come in time, it makes no request. Otherwise its requests have a fixed rate, however many locks are lost, and
  * pause while the API server is overloaded.
  */
-import { Backoff } from '../../../api-server/backoff.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import { isTransient, KubeError } from '../../../api-server/errors.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop } from '../../../runtime/loop.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { describedLock, describeLock, type LockWrite } from '../../../core/lock.ts';
 import { recordOf } from '../../../core/stamps.ts';
@@ -25,8 +25,8 @@ import {
 import { podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
 import { afterLeaseMs, FactIndex, type Circumstances } from '../../../reports/diagnosis/circumstances.ts';
 import { lateAfterMs, vacancyOf } from '../../../reports/diagnosis/tenure.ts';
-import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
-import { Pacer } from '../../../api-server/pacer.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
+import { Pacer } from '../../../runtime/pacer.ts';
 import type { BypassCheck } from '../bypasses/bypass-check.ts';
 import type { Basics, Uses } from '../context.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';

@@ -14,7 +14,7 @@ import { incidentsOf } from '../../../reports/diagnosis/incident.ts';
 import { FactIndex } from '../../../reports/diagnosis/circumstances.ts';
 import { KnownPods } from '../../../reports/diagnosis/known-pods.ts';
 import { setNewest } from '../../../reports/records/lru.ts';
-import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { Events, Uses } from '../context.ts';
 
 /** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */

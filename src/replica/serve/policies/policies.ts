@@ -6,7 +6,7 @@
 import { EventEmitter } from 'node:events';
 import type { KubeError } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
-import { Loop } from '../../../api-server/loop.ts';
+import { Loop } from '../../../runtime/loop.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { at, objectAt } from '../../../core/locks/json.ts';
 import {

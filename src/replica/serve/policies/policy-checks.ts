@@ -1,5 +1,5 @@
 /** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
-import type { Pacer } from '../../../api-server/pacer.ts';
+import type { Pacer } from '../../../runtime/pacer.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { PolicyReviewer } from '../../../enforcement/judge/policy-review.ts';
 import { combinationsInStore } from '../../../policy/lint/combinations.ts';

@@ -6,18 +6,18 @@
  * Every write is a compare-and-swap, so no refusal is counted twice. Some may be lost while writes get no answer.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { Backoff } from '../../../api-server/backoff.ts';
+import { Backoff } from '../../../runtime/backoff.ts';
 import { isKind, isTransient, isUnanswered } from '../../../api-server/errors.ts';
-import { retryAfterOf } from '../../../api-server/loop.ts';
-import { Pacer } from '../../../api-server/pacer.ts';
-import { describeGap, type ProtectionGap } from '../../../enforcement/judge/gaps.ts';
+import { retryAfterOf } from '../../../runtime/loop.ts';
+import { Pacer } from '../../../runtime/pacer.ts';
+import { describeGap, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
 import {
   describeCounts,
   doubtAbout,
   noLocks,
   protectionOrder,
   type Guard,
-} from '../../../enforcement/judge/protection.ts';
+} from '../../../enforcement/claims/protection.ts';
 import { objectAt } from '../../../core/locks/json.ts';
 import { secondTime } from '../../../core/locks/recorded-time.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';

@@ -3,15 +3,15 @@
  * the version that it was derived from, so replicas need no leader for this, and none of them loses another's rows.
  */
 import { isKind, nullIf } from '../../../api-server/errors.ts';
-import { Loop } from '../../../api-server/loop.ts';
-import { abortAfter, repeat } from '../../../api-server/ports.ts';
+import { Loop } from '../../../runtime/loop.ts';
+import { abortAfter, repeat } from '../../../runtime/ports.ts';
 import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
 import type { Observed } from '../../../reports/diagnosis/incident-record.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { objectAt } from '../../../core/locks/json.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
-import { TokenBucket, type RateLimit } from '../../../api-server/token-bucket.ts';
+import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
 import type { Replica } from '../../../stored/presence.ts';
 import {
   emptySummary,

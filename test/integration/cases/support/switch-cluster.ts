@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, vi } from 'vitest';
 
 import { createKubeClient } from '../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
 import type { Reason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';

@@ -1,5 +1,5 @@
 /** Records what the code under test reports. */
-import type { Logger } from '../../../../src/api-server/ports.ts';
+import type { Logger } from '../../../../src/runtime/ports.ts';
 import type { WatchedObject } from '../../../../src/api-server/resource.ts';
 import type { WatchSink } from '../../../../src/api-server/watch.ts';
 

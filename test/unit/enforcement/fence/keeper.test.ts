@@ -1,6 +1,6 @@
 /** The leader's work on LockFences, on an API server in memory. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { untilAborted } from '../../../../src/api-server/ports.ts';
+import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { pathOf } from '../../../../src/enforcement/cel/admission-paths.ts';

@@ -6,7 +6,7 @@ import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { marksOf } from '../../../../src/core/shared-facts.ts';
 import { recordOf } from '../../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { Guard } from '../../../../src/enforcement/judge/protection.ts';
+import type { Guard } from '../../../../src/enforcement/claims/protection.ts';
 import { afterFacts, afterStored } from '../../core/events.ts';
 
 export const called: Guard = {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../src/api-server/errors.ts';
-import { untilAborted } from '../../../../src/api-server/ports.ts';
+import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
 import { StandInKeeper } from '../../../../src/enforcement/stand-in/keeper.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';

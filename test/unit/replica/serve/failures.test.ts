@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { KubeRequest } from '../../../../src/api-server/client.ts';
 import { errorOfStatus } from '../../../../src/api-server/errors.ts';
-import { reasonMax, taskNames } from '../../../../src/enforcement/judge/failures.ts';
+import { reasonMax, taskNames } from '../../../../src/enforcement/claims/failures.ts';
 import { asWarnings, failuresIn } from '../../../../src/stored/failures.ts';
 import { context, server, time } from './fixture.ts';
 

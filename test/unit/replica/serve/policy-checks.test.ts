@@ -1,6 +1,6 @@
 /** A policy that would leave a lock without a leader is noticed when it is applied, and in its status. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Pacer } from '../../../../src/api-server/pacer.ts';
+import { Pacer } from '../../../../src/runtime/pacer.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import { emptyRecord, stampsAt, type LockState, type Requester } from '../../../../src/core/lock.ts';
 import type { AdmissionRequest } from '../../../../src/enforcement/judge/review.ts';

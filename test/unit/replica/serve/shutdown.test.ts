@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { timerSleep, untilAborted } from '../../../../src/api-server/ports.ts';
+import { timerSleep, untilAborted } from '../../../../src/runtime/ports.ts';
 import type { ServeOptions } from '../../../../src/replica/config.ts';
 import { Components, type Component } from '../../../../src/replica/serve/components.ts';
 import { shutdownDeadline, withdraw, type ShutdownOptions } from '../../../../src/replica/serve/shutdown.ts';

@@ -1,7 +1,7 @@
 /** How a replica writes the summary when answers are lost and others write too. */
 import { expect, onTestFinished, test } from 'vitest';
 import { createKubeClient } from '../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
 import { SummaryWriter } from '../../../../src/replica/serve/summary/writer.ts';
 import { parseSummary, summaryKey, summaryPlace } from '../../../../src/stored/summary.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';

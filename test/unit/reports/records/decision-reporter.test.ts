@@ -1,6 +1,6 @@
 /** A decision: in the log, as an Event and in the read API. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { timerSleep } from '../../../../src/api-server/ports.ts';
+import { timerSleep } from '../../../../src/runtime/ports.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';

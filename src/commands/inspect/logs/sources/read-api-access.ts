@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { addressOf } from '../../../../api-server/proxy.ts';
 import { isObject, listAt, objectAt, textAt } from '../../../../core/locks/json.ts';
-import { contextNamespace } from '../../../../api-server/kubeconfig.ts';
+import { contextNamespace } from '../../../../api-server/login/kubeconfig.ts';
 import { forwardTo } from '../../../../api-server/port-forward.ts';
 import { configurationPath } from '../../../../enforcement/cel/webhook-configuration.ts';
 import { namespaceOf } from '../../../../replica/config.ts';

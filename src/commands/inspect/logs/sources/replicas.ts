@@ -1,6 +1,6 @@
 /** Finds lockwarden's replicas and follows all of them, by their logs or by the read API. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { Backoff } from '../../../../api-server/backoff.ts';
+import { Backoff } from '../../../../runtime/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../../api-server/client.ts';
 import { listAt } from '../../../../core/locks/json.ts';
 import { namespaceOf } from '../../../../replica/config.ts';

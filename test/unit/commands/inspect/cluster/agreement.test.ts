@@ -17,7 +17,7 @@ import { listingOf } from '../../../../../src/commands/inspect/locks/lock-listin
 import { statusOf } from '../../../../../src/commands/inspect/status/report.ts';
 import { shownProtection } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { noLocks } from '../../../../../src/enforcement/judge/protection.ts';
+import { noLocks } from '../../../../../src/enforcement/claims/protection.ts';
 import { withReport, type ServerReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { lease, orders, t0 } from '../../history/support/leases.ts';

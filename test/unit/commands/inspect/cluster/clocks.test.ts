@@ -1,7 +1,7 @@
 /** The commands talk to one API server, whose clock may be ahead of the one that stamped a lock. */
 import { expect, it, onTestFinished } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
 import { pathOfLock } from '../../../../../src/api-server/lock-resources.ts';
 import { readInstallation } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';

@@ -1,7 +1,7 @@
 /** How `explain` and `release` read a lock. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
 import { pathOfLock } from '../../../../../src/api-server/lock-resources.ts';
 import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { unnamed } from '../../../../../src/reports/diagnosis/lock-names.ts';
 import {

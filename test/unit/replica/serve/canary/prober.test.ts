@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../../src/api-server/errors.ts';
-import { untilAborted } from '../../../../../src/api-server/ports.ts';
+import { untilAborted } from '../../../../../src/runtime/ports.ts';
 import { probeWarning } from '../../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { Prober } from '../../../../../src/replica/serve/canary/prober.ts';

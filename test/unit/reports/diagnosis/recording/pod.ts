@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { KubeClient } from '../../../../../src/api-server/client.ts';
-import { until } from '../../../../../src/api-server/until.ts';
+import { until } from '../../../../../src/runtime/until.ts';
 import { mergePatch } from '../../../../integration/support/requests.ts';
 import type { TestNamespace } from '../../../../support/identities.ts';
 

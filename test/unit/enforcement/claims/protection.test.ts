@@ -12,8 +12,8 @@ import {
   protectionOf,
   protectionWhileDown,
   type Guard,
-} from '../../../../src/enforcement/judge/protection.ts';
-import { requesterNamed, type Target } from '../../../../src/enforcement/judge/thefts.ts';
+} from '../../../../src/enforcement/claims/protection.ts';
+import { requesterNamed, type Target } from '../../../../src/enforcement/claims/thefts.ts';
 import { guardOf, type GuardFacts } from '../../../../src/enforcement/stand-in/guard.ts';
 import { neverRenewed } from '../../../../src/enforcement/stand-in/heartbeat-record.ts';
 import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
@@ -25,7 +25,7 @@ import { lease, t0 as listedAt, type Written } from '../../commands/history/supp
 import { proof } from '../../commands/inspect/support/installed.ts';
 import { found, snapshotWith } from '../../commands/inspect/support/snapshots.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
-import { called, down, memoryOf } from './guards.ts';
+import { called, down, memoryOf } from '../judge/guards.ts';
 
 const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
 const account = 'system:serviceaccount:team:operator';

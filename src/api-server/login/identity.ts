@@ -3,11 +3,11 @@
  * writer with a pod name.
  */
 import { KubeConfig } from '@kubernetes/client-node';
-import type { KubeClient } from './client.ts';
-import { nullIf } from './errors.ts';
-import { objectAt, textAt } from '../core/locks/json.ts';
-import { ownUser } from './own-user.ts';
-import { until } from './until.ts';
+import type { KubeClient } from '../client.ts';
+import { nullIf } from '../errors.ts';
+import { objectAt, textAt } from '../../core/locks/json.ts';
+import { ownUser } from '../own-user.ts';
+import { until } from '../../runtime/until.ts';
 
 export interface NamespacedName {
   readonly namespace: string;

@@ -1,18 +1,18 @@
 /** Tries the canary on the API server at the end of one connection, and compares the clocks of several. For replicas and commands. */
-import type { KubeClient } from '../api-server/client.ts';
-import { isKind, KubeError } from '../api-server/errors.ts';
-import { greet } from '../api-server/greeting.ts';
-import type { MonotonicClock } from '../api-server/ports.ts';
-import { offsetOf, type ServerTimeSample } from '../api-server/server-time.ts';
-import { pathOfLock } from '../api-server/lock-resources.ts';
-import { parseVersion, type ResourceVersion } from '../core/resource-version.ts';
-import { builtInDefaults } from '../core/settings.ts';
-import type { Interval, MonotonicMs } from '../core/time.ts';
-import { textAt } from '../core/locks/json.ts';
-import type { Failure } from '../enforcement/judge/failures.ts';
-import { CanaryLease, type Attempted } from './canary-lease.ts';
-import { failureOfError, isConclusive } from './canary-outcome.ts';
-import { failuresIn } from './failures.ts';
+import type { KubeClient } from '../../api-server/client.ts';
+import { isKind, KubeError } from '../../api-server/errors.ts';
+import { greet } from '../../api-server/greeting.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import { offsetOf, type ServerTimeSample } from '../../api-server/server-time.ts';
+import { pathOfLock } from '../../api-server/lock-resources.ts';
+import { parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
+import { builtInDefaults } from '../../core/settings.ts';
+import type { Interval, MonotonicMs } from '../../core/time.ts';
+import { textAt } from '../../core/locks/json.ts';
+import type { Failure } from '../../enforcement/claims/failures.ts';
+import { CanaryLease, type Attempted } from '../../stored/canary-lease.ts';
+import { failureOfError, isConclusive } from '../../stored/canary-outcome.ts';
+import { failuresIn } from '../../stored/failures.ts';
 
 /** LIMIT: one lost call, as to a replica that has just died, must not wake the stand-in. */
 export const failuresToBlame = 2;

@@ -5,13 +5,13 @@ import type { RequestOptions } from 'node:https';
 import { isIP } from 'node:net';
 import { getCACertificates } from 'node:tls';
 import { KubeConfig } from '@kubernetes/client-node';
-import { LockwardenError } from '../runtime/errors.ts';
-import { whyUnreadable } from '../text/input/files.ts';
-import { impersonationHeaders, trimmed } from './client.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { whyUnreadable } from '../../text/input/files.ts';
+import { impersonationHeaders, trimmed } from '../client.ts';
 import { credentialOf, loginMs, renewCredential, type ExecPlugin } from './exec-plugin.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { idTokenOf, type OidcLogin } from './oidc.ts';
-import { addressOf, proxyOf, type Environment } from './proxy.ts';
+import { addressOf, proxyOf, type Environment } from '../proxy.ts';
 
 /** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
 export interface ChosenContext {

@@ -2,9 +2,9 @@
 import { accessSync, constants, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isMap, parseDocument, Scalar, type Document, type YAMLMap } from 'yaml';
-import { messageOf, systemCodeOf } from '../runtime/errors.ts';
-import { textOf } from '../text/input/decode.ts';
-import { listAt, objectAt, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import { messageOf, systemCodeOf } from '../../runtime/errors.ts';
+import { textOf } from '../../text/input/decode.ts';
+import { listAt, objectAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
 
 export interface LoginPlace {
   /** The first file that defines the user. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { Pacer, urgently } from '../../../src/api-server/pacer.ts';
-import { ManualTime } from './support/manual-time.ts';
+import { Pacer, urgently } from '../../../src/runtime/pacer.ts';
+import { ManualTime } from '../api-server/support/manual-time.ts';
 
 /** Visits items that take a millisecond each. Returns each pause, and the number of items before it. */
 async function pass(items: number) {

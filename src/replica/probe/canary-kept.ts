@@ -1,9 +1,9 @@
 /** A replica's attempts on the canary. It remembers the Lease, because the API server answers an outdated version with a conflict. */
-import { KubeError } from '../api-server/errors.ts';
-import type { MonotonicClock } from '../api-server/ports.ts';
-import { retryOnConflict } from '../api-server/retry-on-conflict.ts';
-import { canaryThieves } from '../core/canary.ts';
-import type { Attempted, CanaryLease, CanaryReading } from './canary-lease.ts';
+import { KubeError } from '../../api-server/errors.ts';
+import type { MonotonicClock } from '../../runtime/ports.ts';
+import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
+import { canaryThieves } from '../../core/canary.ts';
+import type { Attempted, CanaryLease, CanaryReading } from '../../stored/canary-lease.ts';
 import type { Attempt } from './canary-path.ts';
 
 interface Options {

@@ -6,14 +6,14 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, dirname, join, resolve } from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
-import { LockwardenError } from '../runtime/errors.ts';
-import { textOf } from '../text/input/decode.ts';
-import { whyUnreadable } from '../text/input/files.ts';
-import { readYaml } from '../text/input/yaml.ts';
+import { LockwardenError } from '../../runtime/errors.ts';
+import { textOf } from '../../text/input/decode.ts';
+import { whyUnreadable } from '../../text/input/files.ts';
+import { readYaml } from '../../text/input/yaml.ts';
 import { KubectlConfig, podConfig } from './client-node.ts';
-import { withoutCredentials } from './errors.ts';
-import { isObject, listAt, objectAt, textAt, type JsonObject } from '../core/locks/json.ts';
-import { proxyOf, type Environment } from './proxy.ts';
+import { withoutCredentials } from '../errors.ts';
+import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../core/locks/json.ts';
+import { proxyOf, type Environment } from '../proxy.ts';
 
 /** Where a kubeconfig is looked for. `environment` and `home` default to those of the process. */
 export interface KubeconfigSource {

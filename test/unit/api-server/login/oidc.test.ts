@@ -19,8 +19,8 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { textAt } from '../../../src/core/locks/json.ts';
+import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
+import { textAt } from '../../../../src/core/locks/json.ts';
 
 function idToken(name: string, secondsLeft: number): string {
   const claims = JSON.stringify({ sub: name, exp: Math.floor(Date.now() / 1000) + secondsLeft });

@@ -1,6 +1,6 @@
 /** Polls until a condition holds. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LockwardenError } from '../runtime/errors.ts';
+import { LockwardenError } from './errors.ts';
 
 export interface Wait {
   /** Completes `this did not happen within 10 s: `. */

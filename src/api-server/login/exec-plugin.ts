@@ -6,9 +6,9 @@ import { spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import { systemClock } from '../runtime/clock.ts';
-import { systemCodeOf } from '../runtime/errors.ts';
-import { isObject, listAt, objectAt, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import { systemClock } from '../../runtime/clock.ts';
+import { systemCodeOf } from '../../runtime/errors.ts';
+import { isObject, listAt, objectAt, parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
 
 /** The `exec` fields of a kubeconfig, and the cluster information to pass to the command, if any. */
 export interface ExecPlugin {

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { podConfig } from '../../../src/api-server/client-node.ts';
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { LockwardenError } from '../../../src/runtime/errors.ts';
-import { startFakeApiServer, type Asked } from './support/fake-api-server.ts';
-import { loadKubeconfig, type KubeconfigSource } from '../../../src/api-server/kubeconfig.ts';
+import { podConfig } from '../../../../src/api-server/login/client-node.ts';
+import { createKubeClient } from '../../../../src/api-server/client.ts';
+import { LockwardenError } from '../../../../src/runtime/errors.ts';
+import { startFakeApiServer, type Asked } from '../support/fake-api-server.ts';
+import { loadKubeconfig, type KubeconfigSource } from '../../../../src/api-server/login/kubeconfig.ts';
 
 let folder: string;
 

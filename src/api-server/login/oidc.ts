@@ -7,9 +7,9 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { text } from 'node:stream/consumers';
 import { decodeJwt } from 'jose/jwt/decode';
-import { systemClock } from '../runtime/clock.ts';
-import { messageOf } from '../runtime/errors.ts';
-import { parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
+import { systemClock } from '../../runtime/clock.ts';
+import { messageOf } from '../../runtime/errors.ts';
+import { parseJson, textAt, type JsonObject } from '../../core/locks/json.ts';
 import { storedLogin, storeTokens, type LoginPlace, type Tokens } from './stored-login.ts';
 
 export interface OidcLogin {

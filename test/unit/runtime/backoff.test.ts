@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { Backoff } from '../../../src/api-server/backoff.ts';
+import { Backoff } from '../../../src/runtime/backoff.ts';
 
 describe('back-off', () => {
   test('doubles up to the cap, and starts over when reset', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../src/core/time.ts';
-import { TokenBucket } from '../../../src/api-server/token-bucket.ts';
+import { TokenBucket } from '../../../src/runtime/token-bucket.ts';
 
 describe('TokenBucket', () => {
   it('allows a burst, and refills over time up to the burst', () => {

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { KubeError } from '../../../src/api-server/errors.ts';
-import { Loop } from '../../../src/api-server/loop.ts';
-import { ManualTime } from './support/manual-time.ts';
+import { Loop } from '../../../src/runtime/loop.ts';
+import { ManualTime } from '../api-server/support/manual-time.ts';
 
 let time: ManualTime;
 let loop: Loop;

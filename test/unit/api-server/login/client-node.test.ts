@@ -9,9 +9,9 @@ import type { Duplex } from 'node:stream';
 
 import { expect, onTestFinished, test } from 'vitest';
 
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { issueServingCertificate, type ServingCertificate } from '../../support/serving-certificate.ts';
+import { createKubeClient } from '../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
+import { issueServingCertificate, type ServingCertificate } from '../../../support/serving-certificate.ts';
 
 async function portOf(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');

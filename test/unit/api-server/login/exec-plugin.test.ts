@@ -4,10 +4,10 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 
-import { createKubeClient } from '../../../src/api-server/client.ts';
-import { loadKubeconfig } from '../../../src/api-server/kubeconfig.ts';
-import { kubeconfigText, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
-import { patience } from '../../support/patience.ts';
+import { createKubeClient } from '../../../../src/api-server/client.ts';
+import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
+import { kubeconfigText, startFakeApiServer, type FakeApiServer } from '../support/fake-api-server.ts';
+import { patience } from '../../../support/patience.ts';
 
 let folder: string;
 let server: FakeApiServer;
