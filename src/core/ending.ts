@@ -87,6 +87,7 @@ function toldEnding(fact: Deletion, at: MonotonicMs): KnownEnding {
     version,
     since: { min: -Infinity, max: at },
     stampedAt: null,
+    resumedAt: 0,
     tenure: { after: 0, heldFrom: 0, seenFrom: 0, shownAt: at, acquireTime: null, transitions: null },
   };
   return { promise, by: attribution, holderPod, spentBy };

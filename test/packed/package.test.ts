@@ -11,9 +11,10 @@ import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { loadKubeconfig } from '../../src/api-server/kubeconfig.ts';
+import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';
+import { isTrial } from '../support/effort.ts';
 import { run, type ExitResult } from './support.ts';
 
 let folder: string;
@@ -180,7 +181,6 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
   ])('TypeScript with %s resolves the types of the elector and rejects wrong use', async (module, more) => {
     const program = `import { Elector, NotLeading, type ElectorOptions, type Term } from 'lockwarden/election';
 import type { LiveTerm } from '@lockwarden/election';
-import { isTrial } from '../support/effort.ts';
 export const wait = (term: LiveTerm): Promise<void> => term.whenCertain();
 export function elect(options: ElectorOptions): Elector { return new Elector(options); }
 export function isOver(term: Term, error: unknown): boolean { return error instanceof NotLeading && term.signal.aborted; }
