@@ -33,6 +33,8 @@ import {
   type Change,
   type SeenWrite,
 } from './seen-write.ts';
+import { probeIdentity } from '../../core/canary.ts';
+import { textAt } from '../../core/locks/json.ts';
 
 export interface HistoryOptions {
   /** The policies in force, and the labels of namespaces. */
@@ -116,7 +118,9 @@ export class History {
 
   /** Processes a write. Writes should come in storage order, as far as the source knows it. */
   wrote(seen: SeenWrite): void {
-    const { lock, object, shows } = seen;
+    const { lock, object, shows, request } = seen;
+    // `suspend` and `resume` try thefts on purpose.
+    if (request?.dryRun === true && textAt(object, 'spec', 'holderIdentity') === probeIdentity) return;
     const known = this.locks.get(lock)?.last ?? null;
     const objects = shows === 'deleted' && object !== null ? [object] : [object, known?.object];
     if (!objects.some((each) => mayBeLock(lock.kind, each))) return;

@@ -7,6 +7,7 @@ import { rejectionRecordSchema } from '../../../../src/reports/records/record-sc
 import { recordings } from '../../../support/recordings.ts';
 import { eve, eventOf, eventsOf, replaced, withTheft, withUpdate } from './support/audit-events.ts';
 import { auditReport, clusterPolicy, newHistory, replayed } from './support/reports.ts';
+import { probeIdentity } from '../../../../src/core/canary.ts';
 
 const honest = eventsOf('go-lease');
 const stolen = withTheft('go-lease').map(eventOf);
@@ -57,6 +58,15 @@ describe('a theft', () => {
     const writes = withUpdate(renewed, 1_000, { ...eve, username: 'mallory' }, { holderIdentity: 'third-0' });
     const report = replayed(writes.map(eventOf).map(withoutStamps));
     expect(found(report)).toEqual([...oneTheft, 'Deny U15 PrematureTakeover by mallory x1']);
+  });
+
+  it('is left out if it is a dry run of `resume`, but not if a thief only borrows that name', () => {
+    const theft = JSON.parse(
+      JSON.stringify(stolen.at(-1)).replaceAll(/(?<="holderIdentity":")[^"]*/g, probeIdentity),
+    ) as JsonObject;
+    const probe = { ...theft, requestURI: '/x?dryRun=All' };
+    expect(replayed(stolen.with(-1, probe)).wouldBe).toMatchObject({ refused: 0 });
+    expect(replayed(stolen.with(-1, theft)).wouldBe).toMatchObject({ refused: 1 });
   });
 
   it('in a dry run changes nothing, and its repeats share a record', () => {
