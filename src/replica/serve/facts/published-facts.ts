@@ -4,7 +4,7 @@ import { lookupDeadlineMs } from '../../../api-server/holder-processes.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import { publishedPodOf } from '../../../core/second-pod.ts';
 import { noFacts, type LockFacts } from '../../../core/shared-facts.ts';
-import { factsIn, shardOf } from '../../../stored/fact-shard.ts';
+import { factsIn, factsResource, shardOf } from '../../../stored/fact-shard.ts';
 import type { Uses } from '../context.ts';
 
 type Options = Uses<'client' | 'clock' | 'memories' | 'sleep', 'namespace'>;
@@ -37,7 +37,7 @@ export class PublishedFacts {
 
   #shard(name: string): Promise<unknown> {
     const { client, config } = this.#options;
-    const path = `/api/v1/namespaces/${config.namespace}/configmaps/${name}`;
+    const path = `${factsResource(config.namespace).path}/${name}`;
     const request =
       this.#inFlight.get(name) ??
       client
