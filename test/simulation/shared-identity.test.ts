@@ -1,5 +1,5 @@
 /** Two unmodified pods go by one identity (P5). Each review may reach either of two replicas. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { shardOf } from '../../src/stored/fact-shard.ts';
 import { crash, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
@@ -95,8 +95,11 @@ test('the first pod keeps the lock when its container restarts', () =>
 test('the second pod takes over as soon as the first has ended, and keeps the lock against the next', () =>
   playTwins(onePod, async (scenario, { workload, first, second }) => {
     await scenario.wait(8_000);
+    // The next pod is held back, because it may rightly win the lock while the second pod waits for its next attempt.
+    vi.spyOn(workload, 'replace').mockImplementationOnce(() => undefined);
     first.delete(10);
     await scenario.within(8_000, 'the second pod leads', () => workload.leaders.includes(second));
+    workload.replace(first);
     expect(await leadersDuring(scenario, workload, 20_000)).toEqual([second.name]);
   }));
 
