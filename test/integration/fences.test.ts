@@ -257,6 +257,10 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
   expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
   expect(outputs[1]).toMatch(new RegExp(`${second} +no +refused +yes\n`));
+  // No object has these labels, so a creation is tried.
+  const writes = [{ resources: ['configmaps'], objects: { app: 'none' } }];
+  const empty = testIo({ input: JSON.stringify({ ...manifest, spec: { ...spec, writes } }) });
+  expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, empty)).toBe(0);
 });
 
 test('a fence for `*` beside a name refuses a shortened pod name, and lets only the reported writes pass', async () => {

@@ -17,6 +17,7 @@ export interface FenceGap {
     | 'TokenWithoutPod'
     | 'OtherLock'
     | 'UnknownResource'
+    | 'UnknownNamespace'
     | 'LockRunOut'
     | 'UnlabelledWrites';
   /** Whether somebody must correct it. The other gaps are narrow, or end with the next election. */
@@ -28,6 +29,8 @@ export interface FenceGap {
 
 export interface FenceFacts extends LeaseFacts {
   readonly served: Served;
+  /** Whether a namespace is known not to exist. */
+  readonly lacksNamespace?: ((name: string) => boolean) | undefined;
   /** The fences of the same namespace. */
   readonly fences?: readonly LockFence[];
 }
@@ -48,6 +51,7 @@ export function gapsOf(fence: EnforcedFence, facts: FenceFacts): readonly FenceG
     ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
     ...otherLockGaps(fence, facts),
     ...fence.writes.flatMap((entry, index) => resourceGaps(entry, served, pathOf(index))),
+    ...fence.writes.flatMap((entry, index) => namespaceGaps(entry, facts, pathOf(index))),
     ...runOutGaps(fence, holder),
     ...fence.writes.flatMap((entry, index) => labelGaps(entry, served, pathOf(index))),
   ];
@@ -158,6 +162,21 @@ function resourceGaps({ apiGroups = [''], resources }: FenceEntry, served: Serve
     return { ...gap, path, why: `it has no effect on ${names}, which does not exist`, suggestion };
   });
   return [...missingGroups, ...missingResources];
+}
+
+function namespaceGaps({ namespaces = [] }: FenceEntry, facts: FenceFacts, entry: Path): FenceGap[] {
+  return namespaces.flatMap((name, index) => {
+    if (facts.lacksNamespace?.(name) !== true) return [];
+    const why = `it protects nothing in the namespace \`${name}\`, which does not exist at present`;
+    const suggestion = 'correct the name, or create the namespace: the fence then covers it';
+    return {
+      kind: 'UnknownNamespace',
+      isFault: true,
+      path: [...entry, 'namespaces', index],
+      why,
+      suggestion,
+    };
+  });
 }
 
 /** The API server shows admission a Scale, an Eviction or a Binding for these, without the labels of the object. */

@@ -45,9 +45,11 @@ export interface FenceKeeperOptions {
   readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<LeaseFacts>;
   /** Whether an administrator has lifted the limits for a namespace. Default: for none. */
   readonly isUnlimited?: (namespace: string) => boolean;
+  /** Whether a namespace is known not to exist. Default: none is. */
+  readonly lacksNamespace?: (name: string) => boolean;
   /** lockwarden's namespace, and whether an administrator has stopped lockwarden. Default: it cannot be stopped. */
   readonly stops?: { readonly namespace: string; readonly current: () => FenceStop | null };
-  /** Resolves once the two functions above have their facts. */
+  /** Resolves once the functions above have their facts. */
   readonly synced?: Promise<unknown>;
 }
 
@@ -177,7 +179,7 @@ export class FenceKeeper implements LeaderTask {
       }
       unclaimed.set(policyNameOf(fence), [...stored.values()]);
       if (this.#stop !== null) return notReady(this.#stop, stopMessages[this.#stop]);
-      const facts = { served, fences, holder: null, ...leases };
+      const facts = { served, fences, lacksNamespace: this.#options.lacksNamespace, holder: null, ...leases };
       return readyOf({ ...fence, runOutRenewal }, facts, leases?.holder !== null);
     } catch (error) {
       // One refused fence must not block the others.

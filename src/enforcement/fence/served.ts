@@ -6,6 +6,7 @@ import type { LockFence } from './api.ts';
 
 export interface ServedResource {
   readonly name: string;
+  readonly kind?: string;
   /** The path of its API version, such as `/apis/apps/v1`. */
   readonly root: string;
   readonly isNamespaced: boolean;
@@ -62,6 +63,13 @@ function resourcesIn(list: unknown, root: string): readonly ServedResource[] {
     if (name.includes('/')) return [];
     const subresources = paths.flatMap(([parent, child]) => (parent === name ? (child ?? []) : []));
     const isNamespaced = at(resource, 'namespaced') === true;
-    return { name, root, isNamespaced, verbs: listAt(resource, 'verbs'), subresources };
+    return {
+      name,
+      kind: textAt(resource, 'kind'),
+      root,
+      isNamespaced,
+      verbs: listAt(resource, 'verbs'),
+      subresources,
+    };
   });
 }

@@ -38,7 +38,9 @@ export function readyOf(fence: EnforcedFence, facts: FenceFacts, isHeld: boolean
   if (widest?.isFault === true) return notReady(widest.kind, sentences.join('; '));
   // A fence is often applied before its workload, and scripts wait for it. So a free lock is no fault.
   const idle = isHeld ? [] : [`it refuses nobody until somebody holds lease/${fence.lock}`];
-  const message = [effects[fence.enforcement ?? 'Deny'], ...idle, ...sentences].join('; ');
+  const isLive = isHeld && widest?.kind !== 'LockRunOut';
+  const effect = isLive ? effects[fence.enforcement ?? 'Deny'] : 'the fence is applied';
+  const message = [effect, ...idle, ...sentences].join('; ');
   const reason = isHeld ? (widest?.kind ?? 'InForce') : 'NoHolder';
   return { status: 'True', reason, message: message.slice(0, messageMax) };
 }

@@ -63,6 +63,7 @@ export function createFenceKeeper(context: Context, store: PolicyStore, checks: 
     leaseFactsOf: (fence, signal) => leases.of(fence, signal),
     isUnlimited: (namespace) =>
       store.labelsOf(context.ownNamespace)[unlimitedLabel(namespace)] === 'unlimited',
+    lacksNamespace: (name) => !store.hasNamespace(name),
     stops: { namespace: context.ownNamespace, current: () => stopOf(context) },
     synced: context.sync.done,
   });

@@ -50,20 +50,25 @@ export async function fenceProve(options: FenceProveOptions, io: Io = processIo(
   }
 }
 
-function linesOf({ fence, isProven, notes, trials }: Proof): readonly string[] {
+function linesOf({ fence, isProven, isComplete, notes, trials }: Proof): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
   // All writes usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
-  const verdict = `${describeFence(fence)} is ${isProven ? 'proven' : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
+  const proven = isComplete ? 'proven' : 'only partly proven';
+  const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
   return [verdict, ...reasons.map((note) => `  ${note}`)];
 }
 
 function nextStep(proofs: readonly Proof[]): string {
   const open = proofs.filter(({ isProven }) => !isProven);
-  if (open.length === 0) return 'Next: nothing. Prove it again after a change of the fence or its workload.';
+  if (open.length === 0)
+    return proofs.every(({ isComplete }) => isComplete)
+      ? 'Next: nothing. Prove it again after a change of the fence or its workload.'
+      : 'Next: check the entries that were not tried, and prove it again once they have objects that the candidates may patch.';
   if (open.some(({ staleServers }) => staleServers.length > 0)) return frozenView;
   const [first] = open;
-  if (first !== undefined && open.every(onlyWarns)) return beforeDeny(first);
+  if (first !== undefined && open.every(onlyWarns))
+    return open.every(({ fence }) => fence.enforcement === 'Warn') ? beforeDeny(first) : notYetApplied;
   const isUnapplied = open.some(
     ({ gaps, trials }) =>
       gaps.every(({ kind }) => kind !== 'LockRunOut') && trials.every(({ result }) => result === 'passes'),
@@ -72,6 +77,9 @@ function nextStep(proofs: readonly Proof[]): string {
     ? 'Next: no write was refused. Apply the fence (`lockwarden fence FILE | kubectl apply -f -`), and check `lockwarden status` for a suspension.'
     : 'Next: correct what is listed above, and prove it again.';
 }
+
+const notYetApplied =
+  'Next: apply the file. If you have just done that, wait ten seconds for the change to take effect, and prove it again.';
 
 const frozenView = [
   'Next: unless `lockwarden status` shows a suspension, that API server’s view of Leases lags or is frozen. It freezes when the anchor is deleted.',
@@ -86,12 +94,16 @@ function onlyWarns({ gaps, trials }: Proof): boolean {
   );
 }
 
-function beforeDeny({ fence, trials }: Proof): string {
-  const pod = trials.find(({ holds }) => holds)?.pod ?? 'POD';
+function beforeDeny({ fence: { namespace, candidates } }: Proof): string {
+  const logs = `kubectl logs -n ${namespace} $pod --all-containers --prefix`;
   return [
-    'Next: see whom it would refuse. Go through a rollout, and search the log of each pod for the warnings:',
-    `  kubectl logs -n ${fence.namespace} ${pod} | grep NotTheHolder`,
-    'Not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
+    'Next: see whom it would refuse. Go through a rollout and a failover, and search the logs for the warnings:',
+    `  for pod in $(kubectl get pods -n ${namespace} -o name --field-selector spec.serviceAccountName=${candidates.serviceAccount}); do`,
+    `    ${logs}`,
+    // An old leader exits, so its late writes are in the log of the previous container.
+    `    ${logs} --previous --ignore-errors`,
+    '  done | grep NotTheHolder',
+    'A log ends with its pod, and not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
   ].join('\n');
 }
 
@@ -101,7 +113,7 @@ function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<
   const columns: readonly Column<Trial>[] = [
     ...(hasFences ? [fence] : []),
     ...(hasServers ? [server] : []),
-    ['RESOURCE', ({ resource }) => resource],
+    ['RESOURCE', ({ target }) => target.resource],
     ['POD', ({ pod }) => pod],
     ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
     ['WRITE', ({ result }) => result],

@@ -1,12 +1,13 @@
 /** Reads the admission policies of a cluster, and the facts from which `explain` and `fence prove` find the gaps of a fence. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
+import { isKind, nullIf } from '../../../api-server/errors.ts';
 import { collectionOfLocks } from '../../../api-server/lock-resources.ts';
 import { readPodNamed } from '../../../api-server/pod-reports.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { collectionOf } from '../../../enforcement/cel/admission-paths.ts';
+import type { LockFence } from '../../../enforcement/fence/api.ts';
 import {
   accountOf,
   comparedLeasesMax,
@@ -68,6 +69,26 @@ export async function readLeaseFacts(
         : []),
     ],
   };
+}
+
+/** Finds which of the namespaces in the entries of fences do not exist. @throws KubeError */
+export async function readNamespaceFacts(
+  client: KubeClient,
+  fences: readonly LockFence[],
+): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
+  // The namespace of a fence has its lock, so it exists.
+  const names = fences.flatMap(({ namespace, writes }) =>
+    writes.flatMap(({ namespaces = [] }) => namespaces.filter((name) => name !== namespace)),
+  );
+  const [missing, unread] = [new Set<string>(), [] as string[]];
+  for (const name of new Set(names))
+    await client.request({ method: 'GET', path: `/api/v1/namespaces/${name}` }).catch((error: unknown) => {
+      if (isKind(error, 'not-found')) missing.add(name);
+      else if (isKind(error, 'forbidden'))
+        unread.push(`whether the namespace \`${name}\` exists is not known, because you may not get it`);
+      else throw error;
+    });
+  return { lacksNamespace: (name) => missing.has(name), unread };
 }
 
 /** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. @throws KubeError */

@@ -17,7 +17,7 @@ import type { Effective } from '../../../policy/effective.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../../policy/status.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { readAdmissionPolicies, readLeaseFacts } from '../cluster/fences.ts';
+import { readAdmissionPolicies, readLeaseFacts, readNamespaceFacts } from '../cluster/fences.ts';
 import { readObject } from '../cluster/installation.ts';
 import type { FoundLock } from '../cluster/one-lock.ts';
 
@@ -108,11 +108,12 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
   );
   const bindings = ofNamespace.filter((binding) => textAt(binding, 'spec', 'paramRef', 'name') === lock.name);
   const fences = installedFences(policies, bindings);
-  const [served, leases] = await Promise.all([
+  const [served, leases, namespaces] = await Promise.all([
     readServed(client, fences),
     readLeaseFacts(client, lock, found),
+    readNamespaceFacts(client, fences),
   ]);
-  const facts = { ...leases, served, fences: installedFences(policies, ofNamespace) };
+  const facts = { ...leases, ...namespaces, served, fences: installedFences(policies, ofNamespace) };
   const unbacked = bindings.filter((binding) => installedFences(policies, [binding]).length === 0);
   return [
     ...new Set(
@@ -125,5 +126,6 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
       gapsOf(fence, facts).map((gap) => `${describeFence(fence)}: ${describeGap(gap)}`),
     ),
     ...leases.unread,
+    ...namespaces.unread,
   ];
 }

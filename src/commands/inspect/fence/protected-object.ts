@@ -1,5 +1,5 @@
-/** Finds objects that a fence protects, to try writes on. */
-import type { KubeClient } from '../../../api-server/client.ts';
+/** Finds writes that a fence covers, to try them as dry runs. */
+import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { nullIf } from '../../../api-server/errors.ts';
 import type { FenceEntry, LockFence } from '../../../enforcement/fence/api.ts';
 import {
@@ -13,25 +13,50 @@ import { listAt, textAt } from '../../../core/locks/json.ts';
 export interface Target {
   /** Such as `deployments.apps`. */
   readonly resource: string;
-  /** The API path of one of its objects; null: none was found. */
-  readonly path: string | null;
+  /** Looks for an object now, and gives a patch of it. If there is none, it gives the creation of an empty one, or null. */
+  readonly findWrite: () => Promise<KubeRequest | null>;
 }
 
-/** One target for each resource that an entry names. For `*`, the resources that have objects. @throws KubeError */
-export async function protectedObjects(
+/** One target for each resource of each entry. `*` leaves out resources that store nothing, such as reviews. */
+export function targetsOf(client: KubeClient, fence: LockFence, served: Served): readonly Target[] {
+  return fence.writes.flatMap((entry) =>
+    protectedBy(entry, served)
+      .filter((each) => isPatchable(each) || !entry.resources.includes('*'))
+      .map((each) => ({
+        resource: describeResource(each.apiGroup, each.name),
+        findWrite: () => findWrite(client, each, entry, fence.namespace),
+      })),
+  );
+}
+
+function isPatchable({ verbs }: ProtectedResource): boolean {
+  return verbs.includes('list') && verbs.includes('patch');
+}
+
+async function findWrite(
   client: KubeClient,
-  fence: LockFence,
-  served: Served,
-): Promise<readonly Target[]> {
-  const targets = new Map<string, Target>();
-  for (const entry of fence.writes)
-    for (const each of protectedBy(entry, served)) {
-      const isPatchable = ['list', 'patch'].every((verb) => each.verbs.includes(verb));
-      const path = isPatchable ? await findObject(client, each, entry, fence.namespace) : null;
-      const resource = describeResource(each.apiGroup, each.name);
-      if (path !== null || !entry.resources.includes('*')) targets.set(path ?? resource, { resource, path });
-    }
-  return [...targets.values()];
+  resource: ProtectedResource,
+  entry: FenceEntry,
+  own: string,
+): Promise<KubeRequest | null> {
+  const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
+  const query = { dryRun: 'All' };
+  // The patch must change something, because fences always allow a no-op write.
+  const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
+  const contentType = 'application/merge-patch+json';
+  if (path !== null)
+    return { method: 'PATCH', path, query, body: { metadata: { annotations } }, contentType };
+  // A new Namespace would not be among the `namespaces` of the entry.
+  if (!isPatchable(resource) || resource.name === 'namespaces') return null;
+  const { root, kind, isNamespaced } = resource;
+  const metadata = { generateName: 'lockwarden-proof-', annotations, labels: entry.objects ?? {} };
+  const body = { apiVersion: root.replace(/^\/apis?\//, ''), kind, metadata };
+  return {
+    method: 'POST',
+    path: pathOf(resource, isNamespaced ? (entry.namespaces?.[0] ?? own) : ''),
+    query,
+    body,
+  };
 }
 
 async function findObject(

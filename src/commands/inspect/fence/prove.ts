@@ -1,7 +1,7 @@
 /** Checks a fence with a dry-run write as each candidate at each API server. */
 import type { KubeConfig } from '@kubernetes/client-node';
-import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { KubeError } from '../../../api-server/errors.ts';
+import { createKubeClient, type KubeClient, type KubeRequest } from '../../../api-server/client.ts';
+import { KubeError, nullIf } from '../../../api-server/errors.ts';
 import { pathOfLock } from '../../../api-server/lock-resources.ts';
 import { quote } from '../../../core/message.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -12,12 +12,12 @@ import { refusalMark } from '../../../enforcement/fence/expressions.ts';
 import { describeGap, gapsOf, type FenceGap } from '../../../enforcement/fence/gaps.ts';
 import { installedFences } from '../../../enforcement/fence/installed.ts';
 import { policyNameOf } from '../../../enforcement/fence/objects.ts';
-import { isIdentityOf, podPattern, siblingOf } from '../../../enforcement/fence/pods.ts';
+import { identityPattern, isIdentityOf, podPattern, siblingOf } from '../../../enforcement/fence/pods.ts';
 import { readServed, type Served } from '../../../enforcement/fence/served.ts';
 import { listAt, textAt } from '../../../core/locks/json.ts';
-import { readAdmissionPolicies, readLeaseFacts } from '../cluster/fences.ts';
+import { readAdmissionPolicies, readLeaseFacts, readNamespaceFacts } from '../cluster/fences.ts';
 import { findLock } from '../cluster/one-lock.ts';
-import { protectedObjects, type Target } from './protected-object.ts';
+import { targetsOf, type Target } from './protected-object.ts';
 import {
   answersFor,
   isSilent,
@@ -31,7 +31,7 @@ import {
 export interface Trial extends Outcome {
   readonly fence: LockFence;
   readonly server: string;
-  readonly resource: string;
+  readonly target: Target;
   readonly pod: string;
 }
 
@@ -73,7 +73,8 @@ export async function proveFence(fence: LockFence, scope: ProofScope): Promise<P
     all.push(...trials);
     if (isStale) staleServers.push(server);
   }
-  return proofOf(fence, plan, all, staleServers);
+  if (all.length === 0) throw usageError(unproven(fence, 'there is no object yet that it protects', plan));
+  return proofOf(fence, plan, all, { servers: scope.servers, staleServers });
 }
 
 /** An API server that seems to be behind gets time to catch up, and a second trial. */
@@ -101,17 +102,39 @@ const openingGaps: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWo
 
 async function tryAll(
   fence: LockFence,
-  { lease, pods, targets }: Plan,
+  plan: Plan,
   config: KubeConfig,
   server: string,
 ): Promise<readonly Trial[]> {
   const trials: Trial[] = [];
-  for (const { resource, path } of targets)
-    for (const pod of path === null ? [] : pods) {
-      const outcome = await tryWrite(config, fence, pod, path ?? '');
-      trials.push({ fence, server, resource, pod, holds: isIdentityOf(pod, lease.holder), ...outcome });
-    }
+  for (const target of plan.targets)
+    for (const outcome of await tryTarget(fence, plan, config, target))
+      trials.push({ fence, server, target, ...outcome });
   return trials;
+}
+
+/** LIMIT: an object would have to be deleted within milliseconds of being found this many times in a row. */
+const attemptsMax = 3;
+
+/** Tries one write as each pod. Empty if no write could be tried. */
+async function tryTarget(
+  fence: LockFence,
+  { lease, pods }: Plan,
+  config: KubeConfig,
+  { findWrite }: Target,
+): Promise<readonly (Outcome & Pick<Trial, 'pod'>)[]> {
+  for (let attempt = 0; attempt < attemptsMax; attempt++) {
+    const write = await findWrite();
+    if (write === null) break;
+    const outcomes = [];
+    for (const pod of pods) {
+      const outcome = await tryWrite(config, fence, pod, write);
+      if (outcome !== null) outcomes.push({ pod, holds: isIdentityOf(pod, lease.holder), ...outcome });
+    }
+    if (outcomes.length === pods.length) return outcomes;
+    if (write.method === 'POST') break;
+  }
+  return [];
 }
 
 /** A controller may create a resource without being allowed to patch it. That is no fault, unless nothing else could be tried. */
@@ -124,6 +147,8 @@ export interface Proof {
   readonly fence: LockFence;
   /** The fence was seen to refuse the other candidates, and to let the holder write. */
   readonly isProven: boolean;
+  /** Each of its resources was tried. */
+  readonly isComplete: boolean;
   readonly trials: readonly Trial[];
   /** Its gaps, and what could not be tried. */
   readonly notes: readonly string[];
@@ -136,7 +161,7 @@ function proofOf(
   fence: LockFence,
   plan: Plan,
   all: readonly Trial[],
-  staleServers: readonly string[],
+  { servers, staleServers }: Readonly<Record<'servers' | 'staleServers', readonly string[]>>,
 ): Proof {
   const tried = withoutForbidden(all);
   const hasRefused = (server: string): boolean =>
@@ -145,12 +170,17 @@ function proofOf(
   const isProven =
     !hasFault &&
     staleServers.length === 0 &&
-    tried.every(isExpectedResult) &&
-    all.every(({ server }) => hasRefused(server));
-  const resourcesOf = (some: readonly { readonly resource: string }[]): string =>
+    tried.every((trial) => isExpectedResult(trial) && trial.result !== 'warned') &&
+    servers.every(hasRefused);
+  const resourcesOf = (some: readonly Target[]): string =>
     [...new Set(some.map(({ resource }) => resource))].join(', ');
-  const missing = resourcesOf(plan.targets.filter(({ path }) => path === null));
-  const forbidden = resourcesOf(all.filter((trial) => !tried.includes(trial)));
+  const missing = resourcesOf(
+    plan.targets.filter(
+      (target) =>
+        !servers.every((server) => all.some((trial) => trial.target === target && trial.server === server)),
+    ),
+  );
+  const forbidden = resourcesOf(all.filter((trial) => !tried.includes(trial)).map(({ target }) => target));
   const notes = [
     ...staleServers.map(
       (server) =>
@@ -160,33 +190,32 @@ function proofOf(
     ...plan.gaps.map(describeGap),
     ...(missing === '' ? [] : [`not tried, because no object was found: ${missing}`]),
     ...(forbidden === '' ? [] : [`not tried, because the candidates may not patch them: ${forbidden}`]),
-    ...(tried.some(({ result }) => result === 'warned')
-      ? ['it only warns; `enforcement: Deny` refuses']
-      : []),
+    ...(tried.some(({ result }) => result === 'warned') ? [warningNote(fence)] : []),
   ];
-  return { fence, isProven, trials: tried, notes, gaps: plan.gaps, staleServers };
+  const isComplete = missing === '' && forbidden === '';
+  return { fence, isProven, isComplete, trials: tried, notes, gaps: plan.gaps, staleServers };
 }
 
-/** Finds the lock's holder, the candidates, and the objects to write. */
+function warningNote({ enforcement = 'Deny' }: LockFence): string {
+  return enforcement === 'Warn'
+    ? 'it only warns; `enforcement: Deny` refuses'
+    : `the file says ${enforcement}, but the fence in the cluster still warns`;
+}
+
+/** Finds the lock's holder, the candidates, and the resources to write. */
 async function prepare(fence: LockFence, scope: ProofScope): Promise<Plan> {
-  const [{ admin }, { lock }] = [scope, fence];
-  const lease = await readLease(fence, admin);
-  const { holder } = lease;
+  const [{ admin }, { lock, namespace }] = [scope, fence];
+  const lease = await readLease(fence, admin).catch(nullIf('not-found'));
   const served = await readServed(admin, [fence]);
   const known = await survey(fence, served, scope);
-  const clauses = known.gaps.map((gap) => `; ${describeGap(gap)}`).join('');
-  const pods = await podsOf(fence, admin);
-  const holderPod = pods.find((pod) => isIdentityOf(pod, holder));
-  if (holderPod === undefined) {
-    const who = holder === '' ? 'nobody' : `${quote(holder)}, which is not one of its pods`;
-    throw unproven(
-      fence,
-      `lease/${lock} is held by ${who}${clauses === '' ? ', so it refuses nobody' : clauses}`,
-    );
+  if (lease === null) {
+    const why = `lease/${lock} does not exist in \`${namespace}\`. Check \`lock\`, or start the workload`;
+    throw new KubeError('not-found', unproven(fence, why, known));
   }
-  const targets = await protectedObjects(admin, fence, served);
-  if (targets.every(({ path }) => path === null))
-    throw unproven(fence, `there is no object yet that it protects${clauses}`);
+  const pods = await podsOf(fence, admin);
+  const holderPod = pods.find((pod) => isIdentityOf(pod, lease.holder));
+  if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
+  const targets = targetsOf(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
   // Impersonation needs only a name, and the next rollout has a second pod too.
   const standby = siblingOf(holderPod);
@@ -195,6 +224,17 @@ async function prepare(fence: LockFence, scope: ProofScope): Promise<Plan> {
     `the workload has one pod, so the other write was tried as ${standby}, which does not exist`,
   ];
   return { ...known, lease, pods: [holderPod, standby], targets, notes };
+}
+
+function whyNoHolder(fence: LockFence, { holder, isLive }: StoredLease, { gaps }: Survey): string {
+  const held = `lease/${fence.lock} is held by`;
+  if (holder === '') return `${held} nobody, so it refuses nobody`;
+  const wasCandidate =
+    new RegExp(identityPattern(workloadOf(fence))).test(holder) &&
+    gaps.every(({ kind }) => !openingGaps.includes(kind));
+  if (!wasCandidate) return `${held} ${quote(holder)}, which is not one of its pods`;
+  const effect = isLive ? '\n  until that lease runs out, the fence applies to the other pods' : '';
+  return `${held} ${quote(holder)}, whose pod is gone. Prove it again once a new pod leads${effect}`;
 }
 
 async function readLease({ namespace, lock: name }: LockFence, admin: KubeClient): Promise<StoredLease> {
@@ -215,6 +255,7 @@ async function survey(
     lock,
     await findLock({ client, clock, namespace, ownNamespace }, lock),
   );
+  const namespaces = await readNamespaceFacts(client, [fence]);
   const admission = await readAdmissionPolicies(client);
   const { policies = [], bindings = [] } = admission ?? {};
   const fences = installedFences(policies, bindings).filter((each) => each.namespace === namespace);
@@ -224,10 +265,11 @@ async function survey(
   const enforced = { ...fence, identities, runOutRenewal: installed?.runOutRenewal };
   const notes = [
     ...leases.unread,
+    ...namespaces.unread,
     ...(admission === null ? [unreadPolicies] : []),
     ...(installed === undefined || hasAnchor(policies, bindings) ? [] : [missingAnchor]),
   ];
-  return { gaps: gapsOf(enforced, { ...leases, served, fences }), notes, mustAnswer };
+  return { gaps: gapsOf(enforced, { ...leases, ...namespaces, served, fences }), notes, mustAnswer };
 }
 
 const unreadPolicies =
@@ -235,8 +277,8 @@ const unreadPolicies =
 const missingAnchor =
   'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
 
-function unproven(fence: LockFence, why: string): Error {
-  return usageError(`${describeFence(fence)} cannot be proven: ${why}`);
+function unproven(fence: LockFence, why: string, { gaps }: Survey): string {
+  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeGap)].join('\n  ');
 }
 
 async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly string[]> {
@@ -248,12 +290,13 @@ async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly str
     .filter((name) => isCandidate.test(name));
 }
 
+/** Null if the answer says nothing about the fence: the object is gone, or an empty one cannot be created. */
 async function tryWrite(
   config: KubeConfig,
   fence: LockFence,
   pod: string,
-  path: string,
-): Promise<Pick<Trial, 'result' | 'why'>> {
+  write: KubeRequest,
+): Promise<Pick<Trial, 'result' | 'why'> | null> {
   const { namespace, candidates } = fence;
   const client = createKubeClient(config, {
     impersonate: {
@@ -262,22 +305,18 @@ async function tryWrite(
       extra: { 'authentication.kubernetes.io/pod-name': pod },
     },
   });
-  // The patch must change something, because fences always allow a no-op write.
-  const annotations = { 'lockwarden.dev/proof': new Date().toISOString() };
   try {
-    const { warnings } = await client.request({
-      method: 'PATCH',
-      path,
-      query: { dryRun: 'All' },
-      body: { metadata: { annotations } },
-      contentType: 'application/merge-patch+json',
-    });
+    const { warnings } = await client.request(write);
     const warning = warnings.find((each) => isSaidBy(fence, each));
     return warning === undefined ? { result: 'passes', why: '' } : { result: 'warned', why: warning };
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
+    if (isSaidBy(fence, error.message)) return { result: 'refused', why: error.message };
     if (error.missing?.verb === 'patch') return { result: 'forbidden', why: error.message };
-    return { result: isSaidBy(fence, error.message) ? 'refused' : 'failed', why: error.message };
+    const isGone = error.kind === 'not-found';
+    const cannotCreate =
+      write.method === 'POST' && error.status !== null && (error.missing?.verb ?? 'create') === 'create';
+    return isGone || cannotCreate ? null : { result: 'failed', why: error.message };
   } finally {
     client.close();
   }
@@ -289,6 +328,7 @@ function isSaidBy(fence: LockFence, message: string): boolean {
   return message.includes(refusalMark) && policy === policyNameOf(fence);
 }
 
-export function isExpectedResult({ holds, result }: Trial): boolean {
-  return holds ? result === 'passes' : result === 'refused';
+export function isExpectedResult({ fence, holds, result }: Trial): boolean {
+  if (holds) return result === 'passes';
+  return result === 'refused' || (result === 'warned' && fence.enforcement === 'Warn');
 }

@@ -79,6 +79,13 @@ it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
     'True LockRunOut',
     'lockwarden release lease/operator -n team',
   ],
+  [
+    'a namespace that does not exist',
+    writing({ resources: ['configmaps'], namespaces: ['team', 'shpo'] }),
+    { lacksNamespace: (name) => name === 'shpo' },
+    'False UnknownNamespace',
+    '`shpo`, which does not exist at present',
+  ],
   ['a workload name of 55 characters', named(55), {}, 'False LongWorkloadName', 'more than 54 characters'],
   [
     'a singular name',
@@ -134,6 +141,13 @@ it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
   const ready = readyOf(of, { served, holder, ...facts }, true);
   expect(`${ready.status} ${ready.reason}`).toBe(summary);
   expect(ready.message).toContain(message);
+});
+
+it('the condition does not call a fence enforced while it refuses nobody', () => {
+  const runOut = { runOutRenewal: '2026-01-01T00:00:10.500000Z' };
+  const opened = readyOf({ ...fence, ...runOut }, { served, holder: { ...holder, ...runOut } }, true);
+  for (const { message } of [opened, readyOf(fence, { served, holder: null }, false)])
+    expect(message).toMatch(/^the fence is applied; it refuses nobody/);
 });
 
 it('the condition says that a fence refuses nobody while its lock is free or misspelled', () =>

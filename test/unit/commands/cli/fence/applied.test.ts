@@ -91,8 +91,11 @@ function judge(asked: Asked): boolean {
 }
 
 /** `meanwhile` happens while the command waits for the API server. */
-function prove(meanwhile = (): unknown => undefined): Promise<Result> {
-  const surroundings = { input: JSON.stringify(manifestWith()), sleep: () => Promise.resolve(meanwhile()) };
+function prove(meanwhile = (): unknown => undefined, changes: Partial<LockFence> = {}): Promise<Result> {
+  const surroundings = {
+    input: JSON.stringify(manifestWith(changes)),
+    sleep: () => Promise.resolve(meanwhile()),
+  };
   return resultOf((io) => fenceProve({ files: ['-'], kubeconfig, server: [] }, io), surroundings);
 }
 
@@ -153,7 +156,40 @@ it('a Lease that the workload has left behind is no second lock', async () => {
 
 it('`prove` says where the warnings of a fence are', async () => {
   apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
-  expect((await prove()).text).toContain(`kubectl logs -n team ${leader} | grep NotTheHolder`);
+  const { text, exitCode } = await prove(undefined, { enforcement: 'Warn' });
+  expect(text).toContain('--field-selector spec.serviceAccountName=operator');
+  expect(text).toMatch(/kubectl logs -n team \$pod .*--previous/);
+  expect(text).toMatch(/no +warned +yes\n/);
+  expect(exitCode).toBe(3);
+});
+
+it('`prove` does not advise Deny for a file that has it', async () => {
+  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
+  const { text } = await prove();
+  expect(text).toContain('the file says Deny, but the fence in the cluster still warns');
+  expect(text).toMatch(/no +warned +no\n.*Next: apply the file.*wait ten seconds/s);
+});
+
+it('`prove` and `explain` report a namespace until it exists', async () => {
+  const changes = { writes: [{ resources: ['configmaps'], namespaces: ['team', 'shop'] }] };
+  const gap = 'the namespace `shop`, which does not exist at present';
+  for (const object of fenceObjects(fence)) cluster.objects.delete(pathOf(object));
+  apply(fenceObjects({ ...fence, ...changes }));
+  expect((await prove(undefined, changes)).text).toMatch(new RegExp(`is not proven:.*${gap}`, 's'));
+  expect(await explained()).toContain(gap);
+  cluster.objects.set('/api/v1/namespaces/shop', {});
+  expect((await prove(undefined, changes)).text + (await explained())).not.toContain(gap);
+});
+
+it('`prove` says that the lease of a deleted leader still counts', async () => {
+  cluster.objects.delete(`/api/v1/namespaces/team/pods/${leader}`);
+  await expect(prove()).rejects.toThrow(/whose pod is gone.*\n.*the fence applies to the other pods$/);
+});
+
+it('`prove` names the lock that the pods hold instead of a mistyped one, on its own line', async () => {
+  await expect(prove(undefined, { lock: 'x' })).rejects.toThrow(
+    /lease\/x does not exist in `team`.*\n {2}.*holds lease\/operator/,
+  );
 });
 
 it('`prove` names a missing anchor', async () => {

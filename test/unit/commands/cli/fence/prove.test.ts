@@ -139,6 +139,43 @@ describe('fence prove', () => {
     expect(io.text).toContain('namespace `team`; grant it the verb `impersonate` on `serviceaccounts`');
   });
 
+  it('takes another object if the first is deleted during the trial', async () => {
+    const orders = '/api/v1/namespaces/team/configmaps/orders';
+    refuse([standby]);
+    const { answer } = cluster;
+    cluster.answer = (asked) => {
+      if (asked.url.pathname !== orders) return answer(asked);
+      cluster.objects.delete(orders);
+      cluster.objects.set(`${orders}-2`, { metadata: { name: 'orders-2', namespace: 'team' } });
+      return { status: 404, body: failure(404, 'NotFound', 'configmaps "orders" not found') };
+    };
+    expect(await prove()).toBe(0);
+    expect(io.text).toContain('is proven.');
+  });
+
+  it.each([
+    [true, /is proven\.\n.*secrets +\S+ +no +refused.*Next: nothing/s],
+    [false, /is only partly proven:\n {2}not tried.*: secrets\n.*Next: check/s],
+  ])('tries to create a resource that has no object; an empty one is valid: %s', async (isValid, text) => {
+    const resources = ['configmaps', 'secrets'];
+    cluster.objects.set('/api/v1', {
+      resources: resources.map((name) => ({ name, namespaced: true, verbs: ['list', 'patch'] })),
+    });
+    refuse([standby]);
+    const { answer } = cluster;
+    cluster.answer = (asked) => {
+      if (asked.method !== 'POST') return answer(asked);
+      return isValid
+        ? answer({ ...asked, method: 'PATCH' })
+        : { status: 422, body: failure(422, 'Invalid', 'x') };
+    };
+    for (const named of [resources, ['*']]) {
+      io = testIo({ input: JSON.stringify(manifestWith({ writes: [{ resources: named }] })) });
+      expect(await prove()).toBe(0);
+      expect(io.text).toMatch(text);
+    }
+  });
+
   it('says why nothing can be proven', async () => {
     cluster.objects.set(lease, { metadata: {}, spec: { holderIdentity: '' } });
     await expect(prove()).rejects.toThrow('held by nobody');
