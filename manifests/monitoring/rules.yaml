@@ -179,7 +179,7 @@ groups:
         # LIMIT: a refused candidate retries every two to four seconds, so twenty refusals are about a minute of retries.
         expr: |-
           sum by (cluster, namespace, kind, reason) (
-            increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
+            increase(lockwarden_admission_decisions_total{outcome="Deny", reason!="DuplicateIdentity"}[10m])
           ) > 20
         labels:
           severity: warning

@@ -155,7 +155,7 @@ spec:
             summary: lockwarden refuses writes to locks again and again.
           expr: |-
             sum by (cluster, namespace, kind, reason) (
-              increase(lockwarden_admission_decisions_total{outcome="Deny"}[10m])
+              increase(lockwarden_admission_decisions_total{outcome="Deny", reason!="DuplicateIdentity"}[10m])
             ) > 20
           labels:
             severity: warning

@@ -62,8 +62,10 @@ export class IncidentAudit {
       write.shows === 'nothing' ? textAt(event, 'verb') === 'delete' : write.shows === 'deleted';
     const content = write.shows === 'nothing' ? null : contentOf(write, before, after);
     if (content?.isNext === false && this.incomplete.size < locksMax) this.incomplete.add(key);
-    const isCreation = event['verb'] === 'create';
-    this.locks.wrote(Object.assign(requestOf(event, lock, doneMs), { isDeletion, isCreation, content }));
+    const [isCreation, isUpdate] = [event['verb'] === 'create', event['verb'] === 'update'];
+    this.locks.wrote(
+      Object.assign(requestOf(event, lock, doneMs), { isDeletion, isCreation, isUpdate, content }),
+    );
   }
 
   #failed(event: JsonObject, status: number, doneMs: number): void {

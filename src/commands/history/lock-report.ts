@@ -1,4 +1,5 @@
 /** The part of a preflight report that is about one lock. Pure. */
+import { refusesSecondPod } from '../../reports/records/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { seconds } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
@@ -108,6 +109,8 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
     clock && withConsequence(clock, history, settings),
     asked > 0 &&
       `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,
+    history.verdicts.offences.some(refusesSecondPod) &&
+      'its policy refuses a second pod with the holder’s identity: that is wanted, and does not count as a denial',
     needsPolicy && `${camelHabit}: it would be denied without the policy below`,
     client?.name === 'Istio' &&
       settings.enforcement.PrematureTakeover === 'Deny' &&

@@ -4,6 +4,7 @@
  */
 import { severity } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
+import { refusesSecondPod } from '../../reports/records/shared-identity.ts';
 import {
   camelHabit,
   describeException,
@@ -49,7 +50,7 @@ export function strictPolicies(locks: readonly LockReport[]): string {
 }
 
 function exceptionFor(lock: LockReport): Proposal {
-  const denials = lock.offences.filter(({ enforcement }) => enforcement === 'Deny');
+  const denials = lock.offences.filter((each) => each.enforcement === 'Deny' && !refusesSecondPod(each));
   if (lock.needsPolicy && denials.length === 0)
     return {
       comments: [`${camelHabit}.`, ...describeException(lenientTakeovers), narrowerPolicyHint],

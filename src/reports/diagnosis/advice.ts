@@ -107,12 +107,20 @@ function previousLog({ loss, end }: Circumstances): string {
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
+/** Whether silence in an audit log is the only sign of an outage. */
+export function mayBeCutLog({ outage, failures, othersFailed, signs, loss }: Circumstances): boolean {
+  const hasWitness = failures.length + othersFailed.length + signs.length > 0 || loss.gaveUpMs !== null;
+  return outage?.isAudited === true && !hasWitness;
+}
+
 function checkControlPlane(around: Circumstances): string {
   const { outage, loss, meanwhile } = around;
   if (tellingFailure(around)?.message.includes('database space exceeded') === true)
     return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
   if (loss.ending === 'blocked')
     return 'Check the API server and etcd at that time, and the address that the candidate calls.';
+  if (mayBeCutLog(around))
+    return 'Either the API server was away, or a piece of the audit log is missing. If the log is complete, check the API server and etcd at that time.';
   const isEtcd =
     tellingSign(around)?.about === 'etcd' ||
     (meanwhile?.server != null && meanwhile.answerMs >= slowAnswerMs);

@@ -47,6 +47,7 @@ export interface AuditedRequest {
 export interface AuditedWrite extends AuditedRequest {
   readonly isDeletion: boolean;
   readonly isCreation?: boolean;
+  readonly isUpdate?: boolean;
   /** Null if the log has no object. `isNext`: no other write lies before it. `isOfPod`: the identity belongs to the client's pod. */
   readonly content: {
     readonly record: LockRecord | null;
@@ -151,6 +152,7 @@ export class AuditedLocks {
     followed.pending = null;
     if (write.isCreation === true) followed.createdMs = doneMs;
     if (content === null) this.#noteWriter(key, followed, write);
+    if (pending !== null && isSameClient(writer, client)) this.#countBlindTurn(key, followed, pending, write);
     if (content === null && !write.isDeletion && tenure?.release === null && !isSameClient(writer, client)) {
       // If the holder's writes have objects, the next one will show whether the term has ended.
       if (!isBlind) return;
@@ -204,7 +206,9 @@ export class AuditedLocks {
     const { losses, facts } = this.#evidence;
     const all = [...this.#followed];
     return {
-      losses: losses.concat(all.flatMap(([key, followed]) => lossAtEnd(key, followed, endMs) ?? [])),
+      losses: withoutTurns(losses).concat(
+        all.flatMap(([key, followed]) => lossAtEnd(key, followed, endMs) ?? []),
+      ),
       facts: facts.concat(
         all.flatMap(([, { failures }]) => failures),
         all.flatMap(([key, followed]) => holdingAtEnd(key, followed, endMs)),
@@ -249,7 +253,8 @@ export class AuditedLocks {
       blocked === null
         ? loss
         : lossOf({ ...blocked, next: { holder: tenure?.holder ?? null, atMs: next.atMs } });
-    if (found !== null) this.#add('losses', isBlind ? withoutContent(found) : found);
+    if (found !== null)
+      this.#add('losses', isBlind ? withoutContent(found) : withPods(found, followed.writer, client));
     if (tenure?.release === null && !isBlind) this.#countTurn(key, followed, tenure, write);
     if (tenure?.release == null) {
       for (const failure of followed.failures.splice(0)) this.#add('facts', failure);
@@ -290,6 +295,17 @@ export class AuditedLocks {
       isElection: true,
     };
     if (turns.count === turnsMin) this.#add('losses', lossOf({ ...known, ending: 'shared' }));
+  }
+
+  /** The holder has come back after one write of another client. Electors send updates, while pods that share a heartbeat patch it. */
+  #countBlindTurn(lock: string, { turns }: Followed, other: AuditedWrite, write: AuditedWrite): void {
+    const { client, doneMs: atMs } = write;
+    if (other.isUpdate !== true || write.isUpdate !== true || other.client.user !== client.user) return;
+    turns.count = atMs - turns.atMs > 2 * usualLeaseMs ? 1 : turns.count + 1;
+    turns.atMs = atMs;
+    if (turns.count !== turnsMin) return;
+    const pods = { pod: client.pod, writer: nameOf(client), otherPod: nameOf(other.client) };
+    this.#add('losses', lossOf({ lock, ending: 'shared', atMs, isElection: true, ...pods }));
   }
 
   #noteWriter(lock: string, followed: Followed, { client, arrivedMs }: AuditedWrite): void {
@@ -347,6 +363,29 @@ function tenureWriteOf(write: AuditedWrite, { writer, tenure }: Followed): Tenur
     leaseDurationMs: Math.max(usualLeaseMs, renewalsPerLease * gapMs),
   };
   return { ...common, record, isNext: true, pod: client.pod };
+}
+
+/** An identity that names no pod hides that another pod has taken over. The tokens show it. */
+function withPods(loss: Loss, before: Client | null, { pod, user }: Client): Loss {
+  const { holder, next } = loss;
+  if (loss.pod !== null || next === null || next.holder !== holder) return loss;
+  if (pod === null || before?.pod == null || before.pod === pod || before.user !== user) return loss;
+  return { ...loss, pod: before.pod, isPodKnown: true, next: { ...next, writer: pod } };
+}
+
+/** Without objects, two writes in a row look like a takeover. Between pods that renew in turn, they are none. */
+function withoutTurns(losses: readonly Loss[]): readonly Loss[] {
+  const sharers = new Set(
+    losses.flatMap(({ ending, lock, writer, otherPod }) =>
+      ending === 'shared' && writer !== undefined ? [`${lock} ${writer}`, `${lock} ${otherPod ?? ''}`] : [],
+    ),
+  );
+  const isTurn = ({ ending, lock, atMs, next }: Loss): boolean =>
+    ending === 'silent' &&
+    next !== null &&
+    next.atMs - atMs < usualDeadlineMs &&
+    sharers.has(`${lock} ${next.writer ?? ''}`);
+  return losses.filter((loss) => !isTurn(loss));
 }
 
 /** Without objects, a release looks like a renewal, and the lease is only a guess. */

@@ -2,6 +2,7 @@
 import { joined } from '../records/coverage.ts';
 import { replaces, workloadKeyOf, type Abandonment } from './abandoned.ts';
 import type { Fact, FactOf, Loss } from './evidence.ts';
+import { isOfSecondPod } from './failure.ts';
 import { isHeldUp } from './meanwhile.ts';
 import { usualGraceMs, wasKilled } from './pod-facts.ts';
 import { isUndated, roundingMs, Timeline, togetherMs, usualDeadlineMs, usualLeaseMs } from './timing.ts';
@@ -123,7 +124,9 @@ export class FactIndex {
     const ofLock = this.#of('failed', loss.lock);
     const failures = ofLock.between(fromMs, toMs).filter((each) => isOfHolder(each, loss));
     const stoppedMs = dueMs ?? failures[0]?.atMs ?? loss.gaveUpMs;
-    const lastFailure = ofLock.near(Infinity, nearMax).findLast(({ error }) => error !== 'conflict') ?? null;
+    const lastFailure =
+      ofLock.near(Infinity, nearMax).findLast((each) => each.error !== 'conflict' && !isOfSecondPod(each)) ??
+      null;
     const ranUntilMs = ranUntil(loss, ofPod('ended'), ofPod('running'));
     // A holder that runs on, or a candidate that keeps trying, still wants the lock.
     const isWanted = Math.max(lastFailure?.atMs ?? 0, ranUntilMs ?? 0) > loss.atMs + leaseMs + usualGraceMs;
@@ -176,7 +179,7 @@ export class FactIndex {
     const untilMs = Math.min(toMs + aftermathMs, Math.max(toMs, loss.next?.atMs ?? Infinity));
     // Logs without times all begin at the same made-up time.
     const isOther = (each: Failure): boolean =>
-      !isOfHolder(each, loss) && (!isUndated(toMs) || each.process === loss.process);
+      !isOfHolder(each, loss) && !isOfSecondPod(each) && (!isUndated(toMs) || each.process === loss.process);
     // A pod may run an etcd of its own.
     const isOfCluster = ({ pod }: FactOf<'sign'>): boolean =>
       pod === null || pod === loss.pod || pod.startsWith('kube-system/');
@@ -185,7 +188,9 @@ export class FactIndex {
       othersFailed: this.#of('failed')
         .between(fromMs, toMs + togetherMs, 10 * nearMax)
         .filter(isOther),
-      aftermath: this.#of('failed', loss.lock).between(fromMs, untilMs, 10 * nearMax),
+      aftermath: this.#of('failed', loss.lock)
+        .between(fromMs, untilMs, 10 * nearMax)
+        .filter((each) => !isOfSecondPod(each)),
       signs: this.#of('sign')
         .between(
           Math.min(fromMs - togetherMs, toMs - usualDeadlineMs - togetherMs),

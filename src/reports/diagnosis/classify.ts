@@ -14,6 +14,7 @@ import {
   tellingSign,
   wasAwayForOthers,
 } from './failed-requests.ts';
+import { isOfSecondPod } from './failure.ts';
 import { isHeldUp, slowAnswerMs } from './meanwhile.ts';
 import { wasKilled } from './pod-facts.ts';
 import { isLiveAfter, toleranceMs } from './tenure.ts';
@@ -45,6 +46,8 @@ export function causesOf(around: Circumstances): readonly Cause[] {
   const { loss, end } = around;
   // After a pause, the same identity goes on. It has lost the lock only if its process says so, or is another one.
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
+  // A standby that a policy refuses is healthy.
+  if (loss.ending === 'blocked' && isSecondPod(around)) return [];
   const cause = firstCause(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
   if (!loss.isElection && around.bypass === null)
@@ -62,9 +65,14 @@ function firstCause(around: Circumstances): Cause {
   return 'Unknown';
 }
 
+function isSecondPod({ failures }: Circumstances): boolean {
+  const last = failures.findLast(({ error }) => error === 'admission');
+  return last !== undefined && isOfSecondPod(last);
+}
+
 function sharedIdentity(around: Circumstances): Cause | null {
   const { ending, holder, process, next, gaveUpMs } = around.loss;
-  if (ending === 'shared') return 'SharedIdentity';
+  if (ending === 'shared' || isSecondPod(around)) return 'SharedIdentity';
   if (
     ending !== 'replaced' ||
     process === null ||

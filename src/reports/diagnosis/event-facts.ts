@@ -2,7 +2,8 @@
 import { parseJson, textAt } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
 import { bypassAnnotation, parseBypass } from '../records/bypass.ts';
-import { textMax, type Evidence } from './evidence.ts';
+import { evidenceAnnotation, sharedIdentityReason } from '../records/shared-identity.ts';
+import { lossOf, lossSchema, textMax, type Evidence } from './evidence.ts';
 import { addObserved, incidentAnnotation, parseObserved } from './incident-record.ts';
 import { podOfHolder, timeAt, usualGraceMs } from './pod-facts.ts';
 
@@ -33,6 +34,18 @@ export function addEvent(
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(textAt(event, 'involvedObject', 'uid')));
+}
+
+/** Adds the shared identity that an Event reports, at the last time that a replica saw it. */
+export function addSharedIdentity({ losses }: Evidence, event: unknown): void {
+  const about = (key: string): string => textAt(event, 'involvedObject', key);
+  const sharing = printable(textAt(event, 'metadata', 'annotations', evidenceAnnotation), textMax);
+  const atMs = timeAt(event, 'series', 'lastObservedTime') ?? timeAt(event, 'eventTime');
+  if (textAt(event, 'reason') !== sharedIdentityReason || sharing === '' || atMs === null) return;
+  if (about('namespace') !== textAt(event, 'metadata', 'namespace')) return;
+  const lock = `${about('kind').toLowerCase()}/${about('namespace')}/${about('name')}`;
+  if (lossSchema.shape.lock.safeParse(lock).success)
+    losses.push(lossOf({ lock, ending: 'shared', atMs, sharing, isElection: true }));
 }
 
 /** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer) */

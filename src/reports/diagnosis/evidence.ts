@@ -67,6 +67,8 @@ export const lossSchema = z.object({
   owner: text.optional(),
   /** The second pod that renewed under the same identity. */
   otherPod: text.optional(),
+  /** A replica's evidence for a shared identity. */
+  sharing: text.optional(),
   /**
    * `released`: by its holder. `freed`: by somebody else. `taken`: by another identity, while it was live. `expired`: it ran out.
    * `paused`: renewals were late, but the lock did not run out. `gaveUp`: the holder logged that it could not renew. `replaced`: somebody

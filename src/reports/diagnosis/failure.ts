@@ -109,6 +109,11 @@ export function isLasting(kind: ErrorKind | null): boolean {
   );
 }
 
+/** Whether lockwarden has refused a pod because another one leads under its identity. SOURCE: core/second-pod.ts */
+export function isOfSecondPod({ message }: FactOf<'failed'>): boolean {
+  return message.includes('two pods go by one identity');
+}
+
 /** Whether the same request may succeed a little later. An API server in trouble also fails to look up tokens and to call webhooks. */
 export function isPassing({ error, message }: FactOf<'failed'>): boolean {
   if (error === 'admission') return message.includes('failed calling webhook');

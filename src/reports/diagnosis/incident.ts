@@ -1,7 +1,7 @@
 /** Turns evidence into incidents: a loss with its cause, in words. Pure. */
 import { bypassRemedy } from '../records/bypass.ts';
 import { describeAbandonment } from './abandoned.ts';
-import { admitterOf, advice } from './advice.ts';
+import { admitterOf, advice, mayBeCutLog } from './advice.ts';
 import { bypassedLosses } from './bypassed-losses.ts';
 import { FactIndex, type Circumstances } from './circumstances.ts';
 import { causesOf } from './classify.ts';
@@ -169,7 +169,8 @@ function wordsOf(
   // No duration and no early release stops a pod that works without the lock, and an abandoned lock needs neither.
   const hasWorkedOn = site.hasWorkedOn?.(around.loss) === true;
   const hasRemedy = around.bypass === null && around.abandonment === null && !hasWorkedOn;
-  const remedy = hasRemedy ? remedyOf(cause, around, site) : null;
+  const isInDoubt = cause === 'ControlPlaneUnavailable' && mayBeCutLog(around);
+  const remedy = hasRemedy && !isInDoubt ? remedyOf(cause, around, site) : null;
   return {
     group: groupOf(cause, around),
     evidence: [...evidenceOf(cause, around), ...(hasWorkedOn ? [workedOn] : [])],
@@ -215,9 +216,9 @@ function withOutagesGrouped(incidents: readonly Incident[]): readonly Incident[]
 }
 
 /** How long nobody led, as a clause; null if that is not known. */
-export function leaderlessOf({ leaderlessMs, ongoing, cause, abandoned }: Incident): string | null {
+export function leaderlessOf({ leaderlessMs, ongoing, cause, abandoned, holder }: Incident): string | null {
   if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
-  if (cause === 'SharedIdentity') return 'two led at once';
+  if (cause === 'SharedIdentity') return holder === null ? 'two seem to have led at once' : 'two led at once';
   if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
   if (leaderlessMs === null) return ongoing ? 'no leader now' : null;
   return ongoing

@@ -3,6 +3,7 @@ import { resolvePod } from '../../core/holder-pod.ts';
 import { accountOf } from '../../core/identity.ts';
 import { hasPodName, workloadOf } from '../../core/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
+import { refusesSecondPod } from '../records/shared-identity.ts';
 import { lossOf, textMax, type Evidence, type FactOf, type Loss } from './evidence.ts';
 import { protectingReasons } from './failure.ts';
 import { podOfHolder } from './pod-facts.ts';
@@ -21,6 +22,7 @@ export interface Refusal extends Judged {
   readonly wouldBeHolder: string | null;
   /** The name of the requester's pod. */
   readonly pod?: string | null;
+  readonly rule?: string;
   readonly reason: string;
   readonly dryRun: boolean;
   readonly firstSeen: string;
@@ -52,6 +54,7 @@ export function refusalFacts(record: Refusal): readonly FactOf<'failed'>[] {
     record.dryRun ||
     wouldBeHolder === null ||
     isStepOfTheft(record) ||
+    refusesSecondPod(record) ||
     protectingReasons.includes(reason)
   )
     return [];

@@ -143,9 +143,16 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
       : `${candidateOf(loss)} waits for a lock that ${loss.owner === '' ? 'another pod' : `the pod ${loss.owner}`} owns for as long as it exists.`,
   silent: (loss) =>
     `${describeHolder(loss)} last wrote the lock${at(loss.atMs)}. The audit log does not show whether that was a renewal or a release.`,
-  shared: (loss) =>
-    `The pods ${loss.otherPod ?? ''} and ${loss.pod ?? ''} took turns in renewing the lock as ${loss.holder ?? 'its holder'}.`,
+  shared: sharingOf,
 };
+
+function sharingOf({ sharing, otherPod, pod, writer, holder }: Loss): string {
+  if (otherPod === undefined) return `lockwarden reported: ${sharing ?? ''}.`;
+  const turns = `The pods ${otherPod} and ${pod ?? writer ?? ''} took turns in`;
+  return holder === null
+    ? `${turns} updating the lock. The log lacks its content, so check that it is an election, and not a heartbeat that the pods share on purpose.`
+    : `${turns} renewing the lock as ${holder}.`;
+}
 
 function failuresOf(around: Circumstances): string | null {
   const failure = tellingFailure(around);
@@ -168,6 +175,9 @@ function containerOf(cause: Cause, { end, loss, ranUntilMs }: Circumstances): st
 
 function successorOf({ next, holder, vacantMs }: Loss): string | null {
   if (next === null) return vacantMs === null ? null : `Nobody had taken the lock by ${instant(vacantMs)}.`;
-  if (next.holder !== null && next.holder === holder) return `It led again${at(next.atMs)}.`;
+  if (next.holder !== null && next.holder === holder)
+    return next.writer === undefined
+      ? `It led again${at(next.atMs)}.`
+      : `The pod ${next.writer} took the lock under the same identity${at(next.atMs)}.`;
   return `${next.holder ?? next.writer ?? 'A candidate'} took the lock${at(next.atMs)}.`;
 }

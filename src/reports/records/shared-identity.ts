@@ -18,6 +18,17 @@ const podsMax = 8;
 export const sharedIdentityRemedy =
   'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.';
 
+/** Whether a violation is the refusal of a second pod (P5). A policy asks for that, and an exception would bring two leaders back. */
+export function refusesSecondPod({
+  rule,
+  reason,
+}: {
+  readonly rule?: string;
+  readonly reason: string;
+}): boolean {
+  return rule === 'P5' && reason === 'DuplicateIdentity';
+}
+
 export interface SharingSign {
   readonly message: string;
   /** Whether the tokens of pods prove it. A rhythm proves nothing. */

@@ -28,6 +28,7 @@ const [lineMin, lineMax] = [30, 110];
 
 const withoutPolicy = {
   passes: 'this write needs no policy, because enforcing would not refuse it',
+  wanted: 'this refusal is wanted, because an exception would let two pods lead again',
   none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
 };
 

@@ -27,10 +27,16 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
   const isAnswered = hasFault(incidents) || (work?.concurrent.length ?? 0) > 0;
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
+  const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
+  const ofWork = workParagraphs(work, colour);
+  // Two leaders come first, because the remedies of other incidents are long.
+  const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
+    cause === 'SharedIdentity' ? 'shared' : 'lost',
+  );
+  const ofIncidents = [shared, lost].flatMap((each) => incidentParagraphs(each, colour, stepped));
   const paragraphs = [
     firstLine({ ...report, incidents }, asked),
-    ...incidentParagraphs(incidents, colour, stepped),
-    ...workParagraphs(work, colour),
+    ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     listOf(
       'Abandoned locks, which are no outage and may be deleted:',
       abandoned.map(({ lock, abandoned: why = '' }) => `${lock}: ${why}`),
@@ -101,8 +107,9 @@ function firstLine(
     return `There is no ${lock}${place}, and no incident of one is known.`;
   if (hasLock === 'unknown' && incidents.length === 0)
     return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
+  const but = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
   const isPartly = sinceMs !== null && coverage !== null && !isComplete(coverage);
-  return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+  return `${summaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : ''}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
 /** Without lockwarden, a cluster shows single incidents, but proves no period free of them. */

@@ -1,4 +1,5 @@
 /** Explains one refusal to an on-call engineer, from its record and the other log entries about the lock. Pure. */
+import { sharedIdentityRemedy } from '../../../reports/records/shared-identity.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import { quote, seconds } from '../../../core/message.ts';
 import { reasons } from '../../../core/reasons.ts';
@@ -10,6 +11,7 @@ import { clauses } from './clauses.ts';
 import { lockTitle, type Change, type LockLogEntry, type Rejection } from '../../inspect/logs/entry.ts';
 import {
   countWrites,
+  isOfSecondPod,
   groupKey,
   isReplayed,
   outcomeOf,
@@ -187,6 +189,10 @@ const thefts = ['PrematureTakeover', 'PrematureRecreation'];
 
 function* advice(rejection: Rejection): Iterable<string> {
   const { reason, policy } = rejection.record;
+  if (isOfSecondPod(rejection.record)) {
+    yield `The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`;
+    return;
+  }
   if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
   const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
   const target = isPolicyKey(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';

@@ -18,7 +18,7 @@ export function workVerdict(cases: readonly ConcurrentWork[], scope: string): st
   return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${parts.join(', and ')}.`;
 }
 
-/** A paragraph for each case, with those of two leaders last. Without cases, what was compared. */
+/** A paragraph for each case, with those of two leaders first. Without cases, what was compared. */
 export function workParagraphs(work: WorkReport | null, colour: boolean): readonly string[] {
   if (work === null || work.writes === 0) return [];
   const { concurrent, writes, resources } = work;
@@ -28,11 +28,11 @@ export function workParagraphs(work: WorkReport | null, colour: boolean): readon
     return [
       `No pods were seen to write in turn, or after losing a lock. Compared: ${counted(writes, 'write')} to ${printable(named)}. An audit log shows no work outside the Kubernetes API.`,
     ];
-  const shown = concurrent.toSorted((a, b) => Number(a.isTwoLeaders) - Number(b.isTwoLeaders));
+  const shown = concurrent.toSorted((a, b) => Number(b.isTwoLeaders) - Number(a.isTwoLeaders));
   const left = shown.length - paragraphsMax;
   return [
+    ...shown.slice(0, paragraphsMax).map((each) => paragraphOf(each, colour)),
     left > 0 ? `${counted(left, 'more case is', 'more cases are')} left out: -o json` : '',
-    ...shown.slice(-paragraphsMax).map((each) => paragraphOf(each, colour)),
   ];
 }
 
@@ -42,7 +42,7 @@ function paragraphOf(work: ConcurrentWork, colour: boolean): string {
   const lines = [
     `${period}  ${isTwoLeaders ? 'two led at once' : 'this may be on purpose'}`,
     ...evidence.map((each) => `- ${each}`),
-    `To change: ${advice}`,
+    `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${advice}`,
   ];
   const title = `${painter(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(listed(locks) || user)}`;
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');

@@ -197,6 +197,11 @@ function wordsFor(kind: Obstacle['kind'], { snapshot, survey: { locks } }: Evide
     case 'TurnedOff':
       return no('lockwarden is turned off', 'To turn it on, repeat the command that installed it.');
     case 'Elsewhere':
+      if (objects.configuration.kind === 'unread')
+        return {
+          ...limiting('not known', `lockwarden does not seem to be installed in ${ownNamespace}`),
+          remedy: `In \`status\`, -n names lockwarden’s own namespace. To see the locks of ${ownNamespace}: lockwarden locks -n ${ownNamespace}`,
+        };
       return {
         answer: 'no',
         headline: objects.installations === null ? `lockwarden is not installed in ${ownNamespace}.` : null,

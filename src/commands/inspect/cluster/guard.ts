@@ -235,6 +235,18 @@ function obstacleOf(
       why: `lockwarden is installed in \`${installedIn(objects)}\`, not in \`${namespace}\``,
     };
   const isEmpty = heartbeat.kind === 'missing';
+  // A tenant may not read where lockwarden is, but sees that the own namespace has none of its objects.
+  if (
+    isEmpty &&
+    objects.roster.kind === 'missing' &&
+    configuration.kind === 'unread' &&
+    objects.namespaceObject.kind !== 'missing'
+  )
+    return {
+      kind: 'Elsewhere',
+      awaited: `an installation in \`${namespace}\``,
+      why: `\`${namespace}\` has none of lockwarden’s objects, and where it is installed cannot be read`,
+    };
   if (isEmpty && objects.namespaceObject.kind === 'missing') {
     const awaited = `the namespace \`${namespace}\``;
     return { kind: 'NotInstalled', awaited, why: `${awaited} does not exist` };

@@ -1,7 +1,7 @@
 /** Reads the pods and the Events of namespaces into the evidence, each at most once. */
 import type { KubeClient } from '../../../api-server/client.ts';
 import { scopedToNamespace } from '../../../api-server/resource.ts';
-import { addEvent } from '../../../reports/diagnosis/event-facts.ts';
+import { addEvent, addSharedIdentity } from '../../../reports/diagnosis/event-facts.ts';
 import type { Evidence } from '../../../reports/diagnosis/evidence.ts';
 import { podFacts, podKey } from '../../../reports/diagnosis/pod-facts.ts';
 import { at, type JsonObject } from '../../../core/locks/json.ts';
@@ -39,6 +39,7 @@ export class Namespaces {
     const resource = scopedToNamespace({ path: '/api/v1/events' }, scope && encodeURIComponent(scope));
     if (!this.#isFirst(resource.path)) return;
     await listEach(this.#client, resource, ({ namespace, object }) => {
+      addSharedIdentity(this.#evidence, object);
       addEvent(
         this.#evidence,
         object,

@@ -44,10 +44,16 @@ export function listingOf(snapshot: Snapshot, namespace: string | null): Listing
     ownNamespace,
     limits: limitsOf(snapshot),
     // Replicas watch too, and report what they see.
-    needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : ['shared-identity', 'near-miss'],
+    needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: refusesSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
     addOnPolicy: errors.length === 0 ? addOnPolicy(rows.filter(isUncoveredAddOn), store) : null,
   };
+}
+
+/** A user who cannot see that replicas run may still see their reports. */
+function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
+  const reported = new Set(rows.flatMap(({ findings }) => findings.map(({ code }) => code)));
+  return (['shared-identity', 'near-miss'] as const).filter((code) => !reported.has(code));
 }
 
 /** Whether it is the lock of an add-on in `kube-system` that a policy could protect, and none covers. */

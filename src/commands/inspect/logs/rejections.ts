@@ -1,4 +1,6 @@
 /** Merges rejections with the summaries of their repeats, and describes them. */
+import { listAt } from '../../../core/locks/json.ts';
+import { refusesSecondPod } from '../../../reports/records/shared-identity.ts';
 import { replayInstance } from '../../history/past-records.ts';
 import { mergeRecords } from '../../../reports/records/record.ts';
 import { lockKey, type LockLogEntry, type Rejection } from './entry.ts';
@@ -47,4 +49,12 @@ export function writerOf({ pod, requester }: Pick<LockLogEntry['record'], 'pod' 
 /** Shortens `system:serviceaccount:NS:NAME` to `serviceaccount NS/NAME`. */
 export function shortUsername(requester: string): string {
   return requester.replace(/^system:serviceaccount:([^:]+):/, 'serviceaccount $1/');
+}
+
+/** A second pod that gives up also tries to release the lock. Its record may then name another rule first. */
+export function isOfSecondPod(record: Rejection['record']): boolean {
+  const isAlso =
+    record.alsoViolated.includes('DuplicateIdentity') &&
+    !listAt(record, 'neverRefusedFor').includes('DuplicateIdentity');
+  return refusesSecondPod(record) || (record.enforcement === 'Deny' && isAlso);
 }

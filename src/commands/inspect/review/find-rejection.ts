@@ -6,14 +6,17 @@ import { lockKey, type LockLogEntry, type Rejection } from '../logs/entry.ts';
 import { readAllPolicies } from './may-enforce.ts';
 import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
-import { groupRejections } from '../logs/rejections.ts';
+import { groupRejections, isOfSecondPod } from '../logs/rejections.ts';
 import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
 
 export interface FoundRejection {
   readonly rejection: Rejection;
   readonly ofLock: readonly LockLogEntry[];
-  /** `passes`: enforcing the present policies would not refuse the write. `none`: only a change of another policy can help. */
-  readonly wayOut: 'policy' | 'passes' | 'none';
+  /**
+   * `passes`: enforcing the present policies would not refuse the write. `none`: only a change of another policy can help.
+   * `wanted`: a policy refuses a second pod with the holder's identity.
+   */
+  readonly wayOut: 'policy' | 'passes' | 'none' | 'wanted';
   /** The smallest policy that lets this writer pass on this lock, as YAML; empty unless `wayOut` is `policy`. */
   readonly policy: string;
 }
@@ -43,6 +46,7 @@ export async function findRejection(uid: string, sources: LogSources, io: Source
     : null;
   const enforcing = store === null ? byRecords : new ByPolicies(store, sources.lockwardenNamespace);
   const found = { rejection, ofLock };
+  if (isOfSecondPod(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.refusalsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
   const exception = enforcing.exceptionFor([record]);
   if (exception === null) return { ...found, wayOut: 'none', policy: '' };

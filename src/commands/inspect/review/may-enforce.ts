@@ -11,7 +11,7 @@ import { ByPolicies, byRecords, holdsBack, type Enforcing } from './enforcing.ts
 import { lockKey, type LockLogEntry, type Rejection } from '../logs/entry.ts';
 import { NewestEntries } from '../logs/newest.ts';
 import { readPeriod } from './read-period.ts';
-import { countWrites } from '../logs/rejections.ts';
+import { countWrites, isOfSecondPod } from '../logs/rejections.ts';
 import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
 
 export interface EnforcementAnswer {
@@ -94,6 +94,7 @@ export async function mayEnforce(sources: LogSources, io: SourceIo): Promise<Enf
     entry.kind === 'rejection' &&
     entry.lastMs >= startMs &&
     !entry.record.dryRun &&
+    !isOfSecondPod(entry.record) &&
     (namespace === null || entry.record.namespace === namespace) &&
     enforcing.refusalsOf(entry.record).length > 0;
 

@@ -137,7 +137,10 @@ export function statusOf(snapshot: Snapshot, certificateObjects: CertificateObje
     locks: {
       count: rows.length,
       isComplete: snapshot.hasAllLocks,
-      problems: findings.filter(({ code }) => isProblem(code)),
+      // The findings take the given namespace for lockwarden's own.
+      problems: findings.filter(
+        ({ code }) => isProblem(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
+      ),
       abandoned: findings
         .filter(({ code }) => code === 'abandoned')
         .map(({ lock, message }) => ({ lock, message })),

@@ -115,6 +115,7 @@ const quote = String.raw`\\{0,3}"{1,2}`;
 const lockPatterns = [
   String.raw`\block(?:${quote})?\s?[=:]\s?(?:${quote})?${namespace}/${name}`,
   String.raw`(?:lease|lock) {1,2}${namespace}/${name}`,
+  String.raw`denied the request: (?:lease|configmap|endpoints)/${namespace}/${name}`,
   String.raw`Lock: ${namespace} - ${name}`,
   String.raw`has (?:started|stopped) leading ${quote}${name}`,
   String.raw`/namespaces/${namespace}/(?:leases|configmaps|endpoints)/${name}`,

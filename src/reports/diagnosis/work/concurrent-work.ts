@@ -9,7 +9,7 @@ import type { Term } from './terms.ts';
 
 /** docs/diagnose.md describes the keys. Times are RFC 3339. */
 export interface ConcurrentWork {
-  readonly cause: Sign['cause'];
+  readonly cause: Sign['cause'] | 'Unknown';
   readonly isTwoLeaders: boolean;
   readonly user: string;
   readonly pods: readonly string[];
@@ -21,12 +21,16 @@ export interface ConcurrentWork {
   readonly advice: string;
 }
 
+const logLeases =
+  'Add the rule `{level: Request, resources: [{group: coordination.k8s.io, resources: [leases]}]}` at the top of the audit policy, and keep Leases in the export.';
+
 /** `hasLeases`: the log has a write to any Lease. */
 export function concurrentWorkOf(overlap: Overlap, hasLeases: boolean): ConcurrentWork {
   const { sign, user, pods, objects, fromMs, toMs } = overlap;
   const [locks, writes] = [lockEvidence(sign, hasLeases), writeEvidence(overlap)];
+  const isUnknown = sign.cause === 'NoElection' && !hasLeases;
   return {
-    cause: sign.cause,
+    cause: isUnknown ? 'Unknown' : sign.cause,
     isTwoLeaders: sign.isTwoLeaders,
     user,
     pods,
@@ -35,7 +39,7 @@ export function concurrentWorkOf(overlap: Overlap, hasLeases: boolean): Concurre
     first: new Date(fromMs).toISOString(),
     last: new Date(toMs).toISOString(),
     evidence: sign.cause === 'FormerLeader' ? [locks, ...writes] : [...writes, locks],
-    advice: adviceOf(sign),
+    advice: isUnknown ? logLeases : adviceOf(sign),
   };
 }
 

@@ -140,10 +140,7 @@ export class Overlaps {
       const cause = areSimultaneous(...terms) ? 'SharedIdentity' : 'FormerLeader';
       if (cause === 'SharedIdentity' && !isTwoLeaders) return;
       const pods = terms.map((term) => term.pod);
-      const overlap = this.#note(writer, { cause, terms, isTwoLeaders }, pods, objectName, [
-        write.atMs,
-        write.atMs,
-      ]);
+      const overlap = this.#note(writer, { cause, terms, isTwoLeaders }, pods, objectName, write.atMs);
       overlap.lateWrites += 1;
       this.#report(overlap);
       return;
@@ -156,7 +153,8 @@ export class Overlaps {
     const sign = other === null || isCounted ? null : signOfTurn(other, write);
     if (other === null || sign === null) return;
     object.turns += 1;
-    const overlap = this.#note(writer, sign, [other.pod, write.pod], objectName, [other.atMs, write.atMs]);
+    // The other pod may have stopped right after its write, however late this one comes.
+    const overlap = this.#note(writer, sign, [other.pod, write.pod], objectName, other.atMs);
     overlap.turns += 1;
     if ((sign.isTwoLeaders ? overlap : object).turns >= turnsMin) this.#report(overlap);
   }
@@ -168,30 +166,34 @@ export class Overlaps {
     return object;
   }
 
-  #note(
-    { user }: Writer,
-    sign: Sign,
-    writers: readonly TokenPod[],
-    object: string,
-    [fromMs, toMs]: readonly [number, number],
-  ): Overlap {
+  #note({ user }: Writer, sign: Sign, writers: readonly TokenPod[], object: string, atMs: number): Overlap {
     const locks =
       sign.cause === 'FormerLeader' || sign.isTwoLeaders ? sign.terms.map(({ lock }) => lock) : [];
     const key = [user, sign.cause, ...locks.sort()].join(' ');
     const last = this.#latest.get(key);
     // Writes that may be on purpose go on for ever, so they are reported once.
     const goesOn =
-      last !== undefined && (fromMs - last.toMs < pauseMaxMs || (last.isReported && locks.length === 0));
+      last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && locks.length === 0));
     const overlap = goesOn
       ? last
-      : { user, sign, pods: [], objects: [], fromMs, toMs, turns: 0, lateWrites: 0, isReported: false };
+      : {
+          user,
+          sign,
+          pods: [],
+          objects: [],
+          fromMs: atMs,
+          toMs: atMs,
+          turns: 0,
+          lateWrites: 0,
+          isReported: false,
+        };
     setNewest(this.#latest, key, overlap, writersMax);
     const pods = writers.map(({ namespace, name }) => `${namespace}/${name}`);
     if (sign.isTwoLeaders && !overlap.sign.isTwoLeaders)
       Object.assign(overlap, { sign, pods: withItems(pods, overlap.pods, podsMax) });
     overlap.pods = withItems(overlap.pods, pods, podsMax);
     overlap.objects = withItems(overlap.objects, [object], objectsNamed);
-    overlap.toMs = Math.max(overlap.toMs, toMs);
+    overlap.toMs = Math.max(overlap.toMs, atMs);
     return overlap;
   }
 
@@ -213,7 +215,7 @@ function takeTurn(object: WrittenObject, write: Write): Write | null {
   return last !== undefined && last.pod.id !== write.pod.id && others.length < recent.length ? last : null;
 }
 
-/** Null if each pod wrote in its own term of one lock, as after a handover. */
+/** Null if each pod wrote in its own term of one lock, as after a handover, or if it is too early to tell. */
 function signOfTurn(first: Write, second: Write): Sign | null {
   const [ofFirst, ofSecond] = [first.standing.held, second.standing.held];
   const common = ofFirst.flatMap((a) =>
@@ -226,6 +228,8 @@ function signOfTurn(first: Write, second: Write): Sign | null {
   if (a !== undefined && b !== undefined)
     return { cause: 'TwoLocks', terms: [a, b], isTwoLeaders: isRenamed(first, second) };
   const leader = a ?? b ?? second.standing.leader;
+  // Where a log begins, a pod may hold the lock too, and not have renewed it yet.
+  if (leader?.fromMs === -Infinity && second.atMs - leader.seenMs < leader.leaseMs) return null;
   return leader === null
     ? { cause: 'NoElection', terms: [], isTwoLeaders: false }
     : { cause: 'StandbyWorks', terms: [leader], isTwoLeaders: false };

@@ -40,6 +40,8 @@ export interface Term {
   readonly pod: TokenPod;
   /** Minus infinity if the term may have begun before the log did. */
   readonly fromMs: number;
+  /** Its first write in the log. */
+  readonly seenMs: number;
   /** Null if the log has no objects. */
   readonly record: LockRecord | null;
   /** The names of the pods that were seen to hold the lock before. */
@@ -104,7 +106,7 @@ export class Terms {
     }
     endOthers(followed, pod, doneMs);
     const fromMs = isOlderThanLog ? -Infinity : doneMs;
-    const term = goesOn ? last : beginTerm(followed, { lock, pod, fromMs, record });
+    const term = goesOn ? last : beginTerm(followed, { lock, pod, fromMs, seenMs: doneMs, record });
     term.leaseMs = record?.leaseDurationMs ?? guessedLeaseMs(doneMs - (last?.renewedMs ?? doneMs));
     term.renewedMs = doneMs;
     term.writes += 1;
@@ -149,7 +151,10 @@ function isHeldAt({ endedMs, renewedMs, leaseMs }: Term, atMs: number): boolean 
   return atMs <= Math.min(endedMs + toleranceMs, renewedMs + leaseMs);
 }
 
-function beginTerm(followed: FollowedLock, known: Pick<Term, 'lock' | 'pod' | 'fromMs' | 'record'>): Term {
+function beginTerm(
+  followed: FollowedLock,
+  known: Pick<Term, 'lock' | 'pod' | 'fromMs' | 'seenMs' | 'record'>,
+): Term {
   const earlierPods = [...new Set(followed.terms.map(({ pod }) => pod.name))];
   const term = { ...known, earlierPods, renewedMs: 0, leaseMs: 0, writes: 0, endedMs: Infinity };
   followed.terms = [...followed.terms, term].slice(-latestMax);

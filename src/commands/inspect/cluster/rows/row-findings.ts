@@ -90,8 +90,13 @@ export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
   return findings.map((each) => withPolicy(each, inputs));
 }
 
-function withPolicy(finding: LockFinding, { policy, onePodPolicy }: FindingInputs): LockFinding {
-  const { code } = finding;
+const onePodInForce =
+  'The policy that leaves one leader is in force. This report ends within a minute after it has taken effect';
+
+function withPolicy(finding: LockFinding, { policy, onePodPolicy, settings }: FindingInputs): LockFinding {
+  const { code, message } = finding;
+  if (code === 'shared-identity' && settings?.onePodPerIdentity === true)
+    return { ...finding, message: `${message}. ${onePodInForce}` };
   const cure = code === 'needs-policy' ? policy : code === 'shared-identity' ? onePodPolicy() : null;
   return cure == null ? finding : { ...finding, policy: cure };
 }

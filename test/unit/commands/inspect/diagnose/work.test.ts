@@ -34,6 +34,8 @@ const heartbeat = {
   verb: 'patch',
   spec: { acquireTime: null, leaseTransitions: null },
 };
+/** Shows that the log has Leases. */
+const withLease: Play = (scene) => scene.leads(d, [0, 60], { account: 'team:far', lock: 'far' });
 const frozen: Play = (scene) => scene.runs(a, [0, 20]).runs(b, [37, 100], { transitions: 1 });
 const renamed: Play = (scene) =>
   scene.runs(a, [0, 44], { lock: 'old' }).runs(c, [13.5, 140]).does(44.5, 'delete', `pods/${a}`);
@@ -103,7 +105,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
       'StandbyWorks',
       (s) => frozen(s).works(b, [0.5, 36]).works(a, [40.5, 100]),
     ],
-    ['pods without an election', 'NoElection', (s) => s.works(a, [0, 60]).works(b, [0.5, 60])],
+    ['pods without an election', 'NoElection', (s) => withLease(s).works(a, [0, 60]).works(b, [0.5, 60])],
     [
       'pods that share a heartbeat',
       'NoElection',
@@ -112,7 +114,11 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
     [
       'a DaemonSet',
       'NoElection',
-      (s) => s.works('agent-bbbbb', [0, 9]).works('agent-ccccc', [0.3, 9]).works('agent-ddddd', [0.6, 9]),
+      (s) =>
+        withLease(s)
+          .works('agent-bbbbb', [0, 9])
+          .works('agent-ccccc', [0.3, 9])
+          .works('agent-ddddd', [0.6, 9]),
     ],
     [
       'shards that share an object, through a rollout',
@@ -333,7 +339,59 @@ describe('diagnose with an audit log', () => {
   it('does not deny an election if the log has no Leases', async () => {
     const { text } = await diagnosed(scene().works(a, [0, 9]).works(b, [0.5, 9]));
     expect(text).toContain('it hides whether these pods elect');
+    expect(text).toMatch(/^Unknown: [^]*To find out: Add the rule .*leases/m);
+    expect(text).not.toMatch(/NoElection|leader-elect/);
   });
+
+  it('says in its first line that the log does not show who worked', async () => {
+    const { log } = scene().runs(a, [0, 60]);
+    const { text } = await diagnosed({ log: log.replaceAll('pod-name', 'other') });
+    expect(text).toMatch(/^No incident, but the audit log does not show which pods worked\./);
+  });
+
+  it('sees a shared identity, and no outage, in turns without objects', async () => {
+    const shared = new Scene('Metadata').leads(a, [0, 120]).leads(b, [13.5, 120], { every: 2.3 });
+    const { incidents, text } = await diagnosed(shared);
+    expect(incidents).toMatchObject([{ cause: 'SharedIdentity' }]);
+    expect(text).toMatch(/two seem to have led at once\n.*not a heartbeat/);
+  });
+
+  it('names the deletion of a pod whose identity the next pod has too', async () => {
+    const { incidents, text } = await diagnosed(
+      scene()
+        .leads(a, [0, 20], { identity: 'x' })
+        .does(20.5, 'delete', `pods/${a}`)
+        .leads(b, [37, 60], { identity: 'x' }),
+    );
+    expect(incidents).toMatchObject([{ cause: 'PodDeleted', pod: `team/${a}` }]);
+    expect(text).toContain(`The pod team/${b} took the lock under the same identity`);
+  });
+
+  it('does not take a hole in the log for a certain outage', async () => {
+    const cut = [a, b, c].reduce(
+      (all, pod) => all.leads(pod, [0, 20], { lock: pod }).leads(pod, [120, 140], { lock: pod }),
+      scene(),
+    );
+    const { text } = await diagnosed(cut);
+    expect(text).toContain('or a piece of the audit log is missing');
+    expect(text).not.toContain('To survive it');
+  });
+
+  it('ends a case with the last write of the pod that stopped', async () => {
+    const cut = scene().runs(a, [0, 20.5], { lock: 'old' }).runs(c, [9.5, 19.5]).runs(c, [120, 130]);
+    expect((await diagnosed(cut)).work.concurrent).toMatchObject([{ last: timeAt(20.1) }]);
+  });
+
+  it('takes no pod for a standby before it could renew', async () => {
+    const tail = scene()
+      .runs(a, [1, 60], { identity: 'x' })
+      .works(b, [1.5, 60])
+      .leads(b, [6, 60], { identity: 'x' });
+    expect((await diagnosed(tail)).work.concurrent).toMatchObject([{ cause: 'SharedIdentity' }]);
+  });
+
+  it('prints two leaders before the incidents', async () =>
+    expect((await diagnosed(twoLeaders)).text).toMatch(/^.*\n\nFormerLeader: /));
 
   it.each<[Partial<DiagnoseOptions>, number]>([
     [{ namespace: 'team' }, 1],
@@ -352,7 +410,9 @@ describe('diagnose with an audit log', () => {
 
   it('shows names without control characters', async () => {
     const object = 'configmaps/\u001b[2J';
-    const { text } = await diagnosed(scene().works(a, [0, 9], { object }).works(b, [0.5, 9], { object }));
+    const { text } = await diagnosed(
+      withLease(scene()).works(a, [0, 9], { object }).works(b, [0.5, 9], { object }),
+    );
     expect(text).toContain('NoElection');
     expect(text).not.toContain('\u001b');
   });
