@@ -62,7 +62,7 @@ export function render(explanation: Explanation, format: OutputFormat, width = I
         : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
     return [verdict, ...lines, ''].join('\n');
   }
-  if (!isInstalled && policies.length === 0) {
+  if (isInstalled === false && policies.length === 0) {
     const verdict = `${lock} is not protected: lockwarden is not installed, or is turned off.`;
     return [
       verdict,

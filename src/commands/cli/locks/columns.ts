@@ -80,8 +80,9 @@ function ageCell({ renewedAgoMs, evidence }: LockRow): string {
   return max === null ? `≥${span(min)}` : span((min + max) / 2);
 }
 
-function policyCell({ policies, enforcement }: LockRow): string {
+function policyCell({ policies, enforcement, arePoliciesKnown }: LockRow): string {
   const last = policies.at(-1);
+  if (last === undefined && !arePoliciesKnown) return 'not known';
   if (last === undefined) return enforcement === null ? nothing : 'defaults';
   return policies.length === 1 ? last : `${last} +${policies.length - 1}`;
 }

@@ -4,12 +4,13 @@ import { describeGap, keyOfGap } from '../../../enforcement/claims/gaps.ts';
 import { describeCounts, noLocks, type ProtectionState } from '../../../enforcement/claims/protection.ts';
 import { addOnCommand, addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
 import { counted, uncapitalised } from '../../../text/print/words.ts';
+import { lockedOutLocks } from '../../inspect/cluster/causes.ts';
 import { problemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { isUncoveredAddOn, type Listing } from '../../inspect/locks/lock-listing.ts';
 
 /** Such as the Leases of nodes, of the control plane and of lockwarden itself. */
 export function isUnguardedOnPurpose(row: LockRow): boolean {
-  return row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
+  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
 }
 
 /** The policy is long, so only a list of `kube-system` has it. It is not indented, so that it can be copied. */
@@ -25,7 +26,9 @@ export function addOnLines(
   return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
-export function firstLine({ rows, cause, namespace, limits }: Listing): string {
+export function firstLine({ rows, cause, lockedOut, namespace, limits }: Listing): string {
+  const noLeader = lockedOutLocks({ lockedOut })?.headline;
+  if (noLeader != null) return noLeader;
   const isComplete = limits.length === 0;
   const troubled = rows.filter((row) => problemsOf(row).length > 0).length;
   const locks = `${counted(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
@@ -86,8 +89,11 @@ export function nextStep({
   rows,
   state,
   cause,
+  lockedOut,
   namespace,
-}: Pick<Listing, 'rows' | 'state' | 'cause' | 'namespace'>): string {
+}: Pick<Listing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
+  const noLeader = lockedOutLocks({ lockedOut });
+  if (noLeader !== null) return uncapitalised(noLeader.remedy);
   const scopeFlag = namespace === null ? '-A' : `-n ${namespace}`;
   // Nothing that the reader can do gives a lock a lease.
   const problems = rows.flatMap(problemsOf).filter(({ code }) => code !== 'untimed');

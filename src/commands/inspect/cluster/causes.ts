@@ -115,7 +115,7 @@ function logCommand({ ownNamespace }: Snapshot): string {
   return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
 }
 
-function lockedOutLocks({ lockedOut: [first, ...others] }: Evidence): Found {
+export function lockedOutLocks({ lockedOut: [first, ...others] }: Pick<Evidence, 'lockedOut'>): Found {
   if (first === undefined) return null;
   const locks = others.length === 0 ? `${first.lock} has` : `${others.length + 1} locks have`;
   return {

@@ -1,6 +1,5 @@
 /** What a command could not find out, and how it says so. Pure. */
-import type { KubeError } from '../../../api-server/errors.ts';
-import { type MissingPermission } from '../../../api-server/errors.ts';
+import type { KubeError, MissingPermission } from '../../../api-server/errors.ts';
 import { listed } from '../../../text/print/words.ts';
 
 export interface Limit {

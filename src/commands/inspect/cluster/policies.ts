@@ -50,15 +50,20 @@ export async function tryPolicies(
   return { store, statuses, errors: results.filter((each) => each instanceof KubeError) };
 }
 
+/** A verdict by some of the policies would be wrong, and the user can simply try again. @throws KubeError unless RBAC has denied the request */
+export function unlessFailed(policies: Policies): Policies {
+  const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
+  if (failure !== undefined) throw failure;
+  return policies;
+}
+
 /** Reads as much as RBAC allows. `caveats` describes the rest. @throws KubeError if a request fails */
 export async function readPolicies(
   client: KubeClient,
   namespace: string | null,
   ownNamespace: string,
 ): Promise<Omit<Policies, 'errors'> & { readonly caveats: readonly string[] }> {
-  const { errors, ...policies } = await tryPolicies({ client, namespace, ownNamespace });
-  const failure = errors.find(({ kind }) => kind !== 'forbidden');
-  if (failure !== undefined) throw failure;
+  const { errors, ...policies } = unlessFailed(await tryPolicies({ client, namespace, ownNamespace }));
   return {
     ...policies,
     caveats: errors.map((error) => describeLimit({ consequence: policiesUnread, error })),

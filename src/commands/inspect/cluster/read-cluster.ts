@@ -13,7 +13,7 @@ import { readGuardObjects } from './guard-objects.ts';
 import { objectOf } from './installation.ts';
 import { factsUnread, LockLoader } from './lock-loader.ts';
 import type { Holder } from './pods/holder.ts';
-import { policiesUnread, tryPolicies } from './policies.ts';
+import { policiesUnread, tryPolicies, unlessFailed } from './policies.ts';
 import { isNamespaceMissing, type ClusterScope } from './read.ts';
 import { Reading } from './reading.ts';
 import { releasesEarly } from './rows/claims.ts';
@@ -40,7 +40,7 @@ export interface ReadCluster {
   readonly loader: LockLoader;
 }
 
-/** Reads a snapshot with all findings. @throws KubeError if no kind of lock can be listed */
+/** Reads a snapshot with all findings. @throws KubeError if no kind of lock can be listed, or a request for policies fails */
 export async function readCluster(scope: ClusterScope): Promise<ReadCluster> {
   const reading = await Reading.begin(scope);
   const { client, namespace } = reading;
@@ -50,6 +50,7 @@ export async function readCluster(scope: ClusterScope): Promise<ReadCluster> {
   if (loader.locks.size === 0 && namespace !== null && (await isNamespaceMissing(client, namespace)))
     reading.note(`the namespace ${namespace} does not exist: check its name`);
   const parts = await readParts(reading, loader, { isThorough: true });
+  unlessFailed(parts.context.policies);
   return { snapshot: await finishSnapshot(reading, loader, parts), loader };
 }
 

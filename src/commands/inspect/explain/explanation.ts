@@ -91,8 +91,8 @@ export interface Explanation {
   /** Why the lock's record cannot be read; null: it can. */
   readonly unreadable: string | null;
   readonly guarded: boolean;
-  /** Whether lockwarden is installed and turned on. */
-  readonly isInstalled: boolean;
+  /** Whether lockwarden is installed and turned on. Null if that could not be read. */
+  readonly isInstalled: boolean | null;
   readonly policies: readonly string[];
   /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then follow from the others. */
   readonly arePoliciesKnown: boolean;

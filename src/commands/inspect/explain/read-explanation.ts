@@ -9,6 +9,7 @@ import type { Effective } from '../../../policy/effective.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
 import { findOlderKind, lookUpHolder, type LockWithHolder } from '../cluster/one-lock.ts';
 import { abandonedUnread } from '../cluster/pods/workload-facts.ts';
+import { unlessFailed } from '../cluster/policies.ts';
 import { finishSnapshot, readParts } from '../cluster/read-cluster.ts';
 import { isNamespaceMissing, orNull, type ClusterScope } from '../cluster/read.ts';
 import { Reading } from '../cluster/reading.ts';
@@ -18,7 +19,7 @@ import { readFenceFaults } from './cluster-faults.ts';
 import { explanationOf, type Explanation } from './explanation.ts';
 import { subjectIn } from './subject.ts';
 
-/** @throws KubeError if the lock cannot be read, or its namespace does not exist */
+/** @throws KubeError if the lock cannot be read, its namespace does not exist, or a request for policies fails */
 export async function readExplanation(scope: ClusterScope, lock: LockRef): Promise<Explanation> {
   const reading = await Reading.begin({ ...scope, namespace: lock.namespace });
   const { client } = reading;
@@ -30,14 +31,10 @@ export async function readExplanation(scope: ClusterScope, lock: LockRef): Promi
   if (hasVacantLock(reading, loader))
     await reading.attempt(abandonedUnread, loader.listKind(reading, lock.kind));
   const parts = await readParts(reading, loader, { only: lock });
+  const { store } = unlessFailed(parts.context.policies);
 
   const found = await lookUpHolder(client, loader.locks, lock, reading.clock.monotonicMs());
-  const details = await readHolderDetails(
-    reading,
-    lock,
-    found,
-    parts.context.policies.store.effectiveFor(lock),
-  );
+  const details = await readHolderDetails(reading, lock, found, store.effectiveFor(lock));
   const hasFences = parts.context.fences?.has(describeLock(lock)) === true;
   const fenceFaults = await reading.attempt(
     'whether its fences work is not known',

@@ -30,6 +30,8 @@ export function subjectIn(
   const record = recordOf(found.state);
   const fences = context.fences && (context.fences.get(key) ?? []);
   const failure = own.obstacle?.isUnprovable ? blockerOf(own.failures, 'proof') : worstOf(own.failures);
+  const { causes, lockedOut } = assess(snapshot, row === null ? [] : [row]);
+  const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
   return {
     ...found,
     ...whileDownIn(snapshot, lock, protection),
@@ -43,15 +45,19 @@ export function subjectIn(
     effective,
     arePoliciesKnown: errors.length === 0,
     isJudgeKnown: isJudgeKnown(snapshot),
-    isInstalled: own.obstacle?.kind !== 'NotInstalled' && own.obstacle?.kind !== 'TurnedOff',
+    isInstalled:
+      own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
+        ? false
+        : isRegisteredKnown || null,
     ...(protection === null
       ? failure && { failure: `a replica ${describeFailure(failure)}` }
       : { protection }),
     ...(effective && { thief: thiefOf(target, effective.settings) }),
-    cause: generalCause(assess(snapshot, row === null ? [] : [row]).causes),
+    cause: generalCause(causes),
     ifHolderDies: outlookIn(snapshot, lock),
     fences,
     faults: [
+      ...lockedOut.filter((each) => each.lock === key).map(({ message }) => `it has no leader: ${message}`),
       ...policyFaultsOf(store, lock, record?.holder == null ? null : { record, requester: account }),
       ...(fences?.length && own.state === 'Suspended'
         ? ['while lockwarden is suspended, only fences that were applied by hand refuse anything']

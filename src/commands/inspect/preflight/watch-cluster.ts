@@ -11,7 +11,7 @@ import { preflightReport, type PreflightReport } from '../../history/preflight-r
 import { describeLimit, type Limit } from '../cluster/limits.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
 import { LockWatches } from '../cluster/lock-watches.ts';
-import { policiesUnread, tryPolicies } from '../cluster/policies.ts';
+import { policiesUnread, tryPolicies, unlessFailed } from '../cluster/policies.ts';
 import { orNull, type ClusterScope } from '../cluster/read.ts';
 import { Reading } from '../cluster/reading.ts';
 import { briefOf } from '../cluster/rows/brief-diagnosis.ts';
@@ -38,10 +38,7 @@ export async function watchCluster(
   const { client, clock, namespace, ownNamespace } = scope;
   const startMs = clock.monotonicMs();
   const before = await Reading.begin(scope);
-  const policies = await tryPolicies(before);
-  // A verdict by some of the policies would be wrong, and the user can simply try again.
-  const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
-  if (failure !== undefined) throw failure;
+  const policies = unlessFailed(await tryPolicies(before));
   const history = new History({ namespace, ownNamespace, store: policies.store });
   const loader = new LockLoader(before, history.locks);
   const watches = new LockWatches(scope, history);
@@ -53,7 +50,8 @@ export async function watchCluster(
   }
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
-  const reading = await Reading.begin(scope);
+  // A request that fails now must not cost the report of a long watch.
+  const reading = (await orNull(Reading.begin(scope))) ?? before;
   for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOf(history)]) reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnread, error);
   // Without these facts, the identities of holders still name most pods.

@@ -44,7 +44,7 @@ const commands = {
     resultOf((io) => status({ kubeconfig, namespace: ownNamespace, output, wait, timeout: '5m' }, io), {
       clock,
     }),
-  locks: (output: Output) =>
+  locks: (output: Output | 'wide') =>
     resultOf((io) => locks({ ...common, allNamespaces: false, watch: false, output, sortBy: 'name' }, io), {
       clock,
     }),
@@ -113,7 +113,41 @@ it('neither `locks` nor `explain` promises an early release while lockwarden is 
   expect(JSON.parse((await commands.explain('json')).text)).toMatchObject({ ifHolderDies });
 });
 
+it('all commands tell of a free lock whose candidate is refused', async () => {
+  cluster.leases('team', { orders: { holder: null } });
+  const refused = { requester: 'orders', reason: 'CandidateNotAllowed', policy: 'lockpolicy/team/few' };
+  const lockouts = ['lease/team/orders', 'lease/other/orders'].map((lock) => ({
+    lock,
+    ...refused,
+    refusedAtMs: t0,
+  }));
+  const data = { a: JSON.stringify(lockouts) };
+  cluster.objects.set(`${own}/configmaps/lockwarden-lockouts`, { data });
+  expect((await commands.status('table')).text).toMatch(/^No leader: 2 locks/);
+  expect((await commands.locks('table')).text).toMatch(
+    /^No leader: lease\/team\/orders has[^]*Next: correct the policy/,
+  );
+  const { text } = await commands.explain('table');
+  expect(text.match(/refuses its candidate orders/g)).toHaveLength(1);
+  expect(text).not.toContain('Nothing needs to be done');
+});
+
 describe('a request that fails', () => {
+  it.each(['locks', 'explain'] as const)('for policies stops %s', async (name) => {
+    fail((path) => path.endsWith('/clusterlockpolicies'));
+    await expect(commands[name]('table')).rejects.toThrow('etcd is slow');
+  });
+
+  it('after the watch does not cost `preflight` its report', async () => {
+    const interrupted = async () => {
+      await vi.waitUntil(() => cluster.watches.size === 3, patience);
+      fail(() => true);
+    };
+    const options = { ...common, namespace: 'team', for: '1m', output: 'table' } as const;
+    const { text } = await resultOf((io) => preflight(options, io), { clock, interrupted });
+    expect(text).toMatch(/lease\/team\/orders[^]*etcd is slow/);
+  });
+
   it.each(names)('for pods does not stop %s', async (name) => {
     fail((path) => path.includes('/pods'));
     const { exitCode, text, errors } = await commands[name]('table');
@@ -130,6 +164,22 @@ describe('a request that fails', () => {
       expect(exitCode).toBe(1);
       expect(text).toMatch(/etcd\s+is\s+slow[^]*\nRun the command again\.\n$/);
     },
+  );
+});
+
+it('`locks` calls no lock unguarded while a policy that may cover it is unread', async () => {
+  cluster.leases('kube-system', { scheduler: { holder } });
+  const { intercept } = cluster;
+  cluster.intercept = (asked) => {
+    if (!asked.url.pathname.endsWith('/clusterlockpolicies')) return intercept(asked);
+    asked.reply(403, failure(403, 'Forbidden', 'it is denied'));
+    return true;
+  };
+  const options = { ...common, allNamespaces: true, watch: false, sortBy: 'name' } as const;
+  const { text } = await resultOf((io) => locks({ ...options, output: 'json' }, io), { clock });
+  expect(JSON.parse(text)).toHaveProperty(
+    'locks.0',
+    expect.objectContaining({ name: 'scheduler', findings: [], arePoliciesKnown: false }),
   );
 });
 
@@ -195,6 +245,16 @@ describe('the admin of one namespace', () => {
       expect(content.caveats).toEqual([expect.stringMatching(/^not everything is known: .*\bpods\b/)]);
       expect(locksPage(content, new URLSearchParams()).match(/jane/g)).toHaveLength(1);
     }, patience);
+  });
+
+  it('is not told that no policy covers a lock, or that lockwarden is installed', async () => {
+    restrict();
+    cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies', []);
+    expect((await commands.locks('wide')).text).not.toContain('defaults');
+    expect(JSON.parse((await commands.locks('json')).text)).toMatchObject({
+      locks: [{ arePoliciesKnown: false }],
+    });
+    expect(JSON.parse((await commands.explain('json')).text)).toMatchObject({ isInstalled: null });
   });
 
   it('does not wait for rights', async () => {

@@ -9,7 +9,7 @@ import type { ProtectionGap } from '../../../../enforcement/claims/gaps.ts';
 import { lockViewOf, printableName, type LockView } from '../../../../enforcement/judge/lock-view.ts';
 import type { ProtectionState } from '../../../../enforcement/claims/protection.ts';
 import { isAddOnLock } from '../../../../policy/add-ons.ts';
-import { whyUnguarded } from '../../../../policy/built-in.ts';
+import { isNodeLease, whyUnguarded } from '../../../../policy/built-in.ts';
 import { isCamel } from '../../../history/client-form.ts';
 import { neededPolicy } from '../../../history/exception.ts';
 import { isProblem } from '../../../history/finding-codes.ts';
@@ -49,6 +49,8 @@ interface ShownProtection {
   readonly protection: ProtectionState | null;
   /** The ways to steal it that pass. Null if its protection is not known. */
   readonly gaps: readonly ProtectionGap[] | null;
+  /** False if a policy that may cover it could not be read. `guarded`, `policies` and `enforcement` then follow from the others. */
+  readonly arePoliciesKnown: boolean;
   /** False if it promises no time, so that there is nothing to enforce. */
   readonly hasLease: boolean;
   /** Present for the lock of an add-on in `kube-system` that a policy could protect. */
@@ -91,7 +93,13 @@ function shownProtection(snapshot: Snapshot, lock: LockRef): ShownProtection {
       context.policies.store.effectiveFor(lock) !== null);
   // No policy covers lockwarden's own namespace, and a plain one would refuse the takeovers that Camel makes by design.
   const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !isCamel(last?.object);
-  return { protection: state, gaps, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
+  const arePoliciesKnown = knowsPolicies(snapshot, lock);
+  return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
+}
+
+/** No policy covers lockwarden's own namespace. The Leases of nodes elect nobody, and thousands of them would fill a list. */
+function knowsPolicies({ context, ownNamespace }: Snapshot, lock: LockRef): boolean {
+  return context.policies.errors.length === 0 || isNodeLease(lock) || lock.namespace === ownNamespace;
 }
 
 function rowWithoutRecord(found: LeaselessLock): Omit<LockRow, keyof ShownProtection> {
@@ -141,7 +149,7 @@ function rowWithRecord(
   const unguardedWhy = whyNotJudged(view, snapshot);
   return {
     ...view,
-    guarded: unguardedWhy === null,
+    guarded: view.guarded && unguardedWhy === null,
     pod,
     renewedEveryMs: history.cadence.typicalMs,
     clockOffsetMs: history.clockOffset(),
@@ -183,9 +191,10 @@ function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock 
   };
 }
 
-function whyNotJudged(view: LockView, { objects, ownNamespace }: Snapshot): string | null {
-  if (objects.configuration.kind === 'missing') return 'lockwarden is not registered in this cluster';
-  return view.guarded ? null : whyUnguarded(view, ownNamespace);
+function whyNotJudged(view: LockView, snapshot: Snapshot): string | null {
+  if (snapshot.objects.configuration.kind === 'missing')
+    return 'lockwarden is not registered in this cluster';
+  return view.guarded || !knowsPolicies(snapshot, view) ? null : whyUnguarded(view, snapshot.ownNamespace);
 }
 
 export function problemsOf({ findings }: LockRow): readonly LockFinding[] {

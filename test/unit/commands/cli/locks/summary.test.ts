@@ -18,5 +18,5 @@ it.each([
   };
   const rows = [known as LockRow];
   expect(gapLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
-  expect(nextStep({ rows, state: 'Running', cause: null, namespace: null })).toContain(next);
+  expect(nextStep({ rows, state: 'Running', cause: null, lockedOut: [], namespace: null })).toContain(next);
 });

@@ -188,6 +188,7 @@ describe('the holder’s pod', () => {
       rows: [{ ...takenBy('a', '2'), protection: 'Enforcing', gaps: [] }],
       state: 'Running',
       cause: null,
+      lockedOut: [],
       addOnPolicy: null,
       namespace: null,
       ownNamespace: 'lockwarden-system',
