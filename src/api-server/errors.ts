@@ -106,7 +106,9 @@ export function errorOfStatus(
   const serverMessage = textAt(body, 'message');
   const missing = status === 403 ? parseForbidden(serverMessage, impersonated) : null;
   const kind = kindOf(status, reason);
-  const message = missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing);
+  const secret = /^secrets "([-a-z\d.]{1,253})" is forbidden/.exec(serverMessage)?.[1];
+  const message =
+    missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing, secret);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
@@ -173,11 +175,16 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
   return detail === '' ? `${sentence} (status ${status})` : `${sentence}: ${detail}`;
 }
 
-export function sentenceOfMissing(missing: MissingPermission): string {
+/** `secret` is the name of the Secret that was asked for. Advice without it would open all Secrets of the namespace. */
+export function sentenceOfMissing(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;
-  return `\`${user}\` may not ${verb} ${resource} ${where}; grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
+  const refusal = `\`${user}\` may not ${verb} ${resource} ${where}`;
+  if (secret === undefined) return `${refusal}; grant it the verb \`${verb}\` on \`${resource}\` of ${group}`;
+  // A single Secret is only listed to start a watch.
+  const verbs = verb === 'list' ? '`list` and `watch`' : `\`${verb}\``;
+  return `${refusal}; grant it ${verbs} on \`secrets\` with \`resourceNames: [${secret}]\``;
 }
 
 // SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/endpoints/handlers/responsewriters/errors.go (forbiddenMessage)

@@ -19,10 +19,16 @@ import { noOffer, type Offer, type Source } from './source.ts';
  */
 const pollMs = 2_000;
 
+interface Reporting {
+  readonly logger: Logger;
+  /** Called once for each problem that keeps a certificate from being used. */
+  readonly onRefused?: () => void;
+}
+
 /** Watches a Secret through the API. A mounted one would change up to two minutes later. */
-export function secretSource(name: string, options: SourceOptions): Source {
+export function secretSource(name: string, options: SourceOptions & Reporting): Source {
   const secret = observeSecret(name, options);
-  return externalSource(secret, options.logger, (facts) => {
+  return externalSource(secret, options, (facts) => {
     if (!secret.known) return null;
     if (secret.object === null) return noOffer('the Secret does not exist');
     const files: ExternalFiles = {};
@@ -37,8 +43,9 @@ export function secretSource(name: string, options: SourceOptions): Source {
 
 export function folderSource(
   path: string,
-  { onChange, sleep, logger }: Pick<SourceOptions, 'onChange' | 'sleep' | 'logger'>,
+  options: Pick<SourceOptions, 'onChange' | 'sleep'> & Reporting,
 ): Source {
+  const { onChange, sleep, logger } = options;
   let files: ExternalFiles | null = null;
   let lastFailure = '';
   const loop = new Loop({
@@ -57,7 +64,7 @@ export function folderSource(
     retryMs: pollMs,
     sleep,
   });
-  return externalSource(loop, logger, (facts) =>
+  return externalSource(loop, options, (facts) =>
     lastFailure === '' ? files && readExternal(files, facts) : noOffer(`it cannot be read: ${lastFailure}`),
   );
 }
@@ -76,7 +83,11 @@ async function readFolder(path: string): Promise<ExternalFiles> {
 }
 
 /** Keeps the last good leaf and CAs while the source has a problem, and logs each problem once. */
-function externalSource(watch: Pick<Source, 'start' | 'stop'>, logger: Logger, read: Source['read']): Source {
+function externalSource(
+  watch: Pick<Source, 'start' | 'stop'>,
+  { logger, onRefused }: Reporting,
+  read: Source['read'],
+): Source {
   let lastProblem: string | undefined;
   let lastGood: Offer | null = null;
   return {
@@ -85,8 +96,10 @@ function externalSource(watch: Pick<Source, 'start' | 'stop'>, logger: Logger, r
     read: (facts) => {
       const offer = read(facts);
       const reason = offer?.problem;
-      if (reason !== undefined && reason !== lastProblem)
+      if (reason !== undefined && reason !== lastProblem) {
         logger.warn({ reason }, 'certificate that was brought cannot be used');
+        onRefused?.();
+      }
       lastProblem = reason;
       if (reason === undefined) return (lastGood = offer);
       return { ...(lastGood ?? noOffer(reason)), problem: reason };

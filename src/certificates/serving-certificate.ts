@@ -11,6 +11,7 @@ import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';
 import type { Issuer } from './issuer.ts';
 import type { ClusterFacts, ClusterView } from './observed-bundle.ts';
 import type { Offer, Source } from './source.ts';
+import { firstToExpire } from './verify.ts';
 
 export interface CertificateServer {
   /** Serves this certificate from the next handshake on. @throws if it cannot be served */
@@ -91,13 +92,13 @@ export class ServingCertificate extends Loop {
     }
     if (signal.aborted) return tickMs;
 
-    this.#serve(choice.leaf, choice.why);
+    this.#serve(choice.leaf, choice.why, facts);
     this.#logProblem([choice.problem, failure].filter((each) => each !== null).join('; '));
     onChecked(this.#served, choice, offer, facts);
     return tickMs;
   }
 
-  #serve(leaf: Leaf | null, reason: string): void {
+  #serve(leaf: Leaf | null, reason: string, { bundles, nowMs }: ClusterFacts): void {
     const { servers, onReload, logger } = this.#options;
     if (leaf === null) {
       this.#served = null;
@@ -107,7 +108,8 @@ export class ServingCertificate extends Loop {
     const certPem = chainOf(leaf);
     if (leaf.keyPem === this.#served?.keyPem && certPem === chainOf(this.#served)) return;
     for (const server of servers) server.reload({ certPem, keyPem: leaf.keyPem });
-    const { fingerprint, notAfterMs } = leaf.certificate;
+    const { fingerprint } = leaf.certificate;
+    const { notAfterMs } = firstToExpire(leaf, [...new Set(bundles)].join('\n'), nowMs);
     const message = this.#hasServed ? 'serving certificate replaced' : 'serving certificate loaded';
     this.#hasServed = true;
     this.#served = leaf;

@@ -61,6 +61,8 @@ const violationIdentity = z.looseObject({
 const summarySchema = z.looseObject({
   /** When at least one replica was ready, and the API server called it. */
   watched: z.array(z.object(period)),
+  /** When a replica saw a suspension. It only explains gaps in `watched`. */
+  suspended: z.array(z.object(period)).optional(),
   runs: z.array(run),
   /** `record` is the first write. */
   violations: z.array(z.looseObject({ record: violationIdentity, tally })),

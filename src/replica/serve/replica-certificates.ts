@@ -125,8 +125,9 @@ export class ReplicaCertificates implements LeaderTask {
     const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
     const { namespace, certificates: source } = config;
     const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
-    if (source.kind === 'folder') return [folderSource(source.path, common), null];
-    if (source.kind === 'secret') return [secretSource(source.name, common), null];
+    const external = { ...common, onRefused: () => metrics.certificates.failures.inc() };
+    if (source.kind === 'folder') return [folderSource(source.path, external), null];
+    if (source.kind === 'secret') return [secretSource(source.name, external), null];
     const store = new SecretStore({ ...common, isStandalone, identity });
     const rotator = new CertificateRotator({
       store,

@@ -43,7 +43,7 @@ export async function withdraw(options: ShutdownOptions, hurry: AbortSignal): Pr
   // A second drain closes all connections.
   void untilAborted(hurry).then(() => drain(options));
   // The stand-in must wake before the answers stop: before a standalone process unregisters, and long before a replica has drained.
-  const steps: Promise<unknown>[] = [wakeStandIn(options, hurry)];
+  const steps: Promise<unknown>[] = [announce(options, hurry)];
   if (isStandalone) {
     await Promise.allSettled(steps);
     // Each removal waits only for its own task, so a hanging write of another task cannot keep the webhook registered.
@@ -61,12 +61,13 @@ function drain({ config, isStandalone, webhook }: ShutdownOptions): Promise<void
   return webhook.drain({ settleMs: Math.min(graceMs, settleMaxMs), graceMs });
 }
 
-/** Wakes the stand-in if this is the last replica. */
-async function wakeStandIn({ heartbeat, roster, sleep }: ShutdownOptions, hurry: AbortSignal): Promise<void> {
-  if (heartbeat === null) return;
+/** Tells the others that this replica leaves, and wakes the stand-in if it is the last one. */
+async function announce(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {
+  const { heartbeat, isStandalone, roster, sleep } = options;
+  if (heartbeat === null && isStandalone) return;
   const signal = abortAfter(wakeStandInTimeoutMs, sleep, hurry);
-  await heartbeat.stop();
-  if (await roster.leave(signal)) await heartbeat.release(signal);
+  await heartbeat?.stop();
+  if (await roster.leave(signal)) await heartbeat?.release(signal);
 }
 
 async function unregister(options: ShutdownOptions, hurry: AbortSignal): Promise<void> {

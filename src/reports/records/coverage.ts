@@ -10,6 +10,7 @@ export interface Period {
 
 const causes = {
   NoRecord: 'no record covers it',
+  Suspended: 'lockwarden was suspended',
   ReplicaLost: 'the records of a replica are lost',
   NotSaved: 'a replica has not saved it, and its log was not read',
   Overflow: 'there were too many records to keep',

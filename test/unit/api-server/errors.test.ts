@@ -110,3 +110,13 @@ describe('errors of the API server', () => {
     expect(asLockwardenError(error).code).toBe('ClusterUnreachable');
   });
 });
+
+test.each([
+  ['list', '`list` and `watch`'],
+  ['update', '`update`'],
+])('the advice for a refused %s of one Secret grants no other Secret', (verb, verbs) => {
+  const message = `secrets "tls" is forbidden: User "u" cannot ${verb} resource "secrets" in API group "" in the namespace "own"`;
+  expect(errorOfStatus(403, failure(403, 'Forbidden', message)).message).toBe(
+    `\`u\` may not ${verb} secrets in the namespace \`own\`; grant it ${verbs} on \`secrets\` with \`resourceNames: [tls]\``,
+  );
+});

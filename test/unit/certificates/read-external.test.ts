@@ -141,6 +141,7 @@ describe('an external certificate', () => {
       sleep: timerSleep,
       logger,
       onChange: vi.fn(),
+      onRefused: vi.fn(),
     };
     const source = secretSource('tls', { ...options, namespace: 'own' });
     onTestFinished(() => source.stop().then(() => server.close()));
@@ -150,6 +151,7 @@ describe('an external certificate', () => {
     await vi.waitUntil(() => source.read(factsOf(own, t0)), patience);
     expect(source.read(factsOf(own, t0))).toEqual(reason ? noOffer(reason) : { leaf: own.leaf, caPem });
     expect(logger.fields).toEqual(reason ? [{ reason }] : []);
+    expect(options.onRefused).toHaveBeenCalledTimes(reason ? 1 : 0);
   });
 });
 

@@ -4,6 +4,8 @@ import { chainOf } from '../../../src/certificates/certificate.ts';
 import { ClusterView } from '../../../src/certificates/observed-bundle.ts';
 import { ServingCertificate, type CertificateServer } from '../../../src/certificates/serving-certificate.ts';
 import { noOffer, type Offer } from '../../../src/certificates/source.ts';
+import { readExternal } from '../../../src/certificates/read-external.ts';
+import * as chains from '../../support/chains.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import {
@@ -74,6 +76,19 @@ describe('the serving certificate', () => {
       keyPem: switched.leaf!.keyPem,
     });
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
+  });
+
+  it('is logged with the earliest end in its chain', async () => {
+    nowMs = chains.nowMs;
+    const root = chains.authority('root', null);
+    const intermediate = chains.authority('intermediate', root, { days: [-1, 1] });
+    const extensions = [chains.altNames(chains.calledHost, { iPAddress: '127.0.0.1' })];
+    const files = chains.filesOf(
+      [chains.leaf(intermediate, { days: [-1, 90], extensions }), intermediate],
+      [root],
+    );
+    await check(readExternal(files, { hosts: [chains.calledHost], nowMs }), [root.pem]);
+    expect(logger.fields).toMatchObject([{ notAfter: new Date(nowMs + day).toISOString() }]);
   });
 
   it('is issued by the replica if no leader renews it, and keeps the cross-signature', async () => {

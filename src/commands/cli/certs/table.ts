@@ -122,10 +122,11 @@ function replicaTable({ replicas, at }: CertsStatus, table: Tables): string {
     ['REPORTED', ({ saidAt }) => ago(saidAt, at)],
     [
       'NOTE',
-      ({ leads, lives, hesitates, endsWith = '' }) =>
+      ({ leads, lives, leaves = false, hesitates, endsWith = '' }) =>
         notes(
           leads && 'leads',
-          !lives && 'no recent report; presumed dead',
+          leaves && (lives ? 'shuts down' : 'has shut down'),
+          !lives && !leaves && 'no recent report; presumed dead',
           hesitates,
           endsWith.startsWith('the authority') && `ends with ${endsWith}`,
         ),

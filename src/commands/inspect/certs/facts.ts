@@ -27,6 +27,8 @@ export interface CertsFacts extends Pick<Installation, 'namespace' | 'namespaceE
   readonly replicas: readonly Replica[] | null;
   /** The replicas that have reported recently. */
   readonly alive: readonly Replica[];
+  /** Those of `alive` that are not shutting down, or all if each one is. After a rollout, old pods report for up to two minutes. */
+  readonly staying: readonly Replica[];
   readonly leader: ReturnType<typeof leaderOf> | null;
   /** The report of the replica that leads, which includes its rotation plan. */
   readonly leading: Replica | null;
@@ -40,7 +42,8 @@ export function factsOf(installation: Installation): CertsFacts {
   const alive = living(replicas ?? [], nowMs);
   const leader = parse(lease, (object) => leaderOf(object, nowMs));
   const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
-  const latest = alive.length > 0 ? alive : (replicas ?? []);
+  const staying = alive.every(({ leaves }) => leaves) ? alive : alive.filter(({ leaves }) => !leaves);
+  const latest = staying.length > 0 ? staying : (replicas ?? []);
   const external = latest.find((each) => each.brought !== undefined)?.brought ?? null;
   const authority =
     external === null ? parse(secret, (object) => readAuthority(objectAt(object, 'data'), nowMs)) : null;
@@ -58,6 +61,7 @@ export function factsOf(installation: Installation): CertsFacts {
     secretWrittenAtMs: parse(secret, writtenAtMs),
     replicas,
     alive,
+    staying,
     leader,
     leading,
   };

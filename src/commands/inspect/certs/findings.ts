@@ -132,7 +132,7 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
     const since = replicas.length === 0 ? '' : ` for ${span(nowMs - last)}`;
     yield `no replica has told of itself in \`configmap/${presenceName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
   }
-  for (const replica of alive) {
+  for (const replica of facts.staying) {
     const problems = replica.brought === undefined ? aboutOwn(replica, facts) : aboutExternal(replica, nowMs);
     for (const why of problems) yield `the replica \`${replica.name}\` ${why}`;
   }

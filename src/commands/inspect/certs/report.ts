@@ -49,9 +49,9 @@ export function statusOf(facts: CertsFacts): CertsStatus {
   };
 }
 
-function endOf({ state, external, alive }: CertsFacts): number | null {
+function endOf({ state, external, staying }: CertsFacts): number | null {
   if (external === null) return state?.leaf?.certificate.notAfterMs ?? null;
-  const ends = alive.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
+  const ends = staying.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
   return ends.length === 0 ? null : Math.min(...ends);
 }
 
@@ -110,6 +110,7 @@ function replicaOf(replica: Replica, { state, alive, leading }: CertsFacts) {
     hesitates: replica.hesitates,
     saidAt: instant(replica.saidAtMs),
     lives: alive.includes(replica),
+    ...(replica.leaves && { leaves: true }),
     leads: replica === leading,
     version: replica.version,
   };

@@ -30,6 +30,9 @@ export interface PeriodQuestion {
 /** LIMIT: a failed save is repeated after 15 s, and a replica reports to the roster every five. */
 const lateMs = 20_000;
 
+/** LIMIT: a replica notices the start and the end of a suspension within three seconds, and looks once a second. */
+const noticeMs = 5_000;
+
 /** `gaps` are those that lines of the logs show. */
 export function periodSeen(
   records: ClusterRecords,
@@ -59,7 +62,20 @@ export function periodSeen(
     }
   }
   const fromMs = question.fromMs ?? Math.min(nowMs, extentOf(seen)?.fromMs ?? nowMs);
-  return coverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]);
+  return withSuspensions(coverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]), summary);
+}
+
+/** Names the cause of the gaps that a suspension explains. What was seen stays the same. */
+function withSuspensions(coverage: Coverage, { suspended = [] }: Summary): Coverage {
+  const around = suspended.map(({ fromMs, toMs }) => ({ fromMs: fromMs - noticeMs, toMs: toMs + noticeMs }));
+  const gaps = coverage.gaps.flatMap((gap): CoverageGap[] => {
+    if (gap.cause !== 'NoRecord') return [gap];
+    return [
+      ...within(gap, around).map((part) => ({ ...part, cause: 'Suspended' as const })),
+      ...without([gap], around).map((part) => ({ ...gap, ...part })),
+    ];
+  });
+  return { ...coverage, gaps: gaps.sort((a, b) => a.fromMs - b.fromMs) };
 }
 
 /** The latest time at which a process that did not say goodbye may have answered a call. */

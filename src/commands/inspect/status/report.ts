@@ -58,7 +58,7 @@ export interface ClusterStatus {
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: Proof | null;
   readonly replicas: readonly { readonly name: string; readonly version: string; readonly leads: boolean }[];
-  /** The replicas that have stopped reporting without leaving the list; absent if there are none. */
+  /** The replicas that have stopped reporting without announcing a shutdown; absent if there are none. */
   readonly silentReplicas?: readonly string[];
   readonly certificates: {
     readonly ok: boolean;
@@ -167,7 +167,8 @@ function replicasOf(
   );
   const running = (certs.replicas ?? []).filter(({ lives }) => lives);
   // Only a running replica removes old lines, so without one they say nothing about the present.
-  const silent = running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives }) => !lives);
+  const silent =
+    running.length === 0 ? [] : (certs.replicas ?? []).filter(({ lives, leaves }) => !lives && !leaves);
   // A replica that runs alone keeps its certificates in memory. The proof shows that they work.
   const isAlone = own.obstacle === null && certs.replicas?.length === 0;
   // Replicas that cannot write their reports would look dead.

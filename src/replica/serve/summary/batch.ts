@@ -6,6 +6,7 @@ import { mergeRows, type Rows } from './rows.ts';
 export interface Batch extends Rows {
   readonly run: Run;
   readonly watched: readonly Period[];
+  readonly suspended?: readonly Period[];
   /** The first and the last report of each other replica in the roster. */
   readonly peers: ReadonlyMap<string, Period>;
 }
@@ -36,10 +37,15 @@ export function withBatch(summary: Summary, batch: Batch): Summary | null {
   const forgotten = runs[runsMax];
   const fromMs = Math.max(oldestMs, forgotten === undefined ? 0 : forgotten.aliveMs + 2 * saveEveryMs);
   const watched = within({ fromMs, toMs: Infinity }, joined([...summary.watched, ...batch.watched]));
+  const suspended = within({ fromMs, toMs: Infinity }, [
+    ...(summary.suspended ?? []),
+    ...(batch.suspended ?? []),
+  ]);
   return {
     ...summary,
     ...mergeRows([summary, batch], oldestMs),
     watched: watched.slice(-periodsMax),
+    suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
     runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * saveEveryMs >= oldestMs),
   };
 }

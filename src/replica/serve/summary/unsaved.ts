@@ -1,7 +1,7 @@
 /** Collects what a replica has seen since its last save, in bounded memory. Time is passed in. */
 import type { Observed } from '../../../reports/diagnosis/incident-record.ts';
 import { unseenBefore } from '../../../reports/records/bypass.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
+import { joined, type Period } from '../../../reports/records/coverage.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
 import { emptySummary, violationKey } from '../../../stored/summary.ts';
 import type { Batch } from './batch.ts';
@@ -24,6 +24,7 @@ export class Unsaved {
   readonly #changes = new Map<string, Rows['changes'][number]>();
   readonly #incidents: Rows['incidents'] = [];
   readonly #watched: { fromMs: number; toMs: number }[] = [];
+  #suspended: readonly Period[] = [];
   readonly #peers = new Map<string, Period>();
 
   constructor(nowMs: number) {
@@ -70,6 +71,10 @@ export class Unsaved {
     else if (this.#watched.push({ ...period }) > periodsMax) this.#watched.shift();
   }
 
+  addSuspended(period: Period): void {
+    this.#suspended = joined([...this.#suspended, period]).slice(-periodsMax);
+  }
+
   addPeer(replica: string, atMs: number): void {
     const known = this.#peers.get(replica);
     if (known !== undefined || this.#peers.size < peersMax)
@@ -80,7 +85,7 @@ export class Unsaved {
   close(nowMs: number): Omit<Batch, 'run'> & { readonly period: Period } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
-    return { ...this.#rows, watched: this.#watched, peers: this.#peers, period };
+    return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
   }
 
   #limit(): void {

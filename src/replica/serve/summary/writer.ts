@@ -128,6 +128,9 @@ export class SummaryWriter {
       const isSteady = Math.abs(now.serverMs - before.serverMs) < 2 * stalledMs;
       if (isSteady) this.#unsaved.addWatched({ fromMs: before.serverMs, toMs: now.serverMs });
     }
+    // The period is two ticks long, so that it joins the last one even if this tick is late.
+    if (controls.suspension !== null)
+      this.#unsaved.addSuspended({ fromMs: now.serverMs - 2 * tickMs, toMs: now.serverMs });
     for (const { name, saidAtMs } of roster.living())
       if (name !== config.replicaName) this.#unsaved.addPeer(name, Math.floor(saidAtMs));
   }

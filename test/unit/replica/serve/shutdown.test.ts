@@ -59,6 +59,7 @@ test.each([
     'heartbeat leave release unregister switch drain',
   ],
   ['the last replica', {}, {}, 'heartbeat drain resign leave release reporter rest'],
+  ['a replica without a stand-in', {}, { heartbeat: null }, 'drain resign leave reporter rest'],
   ['a replica that still answers', {}, { webhook: { drain: hang } }, 'heartbeat resign leave release'],
 ])('the order of steps of %s', async (_, options, overrides, expected) => {
   const { calls } = run(options, overrides);

@@ -2,6 +2,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
+import { periodSeen } from '../../../../src/commands/inspect/logs/period-seen.ts';
+import { readSuspension } from '../../../../src/enforcement/judge/suspension.ts';
 import { SummaryWriter } from '../../../../src/replica/serve/summary/writer.ts';
 import { parseSummary, summaryKey, summaryPlace } from '../../../../src/stored/summary.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
@@ -13,7 +15,7 @@ import { patience } from '../../../support/patience.ts';
 
 const { path } = summaryPlace('own');
 
-async function setUp() {
+async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWriter>[0]> = {}) {
   const model = await ServedModel.start();
   const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
   onTestFinished(() => {
@@ -24,6 +26,7 @@ async function setUp() {
   const start = (replicaName: string): SummaryWriter => {
     const writer = new SummaryWriter({
       ...testContext(client, { replicaName }),
+      ...overrides,
       canary: { isProven: true },
       roster: { living: () => [] },
     });
@@ -72,4 +75,18 @@ test('a damaged summary is replaced, and other keys stay', async () => {
   await start('a').stop();
   expect(summary()?.watched).toEqual([]);
   expect(model.objects.get(path)).toMatchObject({ data: { later: 'format' } });
+});
+
+test('a suspension is saved, and names its part of a gap', async () => {
+  const controls = { suspension: readSuspension({}), isTurnedOff: false, unsuspendedAt: -Infinity };
+  const { start, summary } = await setUp({ controls, nowMs: () => 60_000 });
+  await start('a').stop();
+  const question = { fromMs: 0, nowMs: 60_000, namespace: null, of: 'violations' } as const;
+  expect(periodSeen({ summary: summary()!, logs: [] }, question)).toMatchObject({
+    seen: [],
+    gaps: [
+      { fromMs: 0, toMs: 53_000, cause: 'NoRecord' },
+      { fromMs: 53_000, toMs: 60_000, cause: 'Suspended' },
+    ],
+  });
 });

@@ -99,6 +99,13 @@ describe('a task that fails at a replica', () => {
     expect((await run()).text).toMatch(/^Protection is not known: a replica cannot watch policies/);
   });
 
+  it('is not suspected of a replica that announced its shutdown, but could not remove its line', async () => {
+    const line = (more: object) => JSON.stringify({ saidAtMs: t0, ...more });
+    objects.set(roster, { data: { a: line({}), b: line({ saidAtMs: t0 - 120_000, leaves: true }) } });
+    expect(await data()).toMatchObject({ replicas: [{ name: 'a' }] });
+    expect(await data()).not.toHaveProperty('silentReplicas');
+  });
+
   it('gives way to a note if that replica has stopped reporting', async () => {
     report('PolicyStatus');
     expect(await data()).not.toHaveProperty('silentReplicas');

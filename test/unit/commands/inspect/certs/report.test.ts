@@ -143,6 +143,13 @@ describe('the state of certificates', () => {
     leafNotAfterMs: nowMs + leftMs,
     endsWith: { what, notBeforeMs: nowMs + leftMs - lifeMs },
   });
+
+  it('ignores the source of a replica that shuts down, unless all do', () => {
+    const a: Report = { brought: 'secret/x', leaves: true, ...ending('the certificate', second, day) };
+    expect(status({ replicas: replicasOf({ a, b: {} }) })).toMatchObject({ source: 'own', findings: [] });
+    expect(status({ replicas: replicasOf({ a }) })).toMatchObject({ source: 'secret/x', ok: false });
+  });
+
   const failures = (task: string) => [{ replica: 'a', task, reason: 'why' }];
 
   it.each<[string, Report, RegExp | null]>([

@@ -46,6 +46,7 @@ export interface Report {
   readonly hesitates?: string;
   readonly plan?: object;
   readonly brought?: string;
+  readonly leaves?: true;
   readonly leafNotAfterMs?: number;
   readonly endsWith?: object;
 }
