@@ -140,6 +140,9 @@ describe('the watches on locks', () => {
     watches.includeNodes();
     await sleep(50);
     expect(server.waiting).toBe(0);
-    expect(await context.metrics.registry.metrics()).not.toContain('NodeLease');
+    // That counter starts at 0, also without a watch.
+    expect((await context.metrics.registry.metrics()).match(/.*NodeLease.*/g)).toEqual([
+      'lockwarden_watch_restarts_total{kind="NodeLease"} 0',
+    ]);
   });
 });

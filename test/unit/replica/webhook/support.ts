@@ -82,7 +82,9 @@ export async function startWebhook(
 /** The values of a metric, by their space-separated label values. */
 export async function countsOf(metric: Pick<Counter | Gauge, 'get'>): Promise<Record<string, number>> {
   const { values } = await metric.get();
-  return Object.fromEntries(values.map(({ labels, value }) => [Object.values(labels).join(' '), value]));
+  // Counters start at 0, so that Prometheus sees their first increase.
+  const counted = values.filter(({ value }) => value !== 0);
+  return Object.fromEntries(counted.map(({ labels, value }) => [Object.values(labels).join(' '), value]));
 }
 
 export async function valueOf(metric: Pick<Counter | Gauge, 'get'>, labels = ''): Promise<number> {
