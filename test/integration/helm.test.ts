@@ -148,7 +148,15 @@ test(
       body,
     });
     const values = '--set=serviceMonitor=true,prometheusRule.enabled=true';
-    const byHelm = await release('template', 'platform', chart, '--dry-run=server', values);
+    // The CRDs are there already, and do not belong to this release.
+    const byHelm = await release(
+      'template',
+      'platform',
+      chart,
+      '--dry-run=server',
+      '--take-ownership',
+      values,
+    );
     const patches = (await prometheusPatches(client)) ?? [];
     const byDeploy = await renderedWith({ components: ['../monitoring', 'service-monitor'], patches });
     for (const objects of [byHelm, byDeploy].map(objectsIn)) {

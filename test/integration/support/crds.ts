@@ -3,6 +3,7 @@ import { vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
+import { nullIf } from '../../../src/api-server/errors.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf } from '../../unit/api-server/support/cluster.ts';
 import { files, read } from '../../project/style/tree.ts';
@@ -13,10 +14,11 @@ export const policyCrds = files('manifests/crds/lockwarden.dev_*.yaml').map(
   (path) => parse(read(path)) as JsonObject,
 );
 
-/** Installs the policy CRDs and `others`, and waits until the API server serves them. */
+/** Installs the policy CRDs and `others`, unless they exist, and waits until the API server serves them. */
 export async function installCrds(client: KubeClient, others: readonly JsonObject[] = []): Promise<void> {
   const crds = [...policyCrds, ...others];
-  for (const body of crds) await client.request({ method: 'POST', path: crdsPath, body });
+  for (const body of crds)
+    await client.request({ method: 'POST', path: crdsPath, body }).catch(nullIf('already-exists'));
   await vi.waitFor(
     async () => {
       for (const crd of crds) {
