@@ -6,6 +6,7 @@ import { parse } from 'yaml';
 import { failure, kubeconfigText, startFakeApiServer } from '../../../api-server/support/fake-api-server.ts';
 import { follow, list, run, tempFile } from './support/commands.ts';
 import { at, refusalLine } from '../../inspect/support/log-lines.ts';
+import { isTrial } from '../../../../support/effort.ts';
 
 const first = refusalLine('03:01:00', { reviewUid: 'first' });
 const second = refusalLine('03:02:00', { reviewUid: 'second' });
@@ -104,10 +105,11 @@ describe('lockwarden review', () => {
     expect(await print({ isTTY: true, env: { NO_COLOR: '1' } })).toBe(await print());
   });
 
-  it('keeps the newest of a hundred thousand unordered lines', { timeout: 60_000 }, async () => {
-    const numbers = Array.from({ length: 100_000 }, (_, index) => (index * 7) % 100_000);
+  it('keeps the newest of many unordered lines', async () => {
+    const count = isTrial ? 100_000 : 10_000;
+    const numbers = Array.from({ length: count }, (_, index) => (index * 7) % count);
     const lines = numbers.map((n) => refusalLine('', { time: new Date(n * 1_000), reviewUid: String(n) }));
-    const expected = { uids: ['99997', '99998', '99999'], leftOut: 99_997, err: '' };
+    const expected = { uids: [3, 2, 1].map((back) => String(count - back)), leftOut: count - 3, err: '' };
     expect(await list({ limit: '3' }, lines)).toMatchObject(expected);
   });
 });
