@@ -65,7 +65,7 @@ export class ServingCertificate extends Loop {
     const facts = view.facts();
     const offer = facts && source.read(facts);
     const bundle = facts && offer && bundleToPublish(offer, facts);
-    // What a standalone process finds published was left by another process.
+    // If a standalone process finds a published bundle, another process has left it.
     if (bundle !== null || isStandalone) return bundle;
     // A leader without a usable source still applies policies. But if the entries differ, any of them could be a manual edit.
     const [published = null, ...others] = new Set(view.bundles);

@@ -132,7 +132,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
   return null;
 }
 
-/** What makes a certificate useless in any place of a path. */
+/** The flaw that makes a certificate unusable anywhere in a chain; null if it has none. */
 function flawAt({ x509, key, details, notBeforeMs, notAfterMs }: Certificate, nowMs: number): string | null {
   const flaw = details.flaws.parsing ?? details.flaws.extension;
   if (flaw !== null) return flaw;

@@ -90,7 +90,7 @@ async function allValues<T extends object>(reads: T): Promise<{ [Key in keyof T]
 
 const secondInstallation = 'whether there is a second installation is not known';
 
-/** What is known while the API server does not answer: nothing. The last known state must not be shown as the present one. */
+/** Marks the objects as unread while the API server does not answer. The last known state must not be shown as the present one. */
 export function unreadGuardObjects(last: GuardObjects, error: KubeError): GuardObjects {
   const unread = resultOf(error);
   return {

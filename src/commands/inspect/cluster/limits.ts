@@ -1,4 +1,4 @@
-/** What a command could not find out, and how it says so. Pure. */
+/** Describes the facts that a command could not read. Pure. */
 import type { KubeError, MissingPermission } from '../../../api-server/errors.ts';
 import { listed } from '../../../text/print/words.ts';
 

@@ -34,7 +34,7 @@ export interface Snapshot {
   readonly lockLimits: readonly Limit[];
 }
 
-/** What the rows of locks depend on, besides the locks. The maps are by `describeLock`. */
+/** The inputs of the rows of locks, besides the locks themselves. The maps are by `describeLock`. */
 export interface LockContext {
   readonly policies: Policies;
   /** Whether the facts that replicas share were read. Without them, the pod of every holder seems to be unknown to lockwarden. */

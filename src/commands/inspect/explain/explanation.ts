@@ -115,7 +115,7 @@ export interface Explanation {
   readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
   readonly holderProcess: ProcessState;
-  /** What would happen if its holder died now, and why; null: nobody holds it, or that is not known. */
+  /** The outlook for the lock if its holder died now, with the reason; null: nobody holds it, or that is not known. */
   readonly ifHolderDies: Outlook | null;
   /** The command that frees it by hand. */
   readonly releaseCommand: string;

@@ -8,7 +8,7 @@ import { mayBeWork } from '../../../reports/diagnosis/work/overlaps.ts';
 import type { PodRequest, Standing, Term, TokenPod } from '../../../reports/diagnosis/work/terms.ts';
 import { setNewest } from '../../../reports/records/lru.ts';
 
-/** What the cluster shows of an election now. Times are Unix milliseconds. */
+/** The present state of an election in the cluster. Times are Unix milliseconds. */
 export interface Election {
   readonly namespace: string;
   readonly lock: string;

@@ -46,7 +46,7 @@ export interface ProofScope {
   readonly sleep: (ms: number) => Promise<unknown>;
 }
 
-/** What can be read about a fence without a write. */
+/** The facts about a fence that need no dry run. */
 interface Survey {
   readonly gaps: readonly FenceGap[];
   readonly notes: readonly string[];

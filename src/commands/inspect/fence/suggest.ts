@@ -26,7 +26,7 @@ import { proposalFromRights } from './writable.ts';
 export interface Suggestion {
   /** A LockFence that only warns. */
   readonly fence: JsonObject;
-  /** What it narrows, leaves out or may have missed, and why. */
+  /** Notes on the resources that were narrowed, left out or possibly missed, with the reasons. */
   readonly notes: readonly string[];
 }
 

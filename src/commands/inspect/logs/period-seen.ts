@@ -65,7 +65,7 @@ export function periodSeen(
   return withSuspensions(coverageOf({ fromMs, toMs: nowMs }, seen, [...lost, ...gaps]), summary);
 }
 
-/** Names the cause of the gaps that a suspension explains. What was seen stays the same. */
+/** Names the cause of the gaps that a suspension explains. The periods that were seen stay the same. */
 function withSuspensions(coverage: Coverage, { suspended = [] }: Summary): Coverage {
   const around = suspended.map(({ fromMs, toMs }) => ({ fromMs: fromMs - noticeMs, toMs: toMs + noticeMs }));
   const gaps = coverage.gaps.flatMap((gap): CoverageGap[] => {

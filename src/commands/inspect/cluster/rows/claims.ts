@@ -1,5 +1,5 @@
 /**
- * What may be said about one lock, which need not exist: what happens to a theft, and what happens if its holder dies. Pure.
+ * The claims about one lock, which need not exist: whether a theft is refused, and the outlook if its holder dies. Pure.
  *
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */

@@ -36,7 +36,7 @@ export interface LockRow extends LockView, ShownProtection {
   /** Bounds on the holder's clock minus the API server's. Without a watch, they come from the field manager's last stamp. */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
-  /** What would happen if the holder died now, according to policies and pods; null if the lock is free, or if that is not known. */
+  /** The outlook if the holder died now, according to policies and pods; null if the lock is free, or if that is not known. */
   readonly ifHolderDies: Outlook | null;
   /** The fences that refuse late writes of its old holders; null without permission to read fences. */
   readonly fences: readonly string[] | null;
