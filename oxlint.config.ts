@@ -72,7 +72,7 @@ export default defineConfig({
   },
   overrides: [
     {
-      // Tenants write much of the text that lockwarden reads, and a replica judges nothing while a pattern runs.
+      // Tenants write much of the text that lockwarden reads, and a replica checks nothing while a pattern runs.
       files: ['src/**/*.ts'],
       jsPlugins: ['eslint-plugin-regexp'],
       rules: {

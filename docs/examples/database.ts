@@ -2,7 +2,7 @@
  * A database row that an old leader cannot overwrite. Each write carries the fencing token of its term, and the row keeps the highest
  * one. The example uses SQLite. PostgreSQL accepts the same statement, with `token bigint`, `$1` and `$2`.
  *
- * Call it from `onStartedLeading`, as in elect.ts. A new leader writes the row once before it relies on it: from then on the old one is refused.
+ * Call it from `onStartedLeading`, as in elect.ts. A new leader writes the row once before it relies on it: from then on the old one is rejected.
  */
 import type { DatabaseSync } from 'node:sqlite';
 import type { ElectedTerm } from 'lockwarden/election';

@@ -38,7 +38,7 @@ async function countUp(term: LiveTerm): Promise<void> {
   const map = found ?? new V1ConfigMap();
   map.data = { count: String(Number(map.data?.['count'] ?? 0) + 1) };
   await term.whenCertain();
-  // The process may stall between that check and the write. The resource version makes the API server refuse the write if
+  // The process may stall between that check and the write. The resource version makes the API server reject the write if
   // the object has changed meanwhile. For stores without such versions, use `term.token`: see database.ts.
   if (found === null) {
     map.metadata = new V1ObjectMeta();

@@ -1,4 +1,4 @@
-# Locks in this namespace are not checked, so lockwarden can start without itself. Only administrators should have write access here,
+# Locks in this namespace are excluded, so lockwarden can start without itself. Only administrators should have write access here,
 # because replicas trust the content of its ConfigMaps (SECURITY.md).
 apiVersion: v1
 kind: Namespace

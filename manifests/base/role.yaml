@@ -29,7 +29,7 @@ rules:
     resources: [leases]
     resourceNames: [lockwarden-canary]
     verbs: [get, update, delete]
-  # The guard Lease: the stand-in is inactive while it is renewed. Each replica watches it, and recreates it if it was deleted.
+  # The heartbeat: the stand-in is inactive while it is renewed. Each replica watches it, and recreates it if it was deleted.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [lockwarden-guard]

@@ -32,7 +32,7 @@ spec:
             summary: A task of lockwarden fails, so locks may have less protection.
             description:
               The task {{ $labels.task }} fails at a replica. `lockwarden status` shows the API server's
-              reason, which is usually a missing right, a quota or an admission rule. Elections go on.
+              reason, which is usually a missing permission, a quota or an admission rule. Elections go on.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
         - alert: LockwardenBypassed
           expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
@@ -110,7 +110,7 @@ spec:
           annotations:
             summary: No replica of lockwarden is ready, or none is scraped.
             description:
-              Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the
+              Locks change hands unchecked, and where a policy fails closed nobody takes a lock. Look at the
               pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check
               that Prometheus can reach their port 8080.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
@@ -163,7 +163,7 @@ spec:
             summary: A certificate of lockwarden expires within a day.
             description:
               The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration
-              }}; then API servers do not trust it, and locks change hands unjudged. Run `lockwarden certs
+              }}; then API servers do not trust it, and locks change hands unchecked. Run `lockwarden certs
               status`, then `lockwarden certs rotate --wait`.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
         - alert: LockwardenNoLeader
@@ -273,7 +273,7 @@ spec:
             summary: lockwarden does not see a kind of lock.
             description:
               'The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected, silent or behind:
-              such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a
+              such locks are checked only with the times in their managedFields. Look for `watch on locks interrupted` in its log; a
               permission may be missing. Deleting the pod restarts the watch.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
         - alert: LockwardenUnjudged
@@ -281,9 +281,9 @@ spec:
           labels:
             severity: warning
           annotations:
-            summary: Writes to locks were not judged.
+            summary: Writes to locks were not checked.
             description:
-              '{{ $value | humanize }} reviews of {{ $labels.instance }} were not judged within ten minutes ({{
+              '{{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes ({{
               $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed`
               with its stack. It can wait for the morning.'
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
@@ -299,7 +299,7 @@ spec:
             summary: lockwarden takes long to answer.
             description:
               One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s;
-              after 2 s the write passes unjudged. Look at its CPU (is there a limit?) and its event loop.
+              after 2 s the write passes unchecked. Look at its CPU (is there a limit?) and its event loop.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
         - alert: LockwardenLogLinesDropped
           expr: increase(lockwarden_log_lines_dropped_total[10m]) > 0

@@ -15,7 +15,7 @@ groups:
         annotations:
           summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
           description: >-
-            {{ $labels.instance }} has not had its canary rejected for two minutes: locks change hands unjudged. Look for `canary not proven`
+            {{ $labels.instance }} has not had its canary rejected for two minutes: locks change hands unchecked. Look for `canary not proven`
             in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
       - alert: LockwardenFailing
@@ -28,7 +28,7 @@ groups:
           summary: A task of lockwarden fails, so locks may have less protection.
           description: >-
             The task {{ $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing
-            right, a quota or an admission rule. Elections go on.
+            permission, a quota or an admission rule. Elections go on.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
       - alert: LockwardenBypassed
         expr: sum by (cluster, namespace) (increase(lockwarden_bypasses_total[10m])) > 0
@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: No replica of lockwarden is ready, or none is scraped.
           description: >-
-            Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods
+            Locks change hands unchecked, and where a policy fails closed nobody takes a lock. Look at the pods
             (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
       - alert: LockwardenReplicaNotReady
@@ -159,7 +159,7 @@ groups:
           summary: A certificate of lockwarden expires within a day.
           description: >-
             The {{ $labels.certificate }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}; then API servers do not trust
-            it, and locks change hands unjudged. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
+            it, and locks change hands unchecked. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
       - alert: LockwardenNoLeader
         # LIMIT: an election takes a lease of 15 s and up to 4 s; three scrapes of half a minute have to agree.
@@ -270,7 +270,7 @@ groups:
         annotations:
           summary: lockwarden does not see a kind of lock.
           description: >-
-            The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected, silent or behind: such locks are judged by their stamps alone. Look for
+            The watch of {{ $labels.instance }} on {{ $labels.kind }} is disconnected, silent or behind: such locks are checked only with the times in their managedFields. Look for
             `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
       - alert: LockwardenUnjudged
@@ -278,9 +278,9 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Writes to locks were not judged.
+          summary: Writes to locks were not checked.
           description: >-
-            {{ $value | humanize }} reviews of {{ $labels.instance }} were not judged within ten minutes ({{ $labels.cause }}). `late`: give it
+            {{ $value | humanize }} reviews of {{ $labels.instance }} were not checked within ten minutes ({{ $labels.cause }}). `late`: give it
             more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
       - alert: LockwardenSlow
@@ -295,7 +295,7 @@ groups:
         annotations:
           summary: lockwarden takes long to answer.
           description: >-
-            One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s; after 2 s the write passes unjudged.
+            One in a hundred answers of {{ $labels.instance }} takes more than {{ $value | humanize }} s; after 2 s the write passes unchecked.
             Look at its CPU (is there a limit?) and its event loop.
           runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
       - alert: LockwardenLogLinesDropped

@@ -1,4 +1,4 @@
-# Guards the control plane's election locks, which are excluded by default.
+# Protects the control plane's election locks, which are excluded by default.
 apiVersion: lockwarden.dev/v1alpha1
 kind: ClusterLockPolicy
 metadata:

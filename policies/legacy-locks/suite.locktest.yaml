@@ -6,14 +6,14 @@ policies: [policy.yaml]
 lock: { kind: ConfigMap, name: my-operator, start: { holder: leader } }
 
 tests:
-  - name: a lock in a ConfigMap is guarded like a Lease
+  - name: a lock in a ConfigMap is protected like a Lease
     coveredBy: [clusterlockpolicy/legacy-locks]
     steps:
       - { at: 5s, actor: rival, action: takeOver, expect: { deny: PrematureTakeover } }
       - { at: 8s, actor: leader, action: renew, expect: allow }
       - { at: 24s, actor: rival, action: takeOver, expect: allow }
 
-  - name: a lock in Endpoints is guarded like a Lease
+  - name: a lock in Endpoints is protected like a Lease
     lock: { kind: Endpoints }
     coveredBy: [clusterlockpolicy/legacy-locks]
     steps:

@@ -13,7 +13,7 @@ export function isForeignLockInOwnNamespace(
 }
 
 export const foreignLockAdvice =
-  'no lock in lockwarden’s namespace is judged: move the program to another one, or give lockwarden a namespace of its own';
+  'all locks in lockwarden’s namespace are excluded: move the program to another one, or give lockwarden a namespace of its own';
 
 /** Whether a lock is one of lockwarden's own. */
 export function isOwnLock(lock: LockRef, ownNamespace: string): boolean {

@@ -42,7 +42,7 @@ export const reasons = {
   CandidateNotAllowed: 'the policy does not let this ServiceAccount take the lock',
   HolderMismatch: 'the new holder does not agree with the pod that takes the lock',
   ConditionNotMet: 'a condition of the policy is not met',
-  CouldNotJudge: 'lockwarden could not judge the write',
+  CouldNotJudge: 'lockwarden could not check the write',
 } as const;
 
 export const allReasons = Object.keys(reasons) as readonly Reason[];

@@ -110,6 +110,6 @@ export function whyExcluded(lock: LockRef, ownNamespace: string): string {
   if (isForeignLockInOwnNamespace(lock, ownNamespace)) return 'it is in lockwarden’s own namespace';
   if (namespace === ownNamespace) return 'it is lockwarden’s own';
   return isExcludedNamespace(namespace)
-    ? `locks in ${namespace} are judged only where a ClusterLockPolicy gives that name`
+    ? `locks in ${namespace} are excluded unless a ClusterLockPolicy gives that name`
     : 'it is known to elect nobody';
 }

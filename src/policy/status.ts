@@ -129,7 +129,7 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
 }
 
 const tooLarge =
-  'while lockwarden is down, nothing guards its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
+  'while lockwarden is down, nothing protects its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
 function enforcing({ states, counts, gaps, doubt }: NonNullable<StatusFacts['protection']>): Condition {
   if (doubt != null) return ['Unknown', 'ReplicaFails', `protection is not known: ${doubt}`];
@@ -145,7 +145,7 @@ function standIn({ whileDown, gapsWhileDown = [], isTooLarge, isSuspended = fals
   if (isTooLarge && (protections.length === 0 || hasGap)) return ['False', 'TooLarge', tooLarge];
   if (protections.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const counts = protections.map((protection) => `${protection} for ${whileDown[protection] ?? 0}`);
-  const message = `while lockwarden is down, its locks are guarded by: ${counts.join(', ')}`;
+  const message = `while lockwarden is down, its locks are protected by: ${counts.join(', ')}`;
   if (!hasGap && gapsWhileDown.length > 0) return ['False', 'Milder', firstOf([message, ...gapsWhileDown])];
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
 }

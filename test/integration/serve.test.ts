@@ -309,7 +309,7 @@ describe('next to an installation', () => {
       const lockwarden = serve({ kubeconfig: administrator.kubeconfig, args });
       expect(await lockwarden.exit).toEqual({ code: 1, signal: null });
       expect(lockwarden.output).toMatch(
-        /lockwarden: another lockwarden guards this cluster already, through the Service lockwarden in namespace lockwarden-system, .*\n/,
+        /lockwarden: another lockwarden protects this cluster already, through the Service lockwarden in namespace lockwarden-system, .*\n/,
       );
       expect(await stored()).toEqual(before);
     } finally {
@@ -388,7 +388,7 @@ test('no process has printed a secret, or anything but JSON lines', () => {
   const lines = served.flatMap((each) => each.lines);
   expect(lines.filter(({ level, time }) => level === '' || time === '')).toEqual([]);
   // A startup error is plain text for the user.
-  const rejection = 'lockwarden: another lockwarden guards this cluster already';
+  const rejection = 'lockwarden: another lockwarden protects this cluster already';
   const written = served
     .flatMap((each) => each.output.split('\n'))
     .filter((line) => line !== '' && !line.startsWith(rejection));

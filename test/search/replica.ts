@@ -85,7 +85,7 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
     },
   });
   const decision = await judge.judge(write);
-  if (decision === null) throw new Error('the lock is not guarded');
+  if (decision === null) throw new Error('the lock is excluded');
   return { replica: { ...before, memory, lateAnswer }, decision, hasLookedUp };
 }
 

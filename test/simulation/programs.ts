@@ -7,7 +7,7 @@ import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
 import { ownNamespace } from './replica.ts';
 
-/** lockwarden does not judge its own namespace, so it cannot hide a mistake of the library by rejecting it. */
+/** lockwarden does not check its own namespace, so it cannot hide a mistake of the library by rejecting it. */
 export const programLock = { namespace: ownNamespace, name: 'program' };
 const workEveryMs = 100;
 const restartMs = 1_000;

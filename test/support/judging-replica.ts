@@ -29,7 +29,7 @@ export class JudgingReplica {
     dryRun = false,
   ): Promise<Decision> {
     const decision = await this.#judge.judge({ ...change, operation: operationOf(change), lock, dryRun });
-    if (decision === null) throw new Error('the lock is not guarded');
+    if (decision === null) throw new Error('the lock is excluded');
     return decision;
   }
 }

@@ -27,7 +27,7 @@ export async function chooseNamespace(client: KubeClient, wanted: string | null)
     )) ?? [];
   if (namespace === 'default' || namespace.startsWith('kube-') || others.length > 0)
     throw usageError(
-      `others use the namespace \`${namespace}\`, and their locks would not be judged; give lockwarden its own`,
+      `others use the namespace \`${namespace}\`, and their locks would be excluded; give lockwarden its own`,
     );
   return namespace;
 }

@@ -1,5 +1,5 @@
 # One node for the control plane and two workers, so that one can be drained. Elections of the control plane are coordinated
-# (KEP-4355), which is the kind of election that a guard of locks must not disturb either.
+# (KEP-4355), which is the kind of election that lockwarden must not disturb either.
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 featureGates:

@@ -157,10 +157,10 @@ const rows: readonly Row[] = [
         ),
       ),
       graph(
-        'Unjudged and malformed requests',
+        'Unchecked and malformed requests',
         'Reviews whose evaluation failed or took too long, and requests that were not valid reviews.',
         'cps',
-        sumOf('rate', 'lockwarden_admission_unjudged_total', 'cause', 'unjudged: {{cause}}'),
+        sumOf('rate', 'lockwarden_admission_unjudged_total', 'cause', 'unchecked: {{cause}}'),
         aboveZero(sumOf('rate', 'lockwarden_admission_malformed_total', 'cause', 'malformed: {{cause}}')),
       ),
     ],
@@ -182,7 +182,7 @@ const rows: readonly Row[] = [
       ),
       graph(
         'In flight',
-        'Requests that are being read or judged.',
+        'Requests that are being read or checked.',
         'short',
         query(`sum by (instance) (lockwarden_admission_requests_in_flight{${selector}})`, '{{instance}}'),
       ),

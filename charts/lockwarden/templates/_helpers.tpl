@@ -16,7 +16,7 @@ true
 
 {{- /*
 The namespace of the replicas. An existing release stays where it is, because its certificates are there: earlier charts installed into
-lockwarden-system, whatever the namespace of the release. Locks in this namespace are not judged, so `default` is never chosen by itself.
+lockwarden-system, whatever the namespace of the release. Locks in this namespace are excluded, so `default` is never chosen by itself.
 */ -}}
 {{- define "lockwarden.namespace" -}}
 {{- $binding := lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "lockwarden" -}}

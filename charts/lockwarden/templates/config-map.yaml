@@ -349,7 +349,7 @@ data:
         {
           "id": 14,
           "type": "timeseries",
-          "title": "Unjudged and malformed requests",
+          "title": "Unchecked and malformed requests",
           "description": "Reviews whose evaluation failed or took too long, and requests that were not valid reviews.",
           "gridPos": { "x": 16, "y": 14, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
@@ -441,7 +441,7 @@ data:
           "id": 18,
           "type": "timeseries",
           "title": "In flight",
-          "description": "Requests that are being read or judged.",
+          "description": "Requests that are being read or checked.",
           "gridPos": { "x": 16, "y": 23, "w": 8, "h": 8 },
           "datasource": { "type": "prometheus", "uid": "${datasource}" },
           "fieldConfig": {

@@ -20,7 +20,7 @@ spec:
       rules:
         - alert: LockwardenNotCalled
           annotations:
-            description: "{{ "{{" }} $labels.instance }} has not had its canary rejected for two minutes: locks change hands unjudged. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it."
+            description: "{{ "{{" }} $labels.instance }} has not had its canary rejected for two minutes: locks change hands unchecked. Look for `canary not proven` in its log, whose `remedy` says what to do. Electors go on working, so nothing of yours is down because of it."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardennotcalled
             summary: The API server does not ask lockwarden, so at most the stand-in protects locks.
           expr: lockwarden_canary_proven == 0
@@ -29,7 +29,7 @@ spec:
             severity: critical
         - alert: LockwardenFailing
           annotations:
-            description: The task {{ "{{" }} $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing right, a quota or an admission rule. Elections go on.
+            description: The task {{ "{{" }} $labels.task }} fails at a replica. `lockwarden status` shows the API server's reason, which is usually a missing permission, a quota or an admission rule. Elections go on.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenfailing
             summary: A task of lockwarden fails, so locks may have less protection.
           expr: max by (cluster, namespace, task) (lockwarden_failing) > 0
@@ -90,7 +90,7 @@ spec:
             severity: warning
         - alert: LockwardenAbsent
           annotations:
-            description: Locks change hands unjudged, and where a policy fails closed nobody takes a lock. Look at the pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
+            description: Locks change hands unchecked, and where a policy fails closed nobody takes a lock. Look at the pods (`kubectl get pods -A -l app.kubernetes.io/name=lockwarden`); if they are healthy, check that Prometheus can reach their port 8080.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenabsent
             summary: No replica of lockwarden is ready, or none is scraped.
           expr: group by (cluster) (last_over_time(lockwarden_ready[1d])) unless group by (cluster) (lockwarden_ready == 1) or absent(last_over_time(lockwarden_ready[1d]))
@@ -132,7 +132,7 @@ spec:
             severity: warning
         - alert: LockwardenCertificateEnds
           annotations:
-            description: The {{ "{{" }} $labels.certificate }} of {{ "{{" }} $labels.instance }} expires in {{ "{{" }} $value | humanizeDuration }}; then API servers do not trust it, and locks change hands unjudged. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
+            description: The {{ "{{" }} $labels.certificate }} of {{ "{{" }} $labels.instance }} expires in {{ "{{" }} $value | humanizeDuration }}; then API servers do not trust it, and locks change hands unchecked. Run `lockwarden certs status`, then `lockwarden certs rotate --wait`.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardencertificateends
             summary: A certificate of lockwarden expires within a day.
           expr: lockwarden_certificate_expiration_timestamp_seconds - time() < 86400
@@ -217,7 +217,7 @@ spec:
             severity: warning
         - alert: LockwardenWatchSilent
           annotations:
-            description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected, silent or behind: such locks are judged by their stamps alone. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
+            description: "The watch of {{ "{{" }} $labels.instance }} on {{ "{{" }} $labels.kind }} is disconnected, silent or behind: such locks are checked only with the times in their managedFields. Look for `watch on locks interrupted` in its log; a permission may be missing. Deleting the pod restarts the watch."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenwatchsilent
             summary: lockwarden does not see a kind of lock.
           expr: lockwarden_watch_connected == 0 or lockwarden_watch_stale == 1
@@ -226,15 +226,15 @@ spec:
             severity: warning
         - alert: LockwardenUnjudged
           annotations:
-            description: "{{ "{{" }} $value | humanize }} reviews of {{ "{{" }} $labels.instance }} were not judged within ten minutes ({{ "{{" }} $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning."
+            description: "{{ "{{" }} $value | humanize }} reviews of {{ "{{" }} $labels.instance }} were not checked within ten minutes ({{ "{{" }} $labels.cause }}). `late`: give it more CPU. `failed`: a defect; the log says `judgement failed` with its stack. It can wait for the morning."
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenunjudged
-            summary: Writes to locks were not judged.
+            summary: Writes to locks were not checked.
           expr: sum by (cluster, namespace, instance, cause) (increase(lockwarden_admission_unjudged_total[10m])) > 0
           labels:
             severity: warning
         - alert: LockwardenSlow
           annotations:
-            description: One in a hundred answers of {{ "{{" }} $labels.instance }} takes more than {{ "{{" }} $value | humanize }} s; after 2 s the write passes unjudged. Look at its CPU (is there a limit?) and its event loop.
+            description: One in a hundred answers of {{ "{{" }} $labels.instance }} takes more than {{ "{{" }} $value | humanize }} s; after 2 s the write passes unchecked. Look at its CPU (is there a limit?) and its event loop.
             runbook_url: https://repository.invalid/docs/alerts.md#lockwardenslow
             summary: lockwarden takes long to answer.
           expr: |-

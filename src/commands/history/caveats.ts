@@ -15,7 +15,7 @@ export function caveatsOf({ counts, locks, records: { dropped } }: History): rea
     podLookups > 0 &&
       `${counted(podLookups, 'time')} lockwarden would have asked whether the holder’s pod still ran, which nobody can tell any more: it was taken to have run`,
     locks.evictions > 0 &&
-      `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not judged; look at namespaces one by one, with -n`,
+      `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
     dropped.records > 0 &&
       `there were more records than are kept: ${dropped.records}, of ${counted(dropped.writes, 'write')}, were dropped; the totals hold them`,
   ].filter((caveat) => caveat !== false);
@@ -43,11 +43,11 @@ export function caveatsOfAuditLog(read: ReadCounts, history: History): readonly 
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
-      `writes were recorded without what could be judged (${levelsOf(read)}): record them at the level RequestResponse, or watch the cluster with \`lockwarden preflight\``,
+      `writes were recorded without what could be checked (${levelsOf(read)}): record them at the level RequestResponse, or watch the cluster with \`lockwarden preflight\``,
     sentOnly > 0 &&
-      `of ${counted(sentOnly, 'write')} the log has only what was sent: stamps, and what the API server or other webhooks changed, were not judged; record them at the level RequestResponse`,
+      `of ${counted(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; record them at the level RequestResponse`,
     withoutStamps > 0 &&
-      `${counted(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were judged by the times of the log alone`,
+      `${counted(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
       `${counted(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
     ...caveatsOf(history),
@@ -88,7 +88,7 @@ export function describeUncheckedWrites(read: ReadCounts, { notJudged }: History
 const policyAdvice =
   'record leases, configmaps and endpoints at the level RequestResponse (docs/audit-logs.md has a policy)';
 export const managedClusterAdvice =
-  'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only judges every write without rejecting any';
+  'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
 /** Why an audit log is of no use, and what to do; null if it is usable. */
 export function whyUnusable(read: ReadCounts, { counts, notJudged }: History): string | null {
@@ -104,11 +104,11 @@ export function whyUnusable(read: ReadCounts, { counts, notJudged }: History): s
 /** Why a check in CI must not pass; null if it may. An export damages all events of one kind, so the other events prove nothing. */
 export function whyGateFails(read: ReadCounts, history: History): string | null {
   if (read.damaged.count > 0) return damagedEvents(read);
-  return history.counts.judged > 0 ? null : `no write could be judged: ${whyNothingJudged(read, history)}`;
+  return history.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, history)}`;
 }
 
 export const excludedLocksAdvice =
-  'to judge the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
+  'to check the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
 
 function whyNothingJudged(read: ReadCounts, history: History): string {
   const { writes, elsewhere } = history.counts;

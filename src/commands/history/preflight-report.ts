@@ -128,7 +128,7 @@ function nothingJudged(lockCount: number, source: ReportSource): Finding {
   const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
   if (lockCount > 0)
     return {
-      verdict: `Nothing that was seen ${place} would be judged: those namespaces are left alone unless a policy gives their names.`,
+      verdict: `Nothing that was seen ${place} would be checked: those namespaces are excluded unless a policy gives their names.`,
       advice: `${auditOnly}.`,
     };
   if (source.kind === 'audit-log')

@@ -49,7 +49,7 @@ export function coverageError(test: Test, suite: Suite): string | null {
   }
   const lock = describeLock(test.lock);
   const advice = '(say `coveredBy: []` if that is meant)';
-  if (actual === null) return `lockwarden does not guard ${lock}: nothing is tested ${advice}`;
+  if (actual === null) return `lockwarden excludes ${lock}: nothing is tested ${advice}`;
   if (actual.length > 0 || suite.policies.length === 0) return null;
   return `no policy of the suite covers ${lock}: nothing of them is tested ${advice}`;
 }

@@ -67,7 +67,7 @@ export function errorResponse(uid: string, code: number, message: string): Admis
  */
 export function uncheckedResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {
-    warnings: [`lockwarden could not judge this write, and let it pass: ${why} [CouldNotJudge]`],
+    warnings: [`lockwarden could not check this write, and let it pass: ${why} [CouldNotJudge]`],
     auditAnnotations: { reason: 'CouldNotJudge' },
   });
 }

@@ -83,7 +83,7 @@ function unknownField(path: Path, kind: Kind): LintRemark {
     return {
       rule: 'LabelSelection',
       path,
-      message: `locks cannot be selected by labels: clients renew with PUT of objects of their own, which drops labels, and the lock would go unguarded`,
+      message: `locks cannot be selected by labels: clients renew with PUT of objects of their own, which drops labels, and the policy would stop matching the lock`,
       suggestion: 'select locks by `names`, and namespaces by the `namespaceSelector` of a ClusterLockPolicy',
     };
   }

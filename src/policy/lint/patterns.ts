@@ -79,7 +79,7 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<L
       yield {
         rule: 'NeverCovered',
         path,
-        message: `\`${pattern}\` is lockwarden’s own namespace, and its locks are never guarded by itself`,
+        message: `\`${pattern}\` is lockwarden’s own namespace, and its locks are always excluded`,
         suggestion: 'remove it; if lockwarden is installed elsewhere, say where',
       };
     } else if ((missed.length > 0 || isOfOpenShift) && policy.ref.kind === 'LockPolicy') {

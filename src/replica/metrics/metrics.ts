@@ -58,7 +58,7 @@ export class Metrics {
   readonly webhook = {
     inFlight: this.registry.gauge(
       'lockwarden_admission_requests_in_flight',
-      'Admission requests that are being read or judged.',
+      'Admission requests that are being read or checked.',
     ),
     durationSeconds: this.registry.histogram(
       'lockwarden_admission_duration_seconds',
@@ -72,7 +72,7 @@ export class Metrics {
     ),
     unjudged: this.registry.counter(
       'lockwarden_admission_unjudged_total',
-      'Reviews that were allowed because judging them failed or took too long.',
+      'Reviews that were allowed because checking them failed or took too long.',
       'cause',
     ),
     handshakeFailures: this.registry.counter(
@@ -227,8 +227,8 @@ export class Metrics {
   };
 
   readonly heartbeat = {
-    renewals: this.registry.counter('lockwarden_guard_lease_renewals_total', 'Renewals of the guard Lease.'),
-    failures: this.registry.counter('lockwarden_guard_lease_failures_total', 'Failed guard Lease updates.'),
+    renewals: this.registry.counter('lockwarden_guard_lease_renewals_total', 'Renewals of the heartbeat Lease.'),
+    failures: this.registry.counter('lockwarden_guard_lease_failures_total', 'Failed updates of the heartbeat Lease.'),
   };
 
   /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go */

@@ -31,7 +31,7 @@ const resources: Readonly<Record<WatchName, WatchedResource<LockObject>>> = {
 const neighboursMax = 10;
 
 const limitAdvice =
-  'the quietest locks are forgotten, and judged only by their stamps: a higher memory limit makes room for more (docs/performance.md)';
+  'the quietest locks are forgotten, and checked only with the times in their managedFields: a higher memory limit makes room for more (docs/performance.md)';
 
 /** Gets a watch event about a lock. `state` is the object's last one if it `isDeleted`. */
 export type LockEventListener = (

@@ -42,7 +42,7 @@ const tickMs = 1_000;
 /** LIMIT: a failing write succeeds within three seconds after its cause is fixed. */
 const retryCapMs = 3_000;
 
-const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks guarded, or let it create one`;
+const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}\` does not exist: repeat the command that installed lockwarden to have locks protected, or let it create one`;
 
 /** The part of the configuration that depends on policies. */
 function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {

@@ -29,7 +29,7 @@ export function answerUnjudged(
   switch (settings?.enforcement.CouldNotJudge) {
     case 'Deny': {
       const note = settings.note === '' ? '' : `; ${settings.note}`;
-      const message = `${describeLock(lock)}: lockwarden could not judge the write (${why})${note}; [lockwarden CouldNotJudge, ${responsiblePolicyFor(settings, 'CouldNotJudge')}]`;
+      const message = `${describeLock(lock)}: lockwarden could not check the write (${why})${note}; [lockwarden CouldNotJudge, ${responsiblePolicyFor(settings, 'CouldNotJudge')}]`;
       return rejectedResponse(request.uid, { message, auditAnnotations: { reason: 'CouldNotJudge' } });
     }
     case 'Audit':

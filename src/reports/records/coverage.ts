@@ -14,7 +14,7 @@ const causes = {
   ReplicaLost: 'the records of a replica are lost',
   NotSaved: 'a replica has not saved it, and its log was not read',
   Overflow: 'there were too many records to keep',
-  Bypassed: 'an API server stored writes that lockwarden had not judged',
+  Bypassed: 'an API server stored writes that lockwarden had not checked',
   Unreadable: 'a line of the log may be a rejection, and cannot be read',
 } as const;
 

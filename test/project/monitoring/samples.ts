@@ -346,7 +346,7 @@ export const cases: readonly Case[] = [
     moments: [7, 65].map((at) => ({ at, fires: [] })),
   },
   {
-    title: 'a review that was not judged',
+    title: 'a review that was not checked',
     changed: { 'lockwarden_admission_unjudged_total{cause="late", instance="a"}': then(0, 60, 1) },
     moments: [
       { at: 29, fires: [] },

@@ -399,7 +399,7 @@ describe('the tombstone of a deleted lock', () => {
     }
   });
 
-  it('has an unknown attribution if the deletion was not judged', () => {
+  it('has an unknown attribution if the deletion was not checked', () => {
     expect(known(afterDeleted(live, heldByA, ms(1010)), again, 2000).tombstone?.attribution).toBe('unknown');
     expect(known(afterDeleted(live, null, ms(1010)), again, 2000).tombstone?.attribution).toBe('unknown');
   });

@@ -30,7 +30,7 @@ it('reports a policy that is in force, as the schema defines', () => {
   ]);
 });
 
-const guardedBy = 'while lockwarden is down, its locks are guarded by:';
+const guardedBy = 'while lockwarden is down, its locks are protected by:';
 const winner = { ...ref, name: 'q' };
 const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
 const released = { action: 'Release', why: 'a', locks: 2 } as const;

@@ -89,7 +89,7 @@ test.for<[string, KubeError, string]>([
 test('an allowed attempt was judged only if it has a warning from lockwarden', () => {
   expect(failureOfAllowedAttempt([])).toMatchObject({ cause: 'allowed' });
   expect(failureOfAllowedAttempt(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
-  const warning = 'lockwarden could not judge this write, and let it pass: it took too long [CouldNotJudge]';
+  const warning = 'lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]';
   expect(failureOfAllowedAttempt(['other', warning])).toEqual({ cause: 'judgedWrongly', detail: warning });
 });
 

@@ -53,7 +53,7 @@ export function renderExplanation(explanation: Explanation, format: OutputFormat
   const brief = withoutLeaseLines(explanation);
   if (brief !== null) return [...brief, ...warnings, ''].join('\n');
   if (!guarded && arePoliciesKnown) {
-    const verdict = `${lock} is not guarded: neither the built-in defaults nor a policy covers it.`;
+    const verdict = `${lock} is excluded: neither the built-in defaults nor a policy covers it.`;
     const lines =
       isAddOnLock(parseLockRef(lock)) && explanation.pod !== null
         ? [
@@ -101,7 +101,7 @@ function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
   if (leaseless === null)
     return [
       `${lock} is not protected: lockwarden finds no election record there.`,
-      `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not guarded, and no setting changes that.`,
+      `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
       'To see the locks that it knows: lockwarden locks -A',
     ];
   // An object that fails closed gets the ordinary report, which names the policy that blocks its writes.

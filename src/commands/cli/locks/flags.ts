@@ -29,9 +29,9 @@ Findings:
   durations        its durations cannot work, or leave it unprotected
   untimed          it is held without an expiry time
   unreadable       its record cannot be read
-  own-namespace    another program’s lock in lockwarden’s namespace, where nothing is judged
+  own-namespace    another program’s lock in lockwarden’s namespace, whose locks are excluded
   abandoned        its workload holds another lock instead, or is gone; this is no problem
-  unguarded        lockwarden does not judge it
+  unguarded        it is excluded: lockwarden does not check it
 
 Nothing is stored in the cluster. Ages are by the API server’s clock. Missing permissions are reported on standard error, and
 the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but abandoned and unguarded),

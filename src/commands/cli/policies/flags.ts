@@ -31,7 +31,7 @@ The exit code is 0 if all tests passed, 1 if some failed, 2 for a suite that can
 export function addTest(program: CliCommand): void {
   program
     .command('test')
-    .description('Test policies with timelines of writes, offline or on a guarded cluster.')
+    .description('Test policies with timelines of writes, offline or in a cluster with lockwarden.')
     .argument('[paths...]', 'suites (*.locktest.yaml), folders, or `-` for standard input; by default `.`')
     .filenameFlag()
     .option('--run <regex>', 'run only the tests whose SUITE/NAME matches')

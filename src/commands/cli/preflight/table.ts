@@ -51,7 +51,7 @@ type Report = PreflightReport & Partial<Pick<WatchReport, 'isInstalled'>>;
 
 function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
   if (isInstalled === true)
-    return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has judged.';
+    return 'Next: lockwarden is already installed, so `lockwarden review --cluster` shows what it has checked.';
   const hasPolicies = locks.some(({ guarded }) => guarded);
   const policies = hasPolicies ? '`-o policies` writes the recommended policies and their tests.\n' : '';
   return `${policies}Next${isInstalled === null ? ', unless lockwarden is installed already' : ''}: ${uncapitalised(advice)}`;
@@ -65,7 +65,7 @@ function seenLine({ source, policies }: PreflightReport): string {
     source.kind === 'watch'
       ? `Seen in ${span(source.watchedMs)} of ${scope} at ${source.server}`
       : seenInLog(`${printable(source.name, cellMax)} for ${scope}`, source);
-  return `${seen}; judged by ${judgedBy}.`;
+  return `${seen}; checked against ${judgedBy}.`;
 }
 
 function summary({ conclusion, locks }: PreflightReport, paint: Paint): string {
@@ -106,7 +106,7 @@ function verdict({
   findings,
 }: LockReport): string {
   const risks = findings.map(({ code }) => code).join(',');
-  if (!guarded) return risks || 'not judged';
+  if (!guarded) return risks || 'not checked';
   if (denied > 0) return `${denied} would be denied`;
   if (nextTakeoverDenied) return 'next takeover denied';
   if (needsPolicy) return 'needs a policy';

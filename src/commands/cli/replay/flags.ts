@@ -15,7 +15,7 @@ Examples:
 
 Choose \`replay\` to try your own policies on an audit log, and \`preflight\` to get recommended ones.
 Files may be given in any order. The report counts unusable lines, and says which writes were skipped and why. No cluster is
-contacted. The exit code is 0, 3 if --fail-on has found something, 1 if a log cannot be read or gives --fail-on no write to judge,
+contacted. The exit code is 0, 3 if --fail-on has found something, 1 if a log cannot be read or gives --fail-on no write to check,
 2 for wrong usage or invalid policies.`;
 
 export function addReplay(program: CliCommand): void {

@@ -67,8 +67,8 @@ function summary({ judged, wouldBe, dryRuns }: ReplayReport, colour: boolean): s
   const dry = dryRuns === 0 ? '' : `; ${counted(dryRuns, 'was a dry run', 'were dry runs')}`;
   const sentence =
     judged === 0
-      ? 'No write to a lock could be judged, so this log does not show what would be rejected.'
-      : `${counted(judged, 'write to a lock', 'writes to locks')} judged: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
+      ? 'No write to a lock could be checked, so this log does not show what would be rejected.'
+      : `${counted(judged, 'write to a lock', 'writes to locks')} checked: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
   return painter(colour)(style, sentence);
 }
 
@@ -76,7 +76,7 @@ function seenLine({ source, policies }: ReplayReport): string {
   const by = policies.length === 0 ? 'the built-in defaults' : counted(policies.length, 'policy', 'policies');
   const [first = '', ...others] = source.files.map((file) => printable(file, cellMax));
   const files = others.length === 0 ? first : counted(source.files.length, 'file', 'files');
-  return `${seenInLog(files, source)}; judged by ${by}.`;
+  return `${seenInLog(files, source)}; checked against ${by}.`;
 }
 
 function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
@@ -93,7 +93,7 @@ function notJudgedParagraph(counts: NotJudged): string {
   const lines = (Object.keys(notJudgedReasons) as (keyof NotJudged)[])
     .filter((reason) => counts[reason] > 0)
     .map((reason) => `  ${counts[reason]} ${notJudgedReasons[reason]}`);
-  return lines.length === 0 ? '' : ['Not judged:', ...lines].join('\n');
+  return lines.length === 0 ? '' : ['Not checked:', ...lines].join('\n');
 }
 
 const outcomes = { Deny: 'rejected', Warn: 'warned about', Audit: 'recorded' };

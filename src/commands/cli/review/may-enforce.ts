@@ -60,7 +60,7 @@ export function mayEnforceText(
     [
       painter(colour)(styles[answer.answer], mayEnforceVerdict(answer)),
       ...coverageLines(coverage),
-      `Judged: ${judged} of holder.`,
+      `Checked: ${judged} of holder.`,
       ...(answer.answer === 'yes' ? [fencesUnseenNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
@@ -95,7 +95,7 @@ export function mayEnforceVerdict({
   if (!namespaceExists) return `Not known: ${where} does not exist.`;
   if (!isSeenEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
-  return `Not known yet: no guarded lock in ${where} has changed hands.`;
+  return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
 function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
@@ -117,7 +117,7 @@ function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
       : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
   const last = coverage.seen.at(-1);
   if (last === undefined && namespace !== null && isExcludedNamespace(namespace))
-    return 'lockwarden judges this namespace only if a policy names it: see policies/kube-system-observe.';
+    return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
   const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthMs([last]))}\`.`;

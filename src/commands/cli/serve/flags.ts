@@ -96,9 +96,9 @@ Examples:
   lockwarden start                      run a demo on an embedded API server, and keep that running
   lockwarden start --once               exit after the demo, with 0 only if every step succeeded
   lockwarden start --kubeconfig F --webhook-url https://10.0.0.7:9443
-                                        guard that cluster
+                                        protect that cluster
 
-The embedded cluster is always guarded with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
+The embedded cluster is always protected with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
 
 export function addServing(program: CliCommand): void {
   withServeFlags(program.command('serve'))
@@ -107,7 +107,7 @@ export function addServing(program: CliCommand): void {
     .runs(async () => (await import('./serve.ts')).serve);
 
   withServeFlags(program.command('start'))
-    .description('Guard the cluster of --kubeconfig, or try lockwarden on an embedded one.')
+    .description('Protect the cluster of --kubeconfig, or try lockwarden on an embedded one.')
     .option('--once', 'exit after the demo on the embedded control plane', false)
     .addHelpText('after', startHelp)
     .runs(async () => (await import('./start.ts')).start);

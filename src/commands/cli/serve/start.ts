@@ -29,7 +29,7 @@ export async function start(options: StartOptions): Promise<number> {
   if (options.webhookUrl !== undefined) return serve(options);
   const webhookUrl = await urlFor(options.kubeconfig, options);
   console.error(
-    `lockwarden: no --webhook-url was given, so ${webhookUrl} is registered, the address from which this machine reaches the API server; nothing is guarded unless the API server reaches it`,
+    `lockwarden: no --webhook-url was given, so ${webhookUrl} is registered, the address from which this machine reaches the API server; nothing is protected unless the API server reaches it`,
   );
   return serve({ ...options, webhookUrl });
 }
@@ -42,9 +42,9 @@ async function urlFor(file: string, { context, port }: StartOptions): Promise<st
 
 async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promise<number> {
   if (context !== undefined)
-    throw misusedFlagError('--context', 'it needs --kubeconfig, which names the cluster to guard');
+    throw misusedFlagError('--context', 'it needs --kubeconfig, which names the cluster to protect');
   if (webhookUrl !== undefined)
-    throw misusedFlagError('--webhook-url', 'it needs --kubeconfig, which names the cluster to guard');
+    throw misusedFlagError('--webhook-url', 'it needs --kubeconfig, which names the cluster to protect');
   const signal = abortOnSignal();
   try {
     await runDemo({

@@ -16,7 +16,7 @@ export function auditSource(files: readonly string[], { stdin, stderr }: Io): Au
  * The report says the same at the end, so only a user who waits at a terminal gets the warning.
  */
 export function auditSourceWithWarning(files: readonly string[], io: Io): AuditSource {
-  const note = `so far, the log has Leases without their objects, which cannot be judged. ${managedClusterAdvice}`;
+  const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAdvice}`;
   const onMetadataOnly = (): void => {
     if (io.stderr.isTTY === true) io.stderr.write(`\nlockwarden: ${note}\n`);
   };

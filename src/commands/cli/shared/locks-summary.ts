@@ -28,7 +28,7 @@ export function addOnLines(
 ): readonly string[] {
   if (policy === null) return [];
   const locks = counted(rows.filter(isUncoveredAddOn).length, 'lock of an add-on is', 'locks of add-ons are');
-  const fact = `${locks} not protected, because the defaults exclude all of ${addOnNamespace}.`;
+  const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
   if (namespace === null) return [`${fact} \`${addOnCommand}\` prints a policy.`];
   return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
 }

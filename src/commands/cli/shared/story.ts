@@ -51,7 +51,7 @@ export function storyOf(rejection: Rejection, entries: readonly LockLogEntry[]):
       ? ['Nobody held the lock, as far as the record tells.']
       : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
   const policy = isPolicyKey(record.policy)
-    ? `It was judged by ${record.policy}.`
+    ? `It was checked against ${record.policy}.`
     : 'No policy covered the lock: the built-in defaults held.';
   return {
     headline: `${instantText(atMs)}  ${lockTitle(record)}: ${outcomeOf(rejection)}, ${record.reason}`,
@@ -75,8 +75,8 @@ function* writer({ record }: Rejection): Iterable<string> {
   if (pod === null) yield `The write came from ${user}; its token named no pod.`;
   else
     yield `The write came from the pod ${quote(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
-  if (isReplayed(record)) yield '`lockwarden replay` judged it afterwards.';
-  else if (instance !== '') yield `The replica ${quote(instance)} judged it.`;
+  if (isReplayed(record)) yield '`lockwarden replay` checked it afterwards.';
+  else if (instance !== '') yield `The replica ${quote(instance)} checked it.`;
 }
 
 const attempts = {
@@ -186,7 +186,7 @@ const fieldAdvice = {
     '`candidates.holder` ties the identity to the pod’s name: have the client follow it, or loosen it.',
   ConditionNotMet: 'An expression of `conditions` was false: correct it, or the client.',
   CouldNotJudge:
-    'lockwarden could not judge in time, or an expression failed: look at its log and its load first.',
+    'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 };
 
 /** Rejections after which somebody may want to free the lock. */

@@ -174,7 +174,7 @@ function lockLines({
 function addOnLine(locks: readonly string[]): string {
   if (locks.length === 0) return '';
   const names = firstOf(locks.map((lock) => parseLockRef(lock).name)).join(', ');
-  return `${counted(locks.length, 'of an add-on', 'of add-ons')} not protected (see \`${addOnCommand}\`): ${names}`;
+  return `${counted(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${addOnCommand}\`): ${names}`;
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {

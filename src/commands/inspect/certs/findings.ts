@@ -80,7 +80,7 @@ export function* certsFindingsIn(facts: CertsFacts): Generator<string> {
 function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
-    yield `the webhook configuration \`${configurationName}\` does not exist or has no entries, so nothing is guarded: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
+    yield `the webhook configuration \`${configurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
   }
   const advice =
     external === null

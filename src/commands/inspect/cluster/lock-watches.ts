@@ -77,7 +77,7 @@ export class LockStoreWatches {
     return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
       if (isEnded || (isListed && interruptions === 0)) return [];
       if (!isListed) return `${unlistedKindMessage(kind)}: the API server had not listed them in time`;
-      return `the watch on ${kindTraits[kind].plural} was interrupted (${counted(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unjudged`;
+      return `the watch on ${kindTraits[kind].plural} was interrupted (${counted(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unchecked`;
     });
   }
 

@@ -192,7 +192,7 @@ function proofOf(
   const notes = [
     ...staleServers.map(
       (server) =>
-        `the fence is applied, but the API server at ${server} does not judge by the present lease/${fence.lock}`,
+        `the fence is applied, but the API server at ${server} does not use the present state of lease/${fence.lock}`,
     ),
     ...plan.notes,
     ...plan.gaps.map(describeFenceGap),

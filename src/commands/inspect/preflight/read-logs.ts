@@ -38,6 +38,6 @@ export async function readLogs(
 }
 
 function caveatsOfDryRuns({ counts: { dryRuns } }: History): readonly string[] {
-  const some = counted(dryRuns, 'judged write was a dry run', 'judged writes were dry runs');
+  const some = counted(dryRuns, 'checked write was a dry run', 'checked writes were dry runs');
   return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
 }

@@ -99,7 +99,7 @@ export class LiveRunner {
   async #checkInstallation(suites: readonly Suite[]): Promise<void> {
     if ((await this.#session.get(configurationPlace)) === null)
       throw setupError(
-        `lockwarden does not guard the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${configurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
+        `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${configurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
       );
     const hasPolicies = suites.some(({ policies }) => policies.length > 0);
     if (hasPolicies && !(await this.#session.serves(apiVersion)))

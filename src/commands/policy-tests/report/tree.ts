@@ -48,7 +48,7 @@ function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generato
 
 function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: Paint): string {
   const title = `${passed ? paint('green', 'ok') : paint('red', 'FAILED')} ${printable(test.name, textMax)}`;
-  const notes = (coveredBy ?? ['not guarded']).map((note) => printable(note, textMax));
+  const notes = (coveredBy ?? ['excluded']).map((note) => printable(note, textMax));
   if (scale !== 1) notes.push(`in ${scale.toFixed(2)} of its time`);
   return notes.length === 0 ? title : `${title}${paint('dim', ` (${notes.join(', ')})`)}`;
 }

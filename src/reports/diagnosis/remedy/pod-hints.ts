@@ -8,7 +8,7 @@ import { step, type RemedyStep } from './step.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment */
 export const electionOffWarning =
-  'You would lose its guard against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
+  'You would lose its protection against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
 
 export function electionOffSettingOf(
   deployed: DeployedCandidate | null,

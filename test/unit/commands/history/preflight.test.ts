@@ -223,7 +223,7 @@ describe('an audit log', () => {
 });
 
 describe('missed writes', () => {
-  it('between two lists count as one change, and are not judged', () => {
+  it('between two lists count as one change, and are not checked', () => {
     const { locks } = newHistory();
     for (const atMs of [0, 1_000]) locks.found(orders, lease(orders), monotonicMs(atMs));
     expect(locks.get(orders)).toMatchObject({ unseen: 0, holderChanges: 0 });
@@ -233,7 +233,7 @@ describe('missed writes', () => {
     expect(locks.get(orders)).toMatchObject({ unseen: 2, deletions: 0, last: null });
   });
 
-  it('in a log that is out of order are not judged', () => {
+  it('in a log that is out of order are not checked', () => {
     const events = eventsOf('go-lease');
     const [moved] = events.splice(4, 1);
     const report = auditReport([...events.slice(0, 9), moved!, ...events.slice(9)]);

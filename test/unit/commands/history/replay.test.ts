@@ -1,4 +1,4 @@
-/** Replays of audit logs: writes of real clients, thefts among them, and writes that cannot be judged. */
+/** Replays of audit logs: writes of real clients, thefts among them, and writes that cannot be checked. */
 import { describe, expect, it } from 'vitest';
 import type { ReplayReport } from '../../../../src/commands/history/replay-report.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
@@ -104,7 +104,7 @@ describe('a theft', () => {
   });
 });
 
-describe('writes that are not judged', () => {
+describe('writes that are not checked', () => {
   const jsonPatch = { ...honest[5], verb: 'patch', requestObject: [{ op: 'remove', path: '/spec' }] };
   const unnamed = replaced(honest[0]!, '"name":"lock"', '"generateName":"lock-"');
   const onlyUnnamed = { withoutObjects: 1, firstSeen: 0, gap: 0 };

@@ -63,7 +63,7 @@ function run(...texts: readonly string[]): Promise<readonly SuiteResult[]> {
 
 it.each([
   [
-    /^lockwarden does not guard the cluster at http\S+: there is no Validating\w+ `lockwarden`; install/,
+    /^lockwarden does not protect the cluster at http\S+: there is no Validating\w+ `lockwarden`; install/,
     inShop,
     [missing],
   ],

@@ -147,7 +147,7 @@ describe('a test', () => {
     expect(await resultOf(text)).toMatchObject({ passed: false, why: expect.stringMatching(why) as string });
   });
 
-  it('may declare that its lock is not guarded', async () => {
+  it('may declare that its lock is excluded', async () => {
     const text = `${timeline(['5s b takeOver allow'], { lock: 'namespace: kube-system' })}    coveredBy: []`;
     expect(await resultOf(text)).toMatchObject({ passed: true, coveredBy: null });
   });

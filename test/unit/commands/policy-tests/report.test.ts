@@ -54,7 +54,7 @@ orders /suites/orders.locktest.yaml
 │             + got:      deny LiveLockDeleted
 │             ${sentence}
 │             at /suites/orders.locktest.yaml:16
-└─ FAILED nothing (not guarded)
+└─ FAILED nothing (excluded)
           0s  b takeOver  allow (lockwarden is not asked)
       lockwarden does not guard lease/kube-system/lock: nothing is tested (say \`coveredBy: []\` if that is meant)
       at /suites/orders.locktest.yaml:17

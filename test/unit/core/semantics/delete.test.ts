@@ -105,7 +105,7 @@ describe('D2: cleanup by the control plane', () => {
     expect(judge({ ...remove(heldByA, pod('b')), dryRun: true }, known).question).toBeNull();
   });
 
-  it('D2: a deletion that has begun is not judged again', () => {
+  it('D2: a deletion that has begun is not checked again', () => {
     const decision = judge(remove({ ...heldByA, terminating: true }), facts({ observation: live }));
     expect(decision).toMatchObject({ outcome: 'Allow', violations: [], effect: null });
   });

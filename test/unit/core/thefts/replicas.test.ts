@@ -238,7 +238,7 @@ describe('well-behaved clients', () => {
     expect((await world.at('C').write(thief, { holder: 'b', transitions: 1 })).violations).toEqual([]);
   });
 
-  it('nothing is guarded after a restart once the lease has expired', async () => {
+  it('nothing is protected after a restart once the lease has expired', async () => {
     world.shareWithAll();
     await world.at('A').delete(thief);
     world.advance(17_500);

@@ -219,7 +219,7 @@ describe('an attempt on the canary', () => {
     expect([reported, answered]).toEqual([[], ['Allow']]);
   });
 
-  it('must be a dry run, or else it is not judged', async () => {
+  it('must be a dry run, or else it is not checked', async () => {
     const { handle, answered } = handler('team');
     expect((await handle({ ...attempt, dryRun: false })).response).toEqual({
       uid: 'review-1',

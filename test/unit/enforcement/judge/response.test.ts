@@ -58,7 +58,7 @@ describe('an answer', () => {
     expect(uncheckedResponse('u1', 'it took too long').response).toEqual({
       uid: 'u1',
       allowed: true,
-      warnings: ['lockwarden could not judge this write, and let it pass: it took too long [CouldNotJudge]'],
+      warnings: ['lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]'],
       auditAnnotations: { reason: 'CouldNotJudge' },
     }));
 });

@@ -93,7 +93,7 @@ describe('the stand-in', () => {
     expect(isInert(objectsOf())).toBe(false);
   });
 
-  it('leaves namespaces that are not guarded alone, by the bindings and by the policies', () => {
+  it('leaves namespaces that are excluded alone, by the bindings and by the policies', () => {
     const [takeovers, , ofTakeovers] = objectsOf();
     expect(JSON.stringify(specOf(ofTakeovers ?? {})['matchResources'])).toContain('kube-system');
     for (const namespace of ['kube-system', ownNamespace]) {

@@ -59,7 +59,7 @@ describe('a lock', () => {
     });
   });
 
-  it('that is free, not judged or gone is shown as that', () => {
+  it('that is free, not checked or gone is shown as that', () => {
     const memories = new LockMemories();
     memories.stored(lock, stateOf(null), monotonicMs(0), false);
     expect(viewAt(memories, lock, 0)).toMatchObject({ holder: null, lease: 'free', renewedAgoMs: null });

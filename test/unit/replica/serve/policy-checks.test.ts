@@ -121,7 +121,7 @@ describe('with a holder that the replica has judged', () => {
     expect(apply({ leaseDuration: { max: '10s' } }, 'ClusterLockPolicy', '')).toContain('lease/team/orders'));
 });
 
-describe('with a holder that the replica has not judged', () => {
+describe('with a holder that the replica has not checked', () => {
   function start(): void {
     void untilListed(context);
     holders.start();

@@ -58,7 +58,7 @@ test('next to another installation, the server fails without writing anything', 
   asked.reply(200, { webhooks: [{ clientConfig: { service } }] });
   await expect(starting).rejects.toMatchObject({
     code: 'AlreadyGuarded',
-    message: expect.stringContaining('another lockwarden guards this cluster already') as string,
+    message: expect.stringContaining('another lockwarden protects this cluster already') as string,
   });
   await replica.stop();
   expect(server.waiting).toBe(0);

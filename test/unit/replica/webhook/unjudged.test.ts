@@ -31,7 +31,7 @@ describe('a write that could not be judged', () => {
       status: { code: 403, reason: 'Forbidden' },
     });
     expect(response.status?.message).toBe(
-      'lease/team/orders: lockwarden could not judge the write (it took too long); ask jane; [lockwarden CouldNotJudge, lockpolicy/team/p]',
+      'lease/team/orders: lockwarden could not check the write (it took too long); ask jane; [lockwarden CouldNotJudge, lockpolicy/team/p]',
     );
   });
 
@@ -70,7 +70,7 @@ describe('a write that could not be judged', () => {
   });
 
   it.each<[string, AdmissionRequest, () => Settings | null]>([
-    ['a lock that is not guarded', request, () => null],
+    ['a lock that is excluded', request, () => null],
     ['no lock at all', { ...request, kind: { group: '', version: 'v1', kind: 'Pod' } }, () => under('Deny')],
     [
       'policies that fail, too',

@@ -63,7 +63,7 @@ const unlessWanted =
 
 export function findingsAbout(inputs: FindingInputs): readonly LockFinding[] {
   const { view, history, settings, unguardedWhy, leaseless, policy, abandoned } = inputs;
-  const unguarded = unguardedWhy && `it is not judged: ${unguardedWhy}`;
+  const unguarded = unguardedWhy && `it is not checked: ${unguardedWhy}`;
   if (electsNobody(inputs)) return findingsOf({ unguarded });
   // The other findings are about an election, and this lock no longer has one. A watch may have shown a new holder meanwhile.
   if (abandoned !== undefined && (view.lease === 'expired' || view.lease === 'free'))

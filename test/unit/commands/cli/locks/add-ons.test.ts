@@ -75,7 +75,7 @@ it('status names them, and still ends with 0', async () => {
   } as const;
   const { text, exitCode } = await resultOf((io) => status({ kubeconfig, ...options }, io));
   expect(text).toMatch(/^Protected: .* It does not protect \d other locks?\.\n/);
-  expect(text).toMatch(/2 of add-ons not protected .*: issuer, scaler\n +6 excluded on purpose/);
+  expect(text).toMatch(/2 of add-ons excluded .*: issuer, scaler\n +6 excluded on purpose/);
   expect(text).toMatch(/lockwarden locks -n kube-system\n$/);
   expect(exitCode).toBe(0);
 });

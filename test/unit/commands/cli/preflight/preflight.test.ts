@@ -30,7 +30,7 @@ describe('lockwarden preflight --audit-log', () => {
       /^lockwarden would deny nothing that was seen, 2 changes of holder[^]*\nNext: install it with the defaults/,
     );
     expect(text).toMatch(/lease\/el-go-lease-453f\/lock +b-0 +client-go +6s +2 +fine/);
-    expect(text).toContain('judged by the built-in defaults');
+    expect(text).toContain('checked against the built-in defaults');
   });
 
   it('says how many of the writes were dry runs', async () => {
@@ -38,7 +38,7 @@ describe('lockwarden preflight --audit-log', () => {
     const auditLog = fileOf(
       linesOf([...events.slice(0, -1), { ...events.at(-1), requestURI: '/x?dryRun=All' }]),
     );
-    expect((await run({ auditLog })).text).toContain('1 judged write was a dry run');
+    expect((await run({ auditLog })).text).toContain('1 checked write was a dry run');
     expect((await run({ auditLog: fileOf(stolen) })).text).not.toContain('dry run');
   });
 
@@ -125,7 +125,7 @@ describe('lockwarden preflight --audit-log', () => {
     const mixed = linesOf([...atMetadata.slice(0, 2), ...eventsOf('python-lease')]);
     const { exitCode, text } = await run({ auditLog: fileOf(mixed) });
     expect(exitCode).toBe(0);
-    expect(text).toContain('writes were recorded without what could be judged (1 of leases at Metadata)');
+    expect(text).toContain('writes were recorded without what could be checked (1 of leases at Metadata)');
   });
 
   it('escapes untrusted text', async () => {

@@ -31,7 +31,7 @@ describe('the report', () => {
     expect(text).toMatch(
       /^\d+ writes to locks judged: 1 would have been rejected, 0 warned about, 0 recorded\.\n/,
     );
-    expect(text).toContain('judged by the built-in defaults.');
+    expect(text).toContain('checked against the built-in defaults.');
     expect(text).toMatch(/\nLOCK +REASON +WOULD BE +WHO +COUNT +LAST\n/);
     expect(text).toMatch(
       /\nlease\/el-go-lease-453f\/lock +PrematureTakeover +rejected +eve +1 +2026-11-22T[\d:]+Z\n/,
@@ -163,7 +163,7 @@ describe('logs', () => {
 
   it('may be limited to one namespace', async () => {
     const { text } = await run({ files: [fileOf(stolen)], namespace: 'another' });
-    expect(text).toMatch(/^No write to a lock could be judged/);
+    expect(text).toMatch(/^No write to a lock could be checked/);
     expect(text).toMatch(/no lock of this namespace was written, but there were \d+ writes/);
   });
 

@@ -57,7 +57,7 @@ describe('the state of certificates', () => {
       { namespaceExists: false, secret: missing, replicas: missing, lease: missing },
     ],
     [/no replica of lockwarden has ever run/, { secret: missing, replicas: missing, lease: missing }],
-    [/does not exist or has no entries, so nothing is guarded/, { configuration: missing }],
+    [/does not exist or has no entries, so nothing is protected/, { configuration: missing }],
     [
       /`entry-0` trusts no authority that is valid/,
       { configuration: configurationOf('', bundleFor(state, nowMs)) },

@@ -171,11 +171,11 @@ describe('explain', () => {
     expect(explained([lenient], { state: freed }).takeover?.onlyIf).toEqual([]);
   });
 
-  it('says when a lock is not judged at all', () => {
+  it('says when a lock is not checked at all', () => {
     const explanation = explained([], { namespace: 'kube-system' });
     expect(explanation).toMatchObject({ guarded: false, values: [], takeover: null });
     expect(renderExplanation(explanation, 'table')).toBe(
-      'lease/kube-system/election is not guarded: neither the built-in defaults nor a policy covers it.\nTo see which locks a policy can cover, read docs/policies.md.\n',
+      'lease/kube-system/election is excluded: neither the built-in defaults nor a policy covers it.\nTo see which locks a policy can cover, read docs/policies.md.\n',
     );
   });
 });

@@ -270,7 +270,7 @@ describe('the Lease', () => {
     await expectProof();
   });
 
-  test('is not judged if the response has no date', async () => {
+  test('is not checked if the response has no date', async () => {
     // The log says so once it has lasted for four seconds.
     for (let attempts = 1; attempts <= 6; attempts += 1) {
       (await expectNext('GET')).reply(200, leaseOf(), { date: '' });

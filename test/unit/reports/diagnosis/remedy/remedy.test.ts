@@ -201,7 +201,7 @@ describe('the policy', () => {
     );
   });
 
-  it('names a namespace that is not guarded by default', () => {
+  it('names a namespace that is excluded by default', () => {
     expect(policyOf({ loss: { lock: 'lease/kube-system/orders' } })).toMatchObject({
       kind: 'ClusterLockPolicy',
       spec: { match: { namespaces: ['kube-system'] } },
@@ -239,7 +239,7 @@ describe('the pod', () => {
   it.each<[Case, RegExp, boolean]>([
     [
       { container: { args: ['--leader-elect'] }, spec: recreate },
-      /off instead \(--leader-elect=false\).*lose its guard/,
+      /off instead \(--leader-elect=false\).*lose its protection/,
       true,
     ],
     [{ container: {}, spec: { ...recreate, replicas: 2 } }, /off instead/, false],

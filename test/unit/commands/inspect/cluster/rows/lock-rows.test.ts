@@ -108,7 +108,7 @@ describe('a listed lock', () => {
     [{ holder: 's', renewedAgoMs: hourMs }, /^expired/],
     [
       {},
-      /^unguarded: it is not judged: lockwarden is not registered in this cluster$/,
+      /^unguarded: it is not checked: lockwarden is not registered in this cluster$/,
       { objects: { configuration: missing } },
     ],
   ])('with %j has the finding %s', (written, finding, sources = {}) =>
@@ -138,7 +138,7 @@ describe('a listed lock', () => {
   it('is a problem if another program keeps it in lockwarden’s namespace', () => {
     const row = rowOf({}, {}, { ...orders, namespace: 'lockwarden-system' });
     expect(problemsOf(row)).toMatchObject([{ code: 'own-namespace' }]);
-    expect(findingsOf(row)).toContain('unguarded: it is not judged: it is in lockwarden’s own namespace');
+    expect(findingsOf(row)).toContain('unguarded: it is not checked: it is in lockwarden’s own namespace');
   });
 
   it('may have an unreadable record, and is no longer shown once it has none', () => {

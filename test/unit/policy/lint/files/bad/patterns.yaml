@@ -95,5 +95,5 @@ apiVersion: lockwarden.dev/v1alpha1
 kind: LockPolicy
 metadata:
   name: own
-  namespace: lockwarden-system # ! NeverCovered its locks are never guarded by itself
+  namespace: lockwarden-system # ! NeverCovered its locks are always excluded
 spec: {}
