@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { ensureGoProgram } from '../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../src/commands/sandbox/go-program.ts';
 import { formatKubeconfig } from '../src/commands/sandbox/kubeconfig.ts';
 import { Namespace } from '../test/unit/api-server/support/cluster.ts';
 import { ownNamespace } from '../test/integration/support/stand-in.ts';
@@ -94,7 +94,9 @@ const followers: Readonly<Record<string, (feed: Feed) => Promise<Follower>>> = {
       packagePath: './informer',
     };
     const args = ['--server', url, '--ca-file', caFile];
-    const child = spawn(await ensureGoProgram(source), args, { stdio: ['pipe', 'pipe', 'inherit'] });
+    const child = spawn(await buildGoProgramIfNotCached(source), args, {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
     child.stdin.write('\n');
     await once(child.stdout, 'data');
     return { process: child };

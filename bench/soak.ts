@@ -7,10 +7,10 @@ import { readdir, readlink } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 
-import { admissionCollectionOf } from '../src/enforcement/cel/admission-paths.ts';
+import { admissionCollectionPathOf } from '../src/enforcement/cel/admission-paths.ts';
 import { listAt, textAt } from '../src/core/locks/json.ts';
 import { freePorts, loopback } from '../src/commands/sandbox/free-port.ts';
-import { inertStandInObjects } from '../src/enforcement/stand-in/policies.ts';
+import { noOpStandInObjects } from '../src/enforcement/stand-in/policies.ts';
 import { Balancer } from '../test/integration/support/balancer.ts';
 import { collectedHeapMiB, inspectable } from '../test/integration/support/heap.ts';
 import { createOwnNamespace, createPolicy, ownNamespace } from '../test/integration/support/requests.ts';
@@ -85,8 +85,8 @@ const replicas: Replica[] = [];
 try {
   await installCrds(client);
   await createOwnNamespace(client);
-  for (const body of inertStandInObjects)
-    await client.request({ method: 'POST', path: admissionCollectionOf(body), body });
+  for (const body of noOpStandInObjects)
+    await client.request({ method: 'POST', path: admissionCollectionPathOf(body), body });
   for (const name of ['replica-a', 'replica-b']) replicas.push(await startReplica(name));
   // On a busy machine, loading the source alone can take half a minute.
   const patience = AbortSignal.timeout(180_000);

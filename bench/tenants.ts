@@ -10,19 +10,19 @@
  *   lock     the settings of a lock with a new name, and its conditions
  */
 import type { KubeClient } from '../src/api-server/client.ts';
-import { emptyRecord } from '../src/core/lock.ts';
-import { reasons } from '../src/core/reasons.ts';
+import { emptyLockRecord } from '../src/core/lock.ts';
+import { violationReasonDescriptions } from '../src/core/reasons.ts';
 import { FenceQuota } from '../src/enforcement/fence/limits.ts';
 import { listFences } from '../src/enforcement/fence/listed.ts';
-import { fenceObjects } from '../src/enforcement/fence/objects.ts';
+import { fencePolicyAndBindings } from '../src/enforcement/fence/objects.ts';
 import { builtInResources } from '../src/enforcement/fence/resources.ts';
-import { PolicyReviewer } from '../src/enforcement/judge/policy-review.ts';
+import { PolicyAdmissionLinter } from '../src/enforcement/judge/policy-review.ts';
 import type { AdmissionRequest } from '../src/enforcement/judge/review.ts';
-import { reelectionOf } from '../src/policy/lint/lock-out.ts';
-import { webhookCallClasses } from '../src/policy/classes.ts';
+import { checkHolderCanBeReelected } from '../src/policy/lint/lock-out.ts';
+import { groupNamespacesByWebhookSettings } from '../src/policy/classes.ts';
 import type { PolicyRef } from '../src/policy/policy-ref.ts';
 import { PolicyStore } from '../src/policy/store.ts';
-import { standInScope } from '../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../src/enforcement/stand-in/scope-of-policies.ts';
 import { collectedHeapBytes } from '../test/support/heap.ts';
 import { writeResult } from './support/result.ts';
 
@@ -40,7 +40,10 @@ const conditions = (expression: string, many = 16): object[] =>
 const ones = `[${times(60, () => '1').join()}]`;
 const wide = times(74, () => '1==1').join('&&');
 const rules = (id: number): object[] =>
-  Object.keys(reasons).map((reason) => ({ reason, enforcement: id % 2 === 0 ? 'Deny' : 'Warn' }));
+  Object.keys(violationReasonDescriptions).map((reason) => ({
+    reason,
+    enforcement: id % 2 === 0 ? 'Deny' : 'Warn',
+  }));
 const scalars = (id: number): object => ({
   enforcement: 'Deny',
   profile: id % 2 === 0 ? 'Strict' : 'Compatible',
@@ -147,13 +150,13 @@ function heapMiB(): number {
 const received = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 const holding = {
-  record: { ...emptyRecord, holder: 'a-0', leaseDurationMs: 15_000 },
+  record: { ...emptyLockRecord, holder: 'a-0', leaseDurationMs: 15_000 },
   requester: { username: 'u', groups: [], pod: null },
 };
 
 function timeReview(store: PolicyStore, kind: string, spec: unknown): number {
   const facts = { store, ownNamespace: own, monotonicMs: cpuMs, hasAccount: () => true };
-  const reviewer = new PolicyReviewer({
+  const reviewer = new PolicyAdmissionLinter({
     ...facts,
     locksIn: () => times(100, () => lock),
     holdingOf: () => holding,
@@ -179,15 +182,15 @@ function measurePolicies(kind: PolicyRef['kind'], specOf: (id: number) => object
   };
   const read = Math.round(times(Number(count), put).reduce((sum, ms) => sum + ms));
   const classes = (): unknown => [
-    webhookCallClasses(store, ['Lease'], own),
-    webhookCallClasses(store, ['ConfigMap', 'Endpoints'], own),
+    groupNamespacesByWebhookSettings(store, ['Lease'], own),
+    groupNamespacesByWebhookSettings(store, ['ConfigMap', 'Endpoints'], own),
   ];
-  const change = timed(() => [classes(), standInScope(store, own)]);
+  const change = timed(() => [classes(), standInScopeFromPolicies(store, own)]);
   const idle = timed(classes);
   const heap = Math.round(heapMiB() - before);
   const judge = timed(() => {
     const effective = store.effectiveFor(lock);
-    return effective && reelectionOf(lock, holding, effective);
+    return effective && checkHolderCanBeReelected(lock, holding, effective);
   });
   const review = timeReview(store, kind, received(specOf(Number(count) + 1)));
   return {
@@ -231,7 +234,7 @@ async function measureFences(writesOf: (id: number) => object[]): Promise<object
     [];
   const allowance = new FenceQuota(builtInResources);
   const kept = listed.flatMap(({ content }) =>
-    'lock' in content && allowance.add(content) === null ? [fenceObjects(content)] : [],
+    'lock' in content && allowance.add(content) === null ? [fencePolicyAndBindings(content)] : [],
   );
   const read = Math.round(cpuMs() - startedAt);
   const heap = Math.round(heapMiB() - before);

@@ -7,15 +7,15 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { format } from 'prettier';
 import { parse, stringify } from 'yaml';
-import { apiGroup, clusterLockPolicy, lockPolicy } from '../src/policy/api.ts';
-import { fenceColumns, lockFence } from '../src/enforcement/fence/api.ts';
+import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../src/policy/api.ts';
+import { fenceColumns, lockFenceKindDefinition } from '../src/enforcement/fence/api.ts';
 import { crdOf, type CustomResourceDefinition } from '../src/policy/crd.ts';
 import { editorSchemaOf } from '../src/policy/json-schema.ts';
-import { recordJsonSchema } from '../src/reports/records/json-schema.ts';
+import { rejectionRecordJsonSchema } from '../src/reports/records/json-schema.ts';
 import { suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { anchorObjects } from '../src/enforcement/cel/anchors.ts';
-import { inertStandInObjects } from '../src/enforcement/stand-in/policies.ts';
+import { leaseWatchAnchorObjects } from '../src/enforcement/cel/anchors.ts';
+import { noOpStandInObjects } from '../src/enforcement/stand-in/policies.ts';
 import { dashboard } from './monitoring/dashboard.ts';
 import { prometheusRule } from './monitoring/prometheus-rule.ts';
 import { commandReference, fieldReference } from './reference.ts';
@@ -57,21 +57,24 @@ async function crdManifest(crd: CustomResourceDefinition): Promise<string> {
 /** The generated files: their texts by path in the checkout. */
 export async function generated(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, string>();
-  files.set('manifests/components/fences/crd.yaml', await crdManifest(crdOf(lockFence, fenceColumns)));
-  for (const policyKind of [lockPolicy, clusterLockPolicy]) {
+  files.set(
+    'manifests/components/fences/crd.yaml',
+    await crdManifest(crdOf(lockFenceKindDefinition, fenceColumns)),
+  );
+  for (const policyKind of [lockPolicyKindDefinition, clusterLockPolicyKindDefinition]) {
     const schema = await formatJson(editorSchemaOf(policyKind));
     files.set(`manifests/crds/${apiGroup}_${policyKind.plural}.yaml`, await crdManifest(crdOf(policyKind)));
     files.set(`manifests/schemas/${policyKind.kind.toLowerCase()}.json`, schema);
   }
-  files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, inertStandInObjects));
+  files.set('manifests/base/stand-in.yaml', await admissionManifest(standInHeader, noOpStandInObjects));
   const anchors = {
-    'manifests/base/anchor.yaml': anchorObjects('Validating'),
-    'manifests/components/mutating-anchor/anchor.yaml': anchorObjects('Mutating'),
+    'manifests/base/anchor.yaml': leaseWatchAnchorObjects('Validating'),
+    'manifests/components/mutating-anchor/anchor.yaml': leaseWatchAnchorObjects('Mutating'),
   };
   for (const [path, objects] of Object.entries(anchors))
     files.set(path, await admissionManifest(anchorHeader, objects));
   files.set('manifests/schemas/locktest.json', await formatJson(suiteJsonSchema));
-  files.set('docs/review-record.schema.json', await formatJson(recordJsonSchema));
+  files.set('docs/review-record.schema.json', await formatJson(rejectionRecordJsonSchema));
   files.set('docs/fields.md', fieldReference());
   files.set('docs/test-format.md', suiteReference());
   files.set('docs/commands.md', commandReference());

@@ -1,9 +1,13 @@
 /** Finds a program for tests and tools in `PATH`, or builds a pinned version from its Go module, which takes minutes. */
 import { spawnSync } from 'node:child_process';
-import { ensureGoProgram, type GoProgram, type BuildOptions } from '../src/commands/sandbox/go-program.ts';
+import {
+  buildGoProgramIfNotCached,
+  type GoProgram,
+  type BuildOptions,
+} from '../src/commands/sandbox/go-program.ts';
 
 /** Resolves to the command to run. @throws LockwardenError `ToolMissing`, `ToolFailed` */
 export async function installedProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {
   const { status } = spawnSync(program.name, ['--help'], { env: options.env, stdio: 'ignore' });
-  return status === 0 ? program.name : ensureGoProgram(program, options);
+  return status === 0 ? program.name : buildGoProgramIfNotCached(program, options);
 }

@@ -1,10 +1,14 @@
 /** The reference pages of the CRD fields and of the commands, from their definitions. `npm run generate` writes them. */
 import type { Command, Option } from 'commander';
-import { buildProgram } from '../src/commands/cli/program.ts';
-import { lockFence } from '../src/enforcement/fence/api.ts';
+import { buildCommandTree } from '../src/commands/cli/program.ts';
+import { lockFenceKindDefinition } from '../src/enforcement/fence/api.ts';
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
-import { clusterLockPolicy, lockPolicy, type ApiKind } from '../src/policy/api.ts';
-import { objectSchemaOf } from '../src/policy/json-schema.ts';
+import {
+  clusterLockPolicyKindDefinition,
+  lockPolicyKindDefinition,
+  type CustomKindDefinition,
+} from '../src/policy/api.ts';
+import { jsonSchemaOfKind } from '../src/policy/json-schema.ts';
 
 export const generatedBy = (source: string): string =>
   `<!-- Generated from ${source} by \`npm run generate\`. Do not edit. -->`;
@@ -40,27 +44,27 @@ export function typeOf(schema: JsonSchema): string {
   return values.length > valuesMax ? '[reason](semantics.md)' : values.map(code).join(', ');
 }
 
-function rowsOf(kind: ApiKind): readonly FieldRow[] {
-  const { properties = {} } = objectSchemaOf(kind);
+function rowsOf(kind: CustomKindDefinition): readonly FieldRow[] {
+  const { properties = {} } = jsonSchemaOfKind(kind);
   return ['spec', 'status'].flatMap((part) => [...fieldRows(properties[part] ?? {}, part)]);
 }
 
 export function fieldReference(): string {
   const titles = ['field', 'type', 'meaning'];
-  const shared = new Set(rowsOf(lockPolicy).map(String));
-  const section = (kind: ApiKind, rows: readonly FieldRow[], note = ''): string =>
+  const shared = new Set(rowsOf(lockPolicyKindDefinition).map(String));
+  const section = (kind: CustomKindDefinition, rows: readonly FieldRow[], note = ''): string =>
     `## ${kind.kind}\n\n${kind.description}${note}\n\n${table(titles, rows)}`;
   return `${[
     '# Fields of policies and fences',
     generatedBy('src/policy/api.ts and src/enforcement/fence/api.ts'),
     'All kinds have the `apiVersion` `lockwarden.dev/v1alpha1`. [Policies](policies.md) and [fences](fences.md) explain how to use them.',
-    section(lockPolicy, rowsOf(lockPolicy)),
+    section(lockPolicyKindDefinition, rowsOf(lockPolicyKindDefinition)),
     section(
-      clusterLockPolicy,
-      rowsOf(clusterLockPolicy).filter((row) => !shared.has(String(row))),
+      clusterLockPolicyKindDefinition,
+      rowsOf(clusterLockPolicyKindDefinition).filter((row) => !shared.has(String(row))),
       ' It has all fields of a LockPolicy, and these:',
     ),
-    section(lockFence, rowsOf(lockFence)),
+    section(lockFenceKindDefinition, rowsOf(lockFenceKindDefinition)),
   ].join('\n\n')}\n`;
 }
 
@@ -117,7 +121,7 @@ function commandSection([name, command]: readonly [string, Command]): string {
 }
 
 export function commandReference(): string {
-  const commands = [...commandsOf(buildProgram(''), 'lockwarden')].filter(
+  const commands = [...commandsOf(buildCommandTree(''), 'lockwarden')].filter(
     ([, command]) => command.description() !== '',
   );
   const index = commands.map(([name, command]) => [

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
 import type { JsonObject } from '../src/core/locks/json.ts';
-import { ensureGoProgram } from '../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../src/commands/sandbox/go-program.ts';
 import { ownVersion } from '../src/runtime/version.ts';
 
 /** The checkout. */
@@ -28,7 +28,7 @@ const outputBytesMax = 2 ** 20;
 
 /** The objects that `kubectl apply -k FOLDER` would apply, as YAML. The first time, kustomize is built; that takes a minute. */
 export async function rendered(folder: string): Promise<string> {
-  const program = await ensureGoProgram(kustomize);
+  const program = await buildGoProgramIfNotCached(kustomize);
   const { stdout } = await promisify(execFile)(program, ['build', folder], { maxBuffer: outputBytesMax });
   return stdout;
 }

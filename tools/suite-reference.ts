@@ -1,6 +1,6 @@
 /** The reference page of policy tests, from their schema. `npm run generate` writes it. */
 import type { JsonSchema } from '../src/text/input/json-schema.ts';
-import { stepActions, suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
+import { stepActionDescriptions, suiteJsonSchema } from '../src/commands/policy-tests/format.ts';
 import { code, generatedBy, table, typeOf } from './reference.ts';
 
 /** The fields whose values have a section of their own, with its title and the words before the link. */
@@ -58,6 +58,6 @@ export function suiteReference(): string {
   const linked = new Map([['Suite', suiteJsonSchema]]);
   for (const [title, schema] of linked)
     parts.push(`## ${title}`, table(['field', 'type', 'meaning'], [...rowsOf(schema, '', linked)]));
-  const rows = Object.entries(stepActions).map(([name, meaning]) => [code(name), meaning]);
+  const rows = Object.entries(stepActionDescriptions).map(([name, meaning]) => [code(name), meaning]);
   return `${[...parts, '## Actions', table(['action', 'what the actor does'], rows)].join('\n\n')}\n`;
 }

@@ -1,6 +1,6 @@
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import { ensureControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import {
   startControlPlane,
   type ControlPlane,
@@ -17,7 +17,7 @@ export interface ConnectedPlane extends ControlPlane {
 export async function startPlane(
   options: Omit<StartControlPlaneOptions, 'binaries'> = {},
 ): Promise<ConnectedPlane> {
-  const plane = await startControlPlane({ ...options, binaries: await ensureControlPlane() });
+  const plane = await startControlPlane({ ...options, binaries: await ensureControlPlaneBinaries() });
   const client = createKubeClient(loadKubeconfig({ file: plane.kubeconfig }));
   const stop = (): Promise<void> => {
     client.close();

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import { freePorts } from '../../src/commands/sandbox/free-port.ts';
-import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
 import { issueServingCertificate } from '../../test/support/serving-certificate.ts';
 
 const address = '127.0.0.1';
@@ -26,7 +26,7 @@ export const peerFile = (path: string): string => fileURLToPath(new URL(`../peer
 
 /** Starts a controller-runtime webhook that decodes both objects and allows the write. The first build takes a minute or two. */
 export async function startControllerRuntime(): Promise<Peer> {
-  const program = await ensureGoProgram(
+  const program = await buildGoProgramIfNotCached(
     { name: 'controller-runtime-peer', moduleDir: peerFile('controller-runtime'), packagePath: '.' },
     { progress: (line) => process.stderr.write(`${line}\n`) },
   );

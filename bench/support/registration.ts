@@ -1,7 +1,10 @@
 /** Registers the webhooks that are compared with lockwarden. */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { configurationPath, configurationsPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import {
+  ownWebhookConfigurationApiPath,
+  webhookConfigurationsApiPath,
+} from '../../src/enforcement/cel/webhook-configuration.ts';
 import type { Peer } from './peer.ts';
 
 /** lockwarden's own entry for Leases. */
@@ -31,7 +34,7 @@ export async function registerConditionalPeer(
   peer: Peer,
   { namespace, labels }: { readonly namespace: string; readonly labels: JsonObject },
 ): Promise<void> {
-  const { body } = await client.request({ method: 'GET', path: configurationPath });
+  const { body } = await client.request({ method: 'GET', path: ownWebhookConfigurationApiPath });
   const { webhooks } = body as { readonly webhooks: readonly JsonObject[] };
   const own = webhooks.find(({ name }) => name === leasesEntryName);
   if (own?.['matchConditions'] === undefined) throw new Error('lockwarden has no entry for Leases');
@@ -62,5 +65,5 @@ function entryFor({ url, caPem }: Peer, { namespace, resources }: Calls): JsonOb
 
 async function register(client: KubeClient, name: string, webhook: JsonObject): Promise<void> {
   const body = { metadata: { name }, webhooks: [webhook] };
-  await client.request({ method: 'POST', path: configurationsPath, body });
+  await client.request({ method: 'POST', path: webhookConfigurationsApiPath, body });
 }

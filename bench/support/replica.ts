@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
-import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
+import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../../tools/image/bundle.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { programFolder } from '../../tools/image/program.ts';
@@ -49,7 +49,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const { pid = NaN } = child;
-  if (child.pid !== undefined) endWithParent(child.pid);
+  if (child.pid !== undefined) killProcessOnExit(child.pid);
   while (!(await isReady(healthPort))) {
     if (child.exitCode !== null) throw new Error(`${name} ended with ${child.exitCode}`);
     if (performance.now() - startedMs > timeoutMs) throw new Error(`${name} does not become ready`);

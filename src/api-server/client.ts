@@ -9,13 +9,13 @@ import * as http from 'node:http';
 import * as https from 'node:https';
 import { setTimeout as delay } from 'node:timers/promises';
 import { monotonicMs } from '../core/time.ts';
-import { messageOf, systemCodeOf } from '../runtime/errors.ts';
-import { Connections } from './connections.ts';
-import { Deadline } from './deadline.ts';
-import { errorOfStatus, errorOfTransport, KubeError } from './errors.ts';
+import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
+import { ConnectionPool } from './connections.ts';
+import { RequestDeadline } from './deadline.ts';
+import { kubeErrorFromStatus, kubeErrorFromNetworkError, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 import { parseJson } from '../core/locks/json.ts';
-import { addressOf } from './proxy.ts';
+import { hostAndPortOfUrl } from './proxy.ts';
 import { retryThrottled } from './throttling.ts';
 
 /** A request. `path` starts with a slash and is percent-encoded; `body` is sent as JSON. */
@@ -75,13 +75,13 @@ export interface KubeClient {
 }
 
 /** LIMIT: less than client-go's 32 s for a request, and well above the one second that a slow answer usually takes. */
-export const timeoutMsDefault = 10_000;
+export const defaultRequestTimeoutMs = 10_000;
 /**
  * LIMIT: etcd accepts 1.5 MiB per object, and JSON needs at most six characters per byte (`\u003c`). So any single object stays below 10
  * MiB.
  * SOURCE: https://etcd.io/docs/v3.6/dev-guide/limit/
  */
-export const answerBytesMax = 10 * 1024 * 1024;
+export const responseBytesMax = 10 * 1024 * 1024;
 
 export interface Impersonation {
   readonly user: string;
@@ -95,7 +95,7 @@ export interface Impersonation {
 }
 
 /** The part of client-node's KubeConfig that a client needs, the same in its versions 1 and 2. */
-export interface ApiConfig {
+export interface KubeConnectionConfig {
   getCurrentCluster(): { readonly server: string; readonly proxyUrl?: string | undefined } | null;
   getCurrentUser(): { readonly name: string } | null;
   applyToHTTPSOptions(options: https.RequestOptions): Promise<void>;
@@ -112,7 +112,7 @@ export interface KubeClientOptions {
 }
 
 /** A client for the current context of `config`, with connections of its own. */
-export function createKubeClient(config: ApiConfig, options: KubeClientOptions = {}): KubeClient {
+export function createKubeClient(config: KubeConnectionConfig, options: KubeClientOptions = {}): KubeClient {
   return withRetryAfter(createTransport(config, options), {
     clock: { monotonicMs: () => monotonicMs(performance.now()) },
     // Unlike `timerSleep`, this timer keeps a command alive while it waits.
@@ -127,7 +127,7 @@ export function withRetryAfter(
 ): KubeClient {
   const retried = <T>(request: KubeRequest, send: (attempt: KubeRequest) => Promise<T>): Promise<T> => {
     if (request.isRepeated === false) return send(request);
-    const limits = { timeoutMs: request.timeoutMs ?? timeoutMsDefault, signal: request.signal };
+    const limits = { timeoutMs: request.timeoutMs ?? defaultRequestTimeoutMs, signal: request.signal };
     return retryThrottled((timeoutMs) => send({ ...request, timeoutMs }), limits, time);
   };
   const [another, reconnect] = [client.another?.bind(client), client.reconnect?.bind(client)];
@@ -142,29 +142,33 @@ export function withRetryAfter(
   };
 }
 
-function createTransport(config: ApiConfig, options: KubeClientOptions, address?: string): KubeClient {
+function createTransport(
+  config: KubeConnectionConfig,
+  options: KubeClientOptions,
+  address?: string,
+): KubeClient {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   const base = new URL(server);
-  const connections = new Connections(base, address);
+  const connections = new ConnectionPool(base, address);
 
   /** Resolves with a successful response as soon as its headers have arrived. */
   async function open(
     request: KubeRequest,
-    deadline: Deadline,
+    deadline: RequestDeadline,
     isRetry = false,
   ): Promise<http.IncomingMessage> {
     if (address !== undefined && proxyUrl !== undefined)
       throw new KubeError('unreachable', 'a single API server cannot be chosen through a proxy');
-    const credentials = await credentialsOf(config, deadline, request.timeoutMs ?? timeoutMsDefault);
+    const credentials = await credentialsOf(config, deadline, request.timeoutMs ?? defaultRequestTimeoutMs);
     const body = request.body === undefined ? undefined : JSON.stringify(request.body);
     const requestOptions = {
       ...credentials,
       // A proxy in the kubeconfig needs client-node's agent, which keeps no connection alive.
       agent: proxyUrl === undefined ? connections.agent : credentials.agent,
-      port: addressOf(base).port,
+      port: hostAndPortOfUrl(base).port,
       method: request.method,
       path: pathOf(base, request),
-      headers: { ...trimmedHeaders(credentials.headers), ...headersOf(request, body, options) },
+      headers: { ...trimHeaderValues(credentials.headers), ...headersOf(request, body, options) },
     };
     const sentMs = performance.now();
     const response = await send(base, requestOptions, body, deadline.signal);
@@ -176,23 +180,29 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
     }
     const rejection = await readJson(response, request);
     const impersonated = options.impersonate?.user;
-    throw errorOfStatus(status, rejection, retryAfterMsOf(response), warningsOf(response), impersonated);
+    throw kubeErrorFromStatus(
+      status,
+      rejection,
+      retryAfterMsOf(response),
+      warningsOf(response),
+      impersonated,
+    );
   }
 
   return {
     server,
     request: async (request) => {
-      const deadline = new Deadline(request.signal);
+      const deadline = new RequestDeadline(request.signal);
       try {
         return await readResponse(await open(request, deadline), request);
       } catch (error) {
-        throw errorOfTransport(error, server, proxyUrl);
+        throw kubeErrorFromNetworkError(error, server, proxyUrl);
       } finally {
         deadline.dispose();
       }
     },
     stream: async (request) => {
-      const deadline = connections.trackStream(new Deadline(request.signal));
+      const deadline = connections.trackStream(new RequestDeadline(request.signal));
       const close = (): void => {
         deadline.abort(new KubeError('aborted', 'the stream was closed'));
         deadline.dispose();
@@ -201,12 +211,12 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
         const response = await open(request, deadline);
         deadline.clearTimeout();
         return {
-          chunks: chunksOf(response, deadline, (error) => errorOfTransport(error, server, proxyUrl)),
+          chunks: chunksOf(response, deadline, (error) => kubeErrorFromNetworkError(error, server, proxyUrl)),
           close,
         };
       } catch (error) {
         deadline.dispose();
-        throw errorOfTransport(error, server, proxyUrl);
+        throw kubeErrorFromNetworkError(error, server, proxyUrl);
       }
     },
     close: () => connections.close(),
@@ -218,7 +228,7 @@ function createTransport(config: ApiConfig, options: KubeClientOptions, address?
 
 async function* chunksOf(
   response: AsyncIterable<Buffer>,
-  deadline: Deadline,
+  deadline: RequestDeadline,
   explain: (error: unknown) => KubeError,
 ): AsyncGenerator<Buffer> {
   try {
@@ -235,8 +245,8 @@ async function* chunksOf(
  * spent here counts against it, unless it may have been a login.
  */
 async function credentialsOf(
-  config: ApiConfig,
-  deadline: Deadline,
+  config: KubeConnectionConfig,
+  deadline: RequestDeadline,
   timeoutMs: number,
 ): Promise<https.RequestOptions> {
   const startedMs = performance.now();
@@ -285,7 +295,7 @@ export function impersonationHeaders(impersonation: Impersonation): http.Outgoin
 }
 
 /** Trims header values. A token file usually ends in a line feed, which is not allowed in a header. */
-export function trimmedHeaders(headers: http.RequestOptions['headers']): http.OutgoingHttpHeaders {
+export function trimHeaderValues(headers: http.RequestOptions['headers']): http.OutgoingHttpHeaders {
   if (headers === undefined || Array.isArray(headers)) return {};
   return Object.fromEntries(
     Object.entries(headers).map(([key, value]) => [key, typeof value === 'string' ? value.trim() : value]),
@@ -316,7 +326,8 @@ function send(
     });
     request.on('error', (error) => {
       // The server may have closed a kept-alive connection. Only a GET is safe to repeat on a new one.
-      const isStale = request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemCodeOf(error) ?? '');
+      const isStale =
+        request.reusedSocket && ['ECONNRESET', 'EPIPE'].includes(systemErrorCodeOf(error) ?? '');
       if (isStale && response === null && options.method === 'GET')
         resolve(send(server, options, body, signal));
       else reject(error);
@@ -335,7 +346,7 @@ async function readResponse(response: http.IncomingMessage, request: KubeRequest
 }
 
 async function readJson(response: AsyncIterable<Buffer>, request: KubeRequest): Promise<unknown> {
-  const { bytesMax = answerBytesMax } = request;
+  const { bytesMax = responseBytesMax } = request;
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response) {

@@ -3,14 +3,14 @@
  * its uid to another cluster.
  */
 import type { KubeClient } from './client.ts';
-import { nullIf } from './errors.ts';
-import { listOnce } from './list.ts';
+import { nullOnErrorKind } from './errors.ts';
+import { listWithoutPaging } from './list.ts';
 import { namespaces } from './resources.ts';
 
 /** The uid of `kube-system`. Null if the namespace does not exist yet, or listing it is forbidden. @throws KubeError */
-export async function clusterIdentity(client: KubeClient, signal: AbortSignal): Promise<string | null> {
+export async function readClusterUid(client: KubeClient, signal: AbortSignal): Promise<string | null> {
   // A list instead of a get, because watching namespaces needs that permission anyway.
   const resource = { ...namespaces, fieldSelector: 'metadata.name=kube-system' };
-  const found = await listOnce(client, resource, { signal }).catch(nullIf('forbidden'));
+  const found = await listWithoutPaging(client, resource, { signal }).catch(nullOnErrorKind('forbidden'));
   return found?.[0]?.metadata?.uid ?? null;
 }

@@ -2,9 +2,9 @@
 import * as http from 'node:http';
 import * as https from 'node:https';
 import { connect } from 'node:net';
-import type { Deadline } from './deadline.ts';
+import type { RequestDeadline } from './deadline.ts';
 import type { KubeError } from './errors.ts';
-import { addressOf } from './proxy.ts';
+import { hostAndPortOfUrl } from './proxy.ts';
 
 /** LIMIT: shorter than the API server's idle timeout of 90 seconds, so a kept connection is not closed under a request. */
 const idleConnectionMs = 60_000;
@@ -15,12 +15,12 @@ const idleConnectionMs = 60_000;
  */
 const tcpKeepAliveMs = 30_000;
 
-export class Connections {
+export class ConnectionPool {
   /** The number of connections so far. */
   opened = 0;
   readonly #server: URL;
   readonly #address: string | undefined;
-  readonly #streams = new Set<Deadline>();
+  readonly #streams = new Set<RequestDeadline>();
   #agent: http.Agent;
 
   /** @param address `HOST:PORT` to connect to. The certificate must still be valid for `server`. */
@@ -35,7 +35,7 @@ export class Connections {
   }
 
   /** Lets `replace` end a stream, until its deadline is disposed of. */
-  trackStream(deadline: Deadline): Deadline {
+  trackStream(deadline: RequestDeadline): RequestDeadline {
     this.#streams.add(deadline);
     deadline.onDispose = () => this.#streams.delete(deadline);
     return deadline;
@@ -63,7 +63,7 @@ export class Connections {
     agent.createConnection = (given, callback) => {
       this.opened += 1;
       if (address === undefined) return create(given, callback);
-      const { host, port } = addressOf(new URL(`https://${address}`));
+      const { host, port } = hostAndPortOfUrl(new URL(`https://${address}`));
       const socket = connect({ host, port: Number(port), noDelay: true });
       return isPlain ? socket : create({ ...given, socket } as typeof given);
     };

@@ -1,7 +1,7 @@
 import { KubeError } from './errors.ts';
 
 /** Aborts one request with a KubeError, on a timeout or if the caller's signal aborts. `dispose` must be called afterwards. */
-export class Deadline extends AbortController {
+export class RequestDeadline extends AbortController {
   readonly #caller: AbortSignal | undefined;
   readonly #onAbort = (): void => this.abort(new KubeError('aborted', 'the request was given up'));
   #timer: NodeJS.Timeout | undefined;

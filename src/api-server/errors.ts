@@ -1,6 +1,6 @@
 /** The errors of requests to the API server, each with a one-line message. */
-import { LockwardenError, messageOf, systemCodeOf } from '../runtime/errors.ts';
-import { textsOf, unchecked } from '../core/locks/json.ts';
+import { LockwardenError, messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
+import { stringFieldsOf, asUnchecked } from '../core/locks/json.ts';
 
 /**
  * How a request failed. `gone`: the resource version is too old to watch or list from. `malformed`: the answer is not
@@ -61,14 +61,14 @@ export class KubeError extends Error {
   }
 }
 
-export function isKind(error: unknown, kind: KubeErrorKind): error is KubeError {
+export function isKubeErrorOfKind(error: unknown, kind: KubeErrorKind): error is KubeError {
   return error instanceof KubeError && error.kind === kind;
 }
 
 /** For `catch`: returns null for a KubeError of this kind, and rethrows any other error. */
-export function nullIf(kind: KubeErrorKind): (error: unknown) => null {
+export function nullOnErrorKind(kind: KubeErrorKind): (error: unknown) => null {
   return (error) => {
-    if (isKind(error, kind)) return null;
+    if (isKubeErrorOfKind(error, kind)) return null;
     throw error;
   };
 }
@@ -85,52 +85,54 @@ const unservedMessages = [
  * Whether the API server does not serve the path at all, as opposed to a missing object. It answers with a Status that names no object.
  * Before Kubernetes 1.38, it answers in plain text for an unknown group or version, as a proxy may.
  */
-export function isUnserved(error: unknown): boolean {
-  return isKind(error, 'not-found') && (error.reason === '' || unservedMessages.includes(error.message));
+export function isPathNotServedError(error: unknown): boolean {
+  return (
+    isKubeErrorOfKind(error, 'not-found') && (error.reason === '' || unservedMessages.includes(error.message))
+  );
 }
 
 /** Whether the API server says that the object, or its namespace, does not exist. */
-export function isMissing(error: unknown): boolean {
-  return isKind(error, 'not-found') && error.reason === 'NotFound' && !isUnserved(error);
+export function isObjectNotFoundError(error: unknown): boolean {
+  return isKubeErrorOfKind(error, 'not-found') && error.reason === 'NotFound' && !isPathNotServedError(error);
 }
 
 /** Converts an error response to a KubeError. `body` is usually a Status, but may be anything. */
-export function errorOfStatus(
+export function kubeErrorFromStatus(
   status: number,
   body: unknown,
   retryAfterMs = 0,
   warnings: readonly string[] = [],
   impersonated?: string,
 ): KubeError {
-  const { reason, message: serverMessage } = textsOf(body, ['reason', 'message']);
+  const { reason, message: serverMessage } = stringFieldsOf(body, ['reason', 'message']);
   const missing = status === 403 ? parseForbidden(serverMessage, impersonated) : null;
   const kind = kindOf(status, reason);
   const secret = /^secrets "([-a-z\d.]{1,253})" is forbidden/.exec(serverMessage)?.[1];
   const message =
-    missing === null ? sentenceOf(kind, status, serverMessage) : sentenceOfMissing(missing, secret);
+    missing === null ? sentenceOf(kind, status, serverMessage) : describeMissingPermission(missing, secret);
   return new KubeError(kind, message, { status, reason, missing, retryAfterMs, warnings });
 }
 
 /** Converts a transport error to a KubeError. A KubeError is returned unchanged. `proxy` is the proxy's URL, if one is used. */
-export function errorOfTransport(error: unknown, server: string, proxy?: string): KubeError {
+export function kubeErrorFromNetworkError(error: unknown, server: string, proxy?: string): KubeError {
   if (error instanceof KubeError) return error;
-  const route = proxy === undefined ? '' : ` through the proxy \`${withoutCredentials(proxy)}\``;
-  const why = transportSentences[systemCodeOf(error) ?? ''] ?? messageOf(error);
+  const route = proxy === undefined ? '' : ` through the proxy \`${redactUrlCredentials(proxy)}\``;
+  const why = transportSentences[systemErrorCodeOf(error) ?? ''] ?? messageOf(error);
   const message = `the API server at \`${server}\` cannot be reached${route}: ${why}`;
   return new KubeError('unreachable', message, { cause: error });
 }
 
 /** Hides the user and password of a URL. Also works on a URL that is invalid because its password has an unescaped `#` or `/`. */
-export function withoutCredentials(url: string): string {
+export function redactUrlCredentials(url: string): string {
   return url.replace(/^(\w+:\/\/)?.*@/s, '$1…@');
 }
 
 /** Converts the Status of a watch's `ERROR` event. */
-export function errorOfEvent(status: unknown): KubeError {
-  const { code, details } = unchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
+export function kubeErrorFromWatchEvent(status: unknown): KubeError {
+  const { code, details } = asUnchecked<{ code: number; details: { retryAfterSeconds: number } }>(status);
   const retryAfterSeconds = details?.retryAfterSeconds;
   const retryAfterMs = typeof retryAfterSeconds === 'number' ? retryAfterSeconds * 1000 : 0;
-  return errorOfStatus(typeof code === 'number' ? code : 500, status, retryAfterMs);
+  return kubeErrorFromStatus(typeof code === 'number' ? code : 500, status, retryAfterMs);
 }
 
 /** Converts the error so that a command prints it as one sentence, without a stack trace. */
@@ -178,7 +180,7 @@ function sentenceOf(kind: KubeErrorKind, status: number, serverMessage: string):
  * The advice for a missing permission. `secret` names the Secret that was asked for, because advice without it would open all Secrets of
  * the namespace.
  */
-export function sentenceOfMissing(missing: MissingPermission, secret?: string): string {
+export function describeMissingPermission(missing: MissingPermission, secret?: string): string {
   const { user, verb, resource, apiGroup, namespace } = missing;
   const where = namespace === null ? 'in the whole cluster' : `in the namespace \`${namespace}\``;
   const group = apiGroup === '' ? 'the core API group' : `the API group \`${apiGroup}\``;
@@ -225,18 +227,18 @@ const transportSentences: Readonly<Partial<Record<string, string>>> = {
 };
 
 /** Whether a request got no definite answer. A write may have been stored all the same. */
-export function isUnanswered(error: unknown): error is KubeError {
+export function isOutcomeUnknownError(error: unknown): error is KubeError {
   return error instanceof KubeError && ['unreachable', 'timeout', 'server-error'].includes(error.kind);
 }
 
 /** Whether the API server turns a request down until somebody changes a role, a quota, an admission rule or a namespace. */
-export function isRejection(error: unknown): boolean {
+export function isPermanentRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && ['forbidden', 'unauthorized', 'invalid', 'not-found'].includes(error.kind)
   );
 }
 
 /** Whether the same request may succeed later. */
-export function isTransient(error: unknown): error is KubeError {
-  return isUnanswered(error) || isKind(error, 'throttled');
+export function isTransientError(error: unknown): error is KubeError {
+  return isOutcomeUnknownError(error) || isKubeErrorOfKind(error, 'throttled');
 }

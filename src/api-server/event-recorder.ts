@@ -5,13 +5,13 @@
 import { randomBytes } from 'node:crypto';
 import { Backoff } from '../runtime/backoff.ts';
 import type { KubeClient } from './client.ts';
-import { isTransient, KubeError, nullIf } from './errors.ts';
+import { isTransientError, KubeError, nullOnErrorKind } from './errors.ts';
 import {
   eventName,
-  eventOf,
-  eventsFor,
+  buildEventObject,
+  eventCollectionFor,
   eventSeriesKey,
-  seriesPatchOf,
+  buildEventSeriesPatch,
   type EventContent,
   type EventSeries,
 } from './event.ts';
@@ -161,7 +161,7 @@ export class EventRecorder {
         return true;
       } catch (error) {
         if (!(error instanceof KubeError) || error.kind === 'aborted') return false;
-        if (!isTransient(error) || attempt === attemptsMax) {
+        if (!isTransientError(error) || attempt === attemptsMax) {
           if (!this.#isFailing) this.#options.logger.warn({ reason: error.message }, 'events not written');
           this.#isFailing = true;
           return false;
@@ -172,17 +172,22 @@ export class EventRecorder {
   }
 
   async #write(series: QueuedSeries, signal: AbortSignal): Promise<void> {
-    const events = eventsFor(series.content);
+    const events = eventCollectionFor(series.content);
     const common = { query: { fieldManager: 'lockwarden' }, timeoutMs, signal };
     if (series.handled > 0) {
-      const repeated = patch(this.#client, { ...events, name: series.name }, seriesPatchOf(series), common);
+      const repeated = patch(
+        this.#client,
+        { ...events, name: series.name },
+        buildEventSeriesPatch(series),
+        common,
+      );
       // Events are kept for an hour, and may be deleted before.
-      const patched = await repeated.catch(nullIf('not-found'));
+      const patched = await repeated.catch(nullOnErrorKind('not-found'));
       if (patched !== null) return;
     }
-    const body = eventOf(series, this.#options.instance);
+    const body = buildEventObject(series, this.#options.instance);
     // An earlier attempt may have been stored although it got no answer.
-    await create(this.#client, events, body, common).catch(nullIf('already-exists'));
+    await create(this.#client, events, body, common).catch(nullOnErrorKind('already-exists'));
   }
 
   #drop(why: 'noRoom' | 'notWritten', count: number): void {

@@ -2,10 +2,10 @@
  * Builds Kubernetes Event objects. Pure.
  * SOURCE: https://github.com/kubernetes/api/blob/v0.36.3/events/v1/types.go (Event)
  */
-import type { EventsEvent } from './objects.ts';
-import type { Collection } from './paths.ts';
+import type { EventsApiEvent } from './objects.ts';
+import type { ResourceCollection } from './paths.ts';
 import { events } from './resources.ts';
-import { microTime } from '../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../core/locks/recorded-time.ts';
 
 /** The content of an Event. Callers must escape untrusted text first. */
 export interface EventContent {
@@ -52,7 +52,7 @@ export function eventSeriesKey({ regarding, type, reason, action, note, id = '' 
 }
 
 /** The collection that the Event goes into: that of the object's namespace, or of `default` for a cluster-scoped object. */
-export function eventsFor({ regarding }: EventContent): Collection<EventsEvent> {
+export function eventCollectionFor({ regarding }: EventContent): ResourceCollection<EventsApiEvent> {
   return { ...events, namespace: namespaceOf(regarding.namespace) };
 }
 
@@ -70,28 +70,28 @@ export function eventName({ regarding: { name } }: EventContent, suffix: string)
 }
 
 /** The Event, to be created. `instance` is the replica. */
-export function eventOf(series: EventSeries, instance: string): EventsEvent {
+export function buildEventObject(series: EventSeries, instance: string): EventsApiEvent {
   const { name, count, firstMs } = series;
   const { regarding, type, reason, action, note, annotations } = series.content;
   return {
     apiVersion: events.apiVersion,
     kind: 'Event',
     metadata: { name, namespace: namespaceOf(regarding.namespace), ...(annotations && { annotations }) },
-    eventTime: microTime(firstMs),
+    eventTime: formatMicroTime(firstMs),
     reportingController: 'lockwarden.dev/lockwarden',
     reportingInstance: instance.slice(0, wordLengthMax),
     type,
     reason: reason.slice(0, wordLengthMax),
     action: action.slice(0, wordLengthMax),
     regarding,
-    note: cutNote(note),
-    ...(count > 1 && seriesPatchOf(series)),
+    note: truncateEventNote(note),
+    ...(count > 1 && buildEventSeriesPatch(series)),
   };
 }
 
 /** The merge patch that updates an Event when it repeats. */
-export function seriesPatchOf({ count, lastMs }: EventSeries): EventsEvent {
-  return { series: { count, lastObservedTime: microTime(lastMs) } };
+export function buildEventSeriesPatch({ count, lastMs }: EventSeries): EventsApiEvent {
+  return { series: { count, lastObservedTime: formatMicroTime(lastMs) } };
 }
 
 function namespaceOf(namespace: string): string {
@@ -99,7 +99,7 @@ function namespaceOf(namespace: string): string {
 }
 
 /** Truncates `note` to an Event's byte limit, and marks the truncation with an ellipsis. `end` is appended, and never cut. */
-export function cutNote(note: string, end = ''): string {
+export function truncateEventNote(note: string, end = ''): string {
   const bytes = Buffer.from(note, 'utf8');
   if (bytes.length + Buffer.byteLength(end) <= noteBytesMax) return note + end;
   const ellipsis = `…${end}`;

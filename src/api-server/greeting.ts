@@ -6,7 +6,7 @@ import type { ApiVersions } from './objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 import type { ServerTimeSample } from './server-time.ts';
 
-export interface ApiServerGreeting extends ServerTimeSample {
+export interface ApiServerAddressAndTime extends ServerTimeSample {
   /** The address that the server advertises. It may be out of reach, and some providers give all their servers the same. */
   readonly name: string;
 }
@@ -22,11 +22,11 @@ const nameMax = 260;
  *
  * @throws KubeError
  */
-export async function greetApiServer(
+export async function readApiServerAddressAndTime(
   client: KubeClient,
   clock: MonotonicClock,
   signal?: AbortSignal,
-): Promise<ApiServerGreeting> {
+): Promise<ApiServerAddressAndTime> {
   const sentAt = clock.monotonicMs();
   const request = { method: 'GET', path: '/api', timeoutMs, isRepeated: false, signal } as const;
   const { body, dateMs } = await client.request(request);

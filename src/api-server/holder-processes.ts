@@ -3,29 +3,29 @@
  * admission path, so the caller gets an answer within a deadline, "unknown" at worst. A later answer is still useful, because a theft takes
  * more than one write.
  */
-import type { ProcessLookup } from '../core/facts.ts';
+import type { HolderProcessLookup } from '../core/facts.ts';
 import {
-  hasLeftLockHeld,
+  podCompletedLeavingLockHeld,
   isHolderPod,
-  processState,
-  type PodReport,
-  type ProcessState,
+  holderProcessStateOf,
+  type PodProcessStatus,
+  type HolderProcessState,
 } from '../core/process.ts';
 import type { KubeClient } from './client.ts';
-import { isMissing } from './errors.ts';
-import { podReportOf, podReports } from './pod-reports.ts';
-import { getExisting } from './requests.ts';
+import { isObjectNotFoundError } from './errors.ts';
+import { summarizePodProcesses, watchHolderPodStates } from './pod-reports.ts';
+import { getOrThrow } from './requests.ts';
 import { pods } from './resources.ts';
 import { abortAfter, timerSleep, type Sleep } from '../runtime/ports.ts';
 
 /** `soon` is the state known by the review's deadline, and `late` the final state. Neither rejects. */
-export interface ProcessAnswer {
-  readonly soon: Promise<ProcessState>;
-  readonly late: Promise<ProcessState>;
+export interface HolderProcessLookupResult {
+  readonly soon: Promise<HolderProcessState>;
+  readonly late: Promise<HolderProcessState>;
 }
 
 /** LIMIT: the API server waits two seconds, of which a decision may take one (`requestLimits`). Only handovers wait for this. */
-export const lookupDeadlineMs = 800;
+export const admissionLookupDeadlineMs = 800;
 /** LIMIT: an answer after five seconds is too late to stop the next step of a theft. */
 const lateMs = 5_000;
 /** LIMIT: the API server replays past watch events immediately, so waiting longer gains nothing. */
@@ -33,22 +33,22 @@ const replayMs = 1_000;
 /** LIMIT: only handovers cause lookups. It takes many restarting electors and a slow API server to reach 64 at once. */
 const inFlightMax = 64;
 
-export class HolderProcesses {
+export class HolderProcessChecker {
   readonly #client: KubeClient;
   readonly #deadlineMs: number;
   readonly #sleep: Sleep;
   /** Keyed by pod uid. Concurrent lookups of one pod share a request, even for different locks. */
-  readonly #inFlight = new Map<string, Promise<PodReport | null>>();
+  readonly #inFlight = new Map<string, Promise<PodProcessStatus | null>>();
   /** The uids of pods that are gone, and whose deletion the replay has not shown so far. */
   readonly #replaying = new Set<string>();
 
-  constructor(client: KubeClient, deadlineMs = lookupDeadlineMs, sleep = timerSleep) {
+  constructor(client: KubeClient, deadlineMs = admissionLookupDeadlineMs, sleep = timerSleep) {
     this.#sleep = sleep;
     this.#client = client;
     this.#deadlineMs = deadlineMs;
   }
 
-  lookUp(question: ProcessLookup, deadlineMs = this.#deadlineMs): ProcessAnswer {
+  lookUp(question: HolderProcessLookup, deadlineMs = this.#deadlineMs): HolderProcessLookupResult {
     const late = this.report(question).then((report) => answerTo(question, report));
     const answered = new AbortController();
     const overdue = this.#sleep(deadlineMs, answered.signal).then(() => this.#stateWhenOverdue(question));
@@ -57,7 +57,7 @@ export class HolderProcesses {
   }
 
   /** The state of the holder's pod, or its last one. Null if it is not known. Never rejects. */
-  report(question: ProcessLookup): Promise<PodReport | null> {
+  report(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name, uid } = question.pod;
     // An empty name would address the list of pods.
     if (namespace === '' || name === '' || uid === '') return Promise.resolve(null);
@@ -75,19 +75,19 @@ export class HolderProcesses {
    * The answer if the lookup takes too long. A watch from the last renewal shows a later deletion at once, so if it stays empty, the pod
    * was gone before that renewal.
    */
-  #stateWhenOverdue({ pod, mayBeCarriedOn }: ProcessLookup): ProcessState {
+  #stateWhenOverdue({ pod, mayBeCarriedOn }: HolderProcessLookup): HolderProcessState {
     return mayBeCarriedOn === true && this.#replaying.has(pod.uid) ? 'outlived' : 'unknown';
   }
 
-  async #find(question: ProcessLookup): Promise<PodReport | null> {
+  async #find(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     const { namespace, name } = question.pod;
     try {
-      const pod = await getExisting(this.#client, { ...pods, namespace, name }, { timeoutMs: lateMs });
-      const found = podReportOf(pod, false);
+      const pod = await getOrThrow(this.#client, { ...pods, namespace, name }, { timeoutMs: lateMs });
+      const found = summarizePodProcesses(pod, false);
       if (found === null || isHolderPod(found, question.pod, question.tenancy)) return found;
     } catch (error) {
       // A 404 from a proxy, or for a path that is not served, does not mean that the pod is gone.
-      if (!isMissing(error)) throw error;
+      if (!isObjectNotFoundError(error)) throw error;
     }
     const { uid } = question.pod;
     this.#replaying.add(uid);
@@ -98,16 +98,23 @@ export class HolderProcesses {
    * Finds the last state of a deleted pod by watching from the version of the lock's last renewal, which is early enough. The API server
    * keeps its watch history for a minute or more.
    */
-  async #findDeleted(question: ProcessLookup): Promise<PodReport | null> {
+  async #findDeleted(question: HolderProcessLookup): Promise<PodProcessStatus | null> {
     if (question.version === null) return null;
-    for await (const report of podReports(this.#client, question, abortAfter(replayMs, this.#sleep)))
+    for await (const report of watchHolderPodStates(
+      this.#client,
+      question,
+      abortAfter(replayMs, this.#sleep),
+    ))
       if (report.isDeleted) return report;
     return null;
   }
 }
 
-function answerTo({ tenancy, asksForDeath }: ProcessLookup, report: PodReport | null): ProcessState {
-  const isLeftHeld = asksForDeath === true && report !== null && hasLeftLockHeld(report, tenancy);
-  const state = processState(report, tenancy);
+function answerTo(
+  { tenancy, asksForDeath }: HolderProcessLookup,
+  report: PodProcessStatus | null,
+): HolderProcessState {
+  const isLeftHeld = asksForDeath === true && report !== null && podCompletedLeavingLockHeld(report, tenancy);
+  const state = holderProcessStateOf(report, tenancy);
   return isLeftHeld && state === 'ended' ? 'unknown' : state;
 }

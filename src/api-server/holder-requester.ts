@@ -3,19 +3,19 @@ import type { PodRef } from '../core/facts.ts';
 import type { Requester } from '../core/lock.ts';
 import type { KubeClient } from './client.ts';
 import type { Pod } from './objects.ts';
-import { readPodNamed } from './pod-reports.ts';
+import { readPodByName } from './pod-reports.ts';
 
 /** The user and groups of a pod's ServiceAccount. Null if the pod does not exist. @throws KubeError */
-export async function requesterOf(
+export async function fetchServiceAccountUserOfPod(
   client: KubeClient,
   pod: PodRef,
   signal?: AbortSignal,
 ): Promise<Requester | null> {
-  return requesterIn(await readPodNamed(client, pod, signal), pod);
+  return serviceAccountUserOfPod(await readPodByName(client, pod, signal), pod);
 }
 
 /** The user and groups of the ServiceAccount of a pod that has been read. */
-export function requesterIn(found: Pod | null, { namespace, name }: PodRef): Requester | null {
+export function serviceAccountUserOfPod(found: Pod | null, { namespace, name }: PodRef): Requester | null {
   const account = found?.spec?.serviceAccountName ?? '';
   if (account === '') return null;
   return {

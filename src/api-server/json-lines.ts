@@ -9,16 +9,16 @@ const lineFeed = 0x0a;
  *
  * @throws KubeError `too-large` for a line of more than `lineBytesMax` bytes, `malformed` for one that is not JSON
  */
-export async function* jsonLines(
+export async function* parseJsonLineStream(
   chunks: AsyncIterable<Buffer>,
   lineBytesMax: number,
 ): AsyncGenerator<unknown, void, void> {
-  const lines = new JsonLines(lineBytesMax);
+  const lines = new JsonLinesParser(lineBytesMax);
   for await (const chunk of chunks) yield* lines.endedBy(chunk);
 }
 
 /** `jsonLines` for a caller that cannot afford a promise for each value. */
-export class JsonLines {
+export class JsonLinesParser {
   readonly #lineBytesMax: number;
   readonly #pending: Buffer[] = [];
   #pendingBytes = 0;

@@ -4,26 +4,26 @@
  * The object is read, compared, and replaced only if its version is unchanged. The owner calls `keep` in its control loop, and `invalidate` when
  * the object may have changed. If neither the object nor the desired state has changed, no request is sent.
  */
-import type { ObjectPlace } from './paths.ts';
-import { create, getExisting, remove, update, type RequestOptions } from './requests.ts';
+import type { ObjectApiLocation } from './paths.ts';
+import { create, getOrThrow, remove, update, type RequestOptions } from './requests.ts';
 import type { KubeObject } from './objects.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
-import { timeoutMsDefault, type KubeClient } from './client.ts';
-import { isKind, isMissing, KubeError } from './errors.ts';
+import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
+import { isKubeErrorOfKind, isObjectNotFoundError, KubeError } from './errors.ts';
 import { retryOnConflict } from './retry-on-conflict.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
 
-export interface KeptObjectOptions<T> {
+export interface ObjectReconcilerOptions<T> {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
-  readonly place: ObjectPlace<T>;
+  readonly place: ObjectApiLocation<T>;
   /** The paths at which the stored object differs from the desired one; empty: it need not be written. */
   readonly drift: (stored: T, desired: T) => readonly string[];
   /** Delays between repairs of an object that somebody else keeps changing. */
   readonly backoff?: BackoffOptions;
 }
 
-export interface WriteConditions {
+export interface ReconcileWriteOptions {
   /** Aborts reads only. A write is always awaited, because it may be stored once it was sent. */
   readonly signal: AbortSignal;
   /** Called right before each write. Returns its timeout, or throws if this process may no longer write. */
@@ -32,7 +32,7 @@ export interface WriteConditions {
   readonly mayCreate: boolean;
 }
 
-export type KeepResult =
+export type ObjectReconcileResult =
   /** The object is as desired. `changed`: the paths that were written; `wasEdited`: somebody else had changed or deleted it. */
   | { readonly kind: 'kept'; readonly changed: readonly string[]; readonly wasEdited: boolean }
   /** Somebody else keeps changing the object, so the next repair has to wait. */
@@ -47,8 +47,8 @@ const quietMs = 2 * repairCapMs;
 /** LIMIT: a newly granted create permission is used within ten seconds. One rejected request in that time is cheap. */
 const createRejectedMs = 10_000;
 
-export class KeptObject<T extends KubeObject> {
-  readonly #options: KeptObjectOptions<T>;
+export class ObjectReconciler<T extends KubeObject> {
+  readonly #options: ObjectReconcilerOptions<T>;
   readonly #repairs: Backoff;
   /** The state that the API server is known to have stored; null: none yet. */
   #applied: T | null = null;
@@ -59,7 +59,7 @@ export class KeptObject<T extends KubeObject> {
   #nextRepairAt = -Infinity;
   #rejected: { readonly rejection: KubeError; readonly at: number } | null = null;
 
-  constructor(options: KeptObjectOptions<T>) {
+  constructor(options: ObjectReconcilerOptions<T>) {
     this.#options = options;
     this.#repairs = new Backoff({ capMs: repairCapMs, ...options.backoff });
   }
@@ -80,7 +80,7 @@ export class KeptObject<T extends KubeObject> {
   }
 
   /** Writes `desired` if the stored object differs from it. @throws KubeError, or what `writeTimeoutMs` throws */
-  async keep(desired: T, conditions: WriteConditions): Promise<KeepResult> {
+  async keep(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult> {
     const isApplied = desired === this.#applied || JSON.stringify(desired) === JSON.stringify(this.#applied);
     // An equal object takes the place of the applied one, so that passing it again costs no comparison.
     if (isApplied) this.#applied = desired;
@@ -106,7 +106,11 @@ export class KeptObject<T extends KubeObject> {
     }, isConflict);
   }
 
-  async #keepOnce(desired: T, isApplied: boolean, conditions: WriteConditions): Promise<KeepResult> {
+  async #keepOnce(
+    desired: T,
+    isApplied: boolean,
+    conditions: ReconcileWriteOptions,
+  ): Promise<ObjectReconcileResult> {
     const { drift } = this.#options;
     // INVARIANT: reset before the read, so that a change during the read causes another one.
     this.#mayHaveChanged = false;
@@ -135,15 +139,15 @@ export class KeptObject<T extends KubeObject> {
   /** The stored object; null: it does not exist. @throws KubeError */
   async read(signal: AbortSignal): Promise<T | null> {
     try {
-      return await getExisting(this.#options.client, this.#options.place, { signal });
+      return await getOrThrow(this.#options.client, this.#options.place, { signal });
     } catch (error) {
-      if (isMissing(error)) return null;
+      if (isObjectNotFoundError(error)) return null;
       throw error;
     }
   }
 
   /** Preserves the stored metadata. Its resource version makes the write a compare-and-swap. */
-  async #replace(stored: T, desired: T, conditions: WriteConditions): Promise<void> {
+  async #replace(stored: T, desired: T, conditions: ReconcileWriteOptions): Promise<void> {
     const { client, place } = this.#options;
     const labels = { ...stored.metadata?.labels, ...desired.metadata?.labels };
     await update(
@@ -155,7 +159,7 @@ export class KeptObject<T extends KubeObject> {
   }
 
   /** Resolves to null if the object was created. */
-  async #create(desired: T, conditions: WriteConditions): Promise<KeepResult | null> {
+  async #create(desired: T, conditions: ReconcileWriteOptions): Promise<ObjectReconcileResult | null> {
     const { client, clock, place } = this.#options;
     if (!conditions.mayCreate) return { kind: 'missing', rejection: null };
     const at = clock.monotonicMs();
@@ -186,9 +190,9 @@ export class KeptObject<T extends KubeObject> {
  * The options of a write, with the time that is left for it. Call it right before the write. @throws KubeError, or what `writeTimeoutMs`
  * throws
  */
-function writeOptions(conditions: WriteConditions): RequestOptions {
+function writeOptions(conditions: ReconcileWriteOptions): RequestOptions {
   if (conditions.signal.aborted) throw new KubeError('aborted', 'the object is not kept any more');
-  const timeoutMs = Math.min(conditions.writeTimeoutMs(), timeoutMsDefault);
+  const timeoutMs = Math.min(conditions.writeTimeoutMs(), defaultRequestTimeoutMs);
   return { query: { fieldManager: 'lockwarden' }, timeoutMs };
 }
 
@@ -208,5 +212,9 @@ function withManagerOf<T extends KubeObject>({ metadata }: T, desired: T): T {
 
 /** Whether somebody else has written between the read and the write. */
 function isConflict(error: unknown): boolean {
-  return isKind(error, 'conflict') || isKind(error, 'already-exists') || isMissing(error);
+  return (
+    isKubeErrorOfKind(error, 'conflict') ||
+    isKubeErrorOfKind(error, 'already-exists') ||
+    isObjectNotFoundError(error)
+  );
 }

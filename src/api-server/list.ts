@@ -1,13 +1,13 @@
 /** Listing a collection page by page, so that no more than a page of it is ever in memory. */
-import { timeoutMsDefault, type KubeClient } from './client.ts';
-import { KubeError, nullIf } from './errors.ts';
+import { defaultRequestTimeoutMs, type KubeClient } from './client.ts';
+import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { RequestOptions } from './requests.ts';
 import { listAt, textAt } from '../core/locks/json.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,
-  selectorsOf,
-  watchedObject,
+  selectorQueryParams,
+  parseWatchedObject,
   type WatchedObject,
   type WatchedResource,
 } from './resource.ts';
@@ -25,7 +25,7 @@ const pagesMax = 10_000;
 const listTimeoutMs = 60_000;
 
 /** The version that a list would have now: that of etcd, not of a cache that lags behind. */
-export async function presentVersion<T>(
+export async function readCurrentResourceVersion<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   signal: AbortSignal,
@@ -50,7 +50,7 @@ export async function listPages<T>(
   let limit = resource.pageObjects ?? pageObjects;
   for (let pages = 0; pages < pagesMax; pages += 1) {
     const request = getPage(client, resource, { limit, next, isSmall }, signal);
-    const page = await (limit > 1 ? request.catch(nullIf('too-large')) : request);
+    const page = await (limit > 1 ? request.catch(nullOnErrorKind('too-large')) : request);
     if (page === null) {
       limit = Math.ceil(limit / 10);
       continue;
@@ -74,14 +74,14 @@ export async function list<T>(
 }
 
 /** The few objects that a selector leaves, in one request without pages. @throws KubeError */
-export async function listOnce<T>(
+export async function listWithoutPaging<T>(
   client: Pick<KubeClient, 'request'>,
   resource: WatchedResource<T>,
   options?: RequestOptions,
 ): Promise<readonly T[]> {
   const selection = {
     accept: acceptHeaderFor(resource, 'list'),
-    query: { ...options?.query, ...selectorsOf(resource) },
+    query: { ...options?.query, ...selectorQueryParams(resource) },
   };
   const { body } = await client.request({
     ...options,
@@ -103,15 +103,15 @@ async function getPage<T>(
     path: collectionPath(resource),
     accept: acceptHeaderFor(resource, 'list'),
     // No resourceVersion: the most recent state, never an older one from a cache that lags behind.
-    query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorsOf(resource) },
+    query: { limit: String(limit), ...(next !== '' && { continue: next }), ...selectorQueryParams(resource) },
     bytesMax: pageBytesMax,
     // A watch waits for this request, so a lost one must not cost a minute if the answer is a single object.
-    timeoutMs: isSmall ? timeoutMsDefault : listTimeoutMs,
+    timeoutMs: isSmall ? defaultRequestTimeoutMs : listTimeoutMs,
     signal,
   });
   const version = textAt(body, 'metadata', 'resourceVersion');
   if (version === '')
     throw new KubeError('malformed', `the answer for \`${collectionPath(resource)}\` is no list`);
-  const items = listAt(body, 'items').flatMap((item) => watchedObject<T>(item) ?? []);
+  const items = listAt(body, 'items').flatMap((item) => parseWatchedObject<T>(item) ?? []);
   return { items, version, next: textAt(body, 'metadata', 'continue') };
 }

@@ -3,21 +3,21 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { usageError } from '../runtime/errors.ts';
-import { errorOfTransport, KubeError, withoutCredentials } from './errors.ts';
-import { addressOf } from './proxy.ts';
+import { kubeErrorFromNetworkError, KubeError, redactUrlCredentials } from './errors.ts';
+import { hostAndPortOfUrl } from './proxy.ts';
 
 /** LIMIT: a connection within a data centre takes milliseconds; a packet that is dropped on the way never answers. */
 const timeoutMs = 5_000;
 
 /** @throws LockwardenError `UsageInvalid` if the cluster is behind a proxy; KubeError if it is unreachable */
-export async function localAddress(config: KubeConfig): Promise<string> {
+export async function localAddressTowardApiServer(config: KubeConfig): Promise<string> {
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   if (proxyUrl !== undefined) {
     throw usageError(
-      `the cluster is reached through the proxy \`${withoutCredentials(proxyUrl)}\`, so its route to this machine is unknown; give --webhook-url`,
+      `the cluster is reached through the proxy \`${redactUrlCredentials(proxyUrl)}\`, so its route to this machine is unknown; give --webhook-url`,
     );
   }
-  const { host, port } = addressOf(new URL(server));
+  const { host, port } = hostAndPortOfUrl(new URL(server));
   const socket = connect({ host, port: Number(port), timeout: timeoutMs });
   const silence = `the API server at \`${server}\` did not answer within ${timeoutMs} ms`;
   socket.once('timeout', () => socket.destroy(new KubeError('timeout', silence)));
@@ -25,7 +25,7 @@ export async function localAddress(config: KubeConfig): Promise<string> {
     await once(socket, 'connect');
     return socket.localAddress ?? '';
   } catch (error) {
-    throw errorOfTransport(error, server);
+    throw kubeErrorFromNetworkError(error, server);
   } finally {
     socket.destroy();
   }

@@ -1,9 +1,9 @@
 /** The resource of each kind of lock. */
 import type { LockKind, LockRef } from '../core/lock.ts';
-import { carriesRecord } from '../core/locks/annotation.ts';
+import { hasLeaderAnnotation } from '../core/locks/annotation.ts';
 import type { ConfigMap, Endpoints, Lease } from './objects.ts';
-import type { ObjectPlace, Resource } from './paths.ts';
-import type { Selection } from './resource.ts';
+import type { ObjectApiLocation, Resource } from './paths.ts';
+import type { ListWatchFilter } from './resource.ts';
 import { configMaps, endpoints, leases } from './resources.ts';
 
 export type LockObject<Kind extends LockKind = LockKind> = {
@@ -12,19 +12,19 @@ export type LockObject<Kind extends LockKind = LockKind> = {
   Endpoints: Endpoints;
 }[Kind];
 
-type LockResource<T> = Resource<T> & Selection<T>;
+type LockResource<T> = Resource<T> & ListWatchFilter<T>;
 
 /** Lists and watches show only the metadata of the kinds that keep their record in an annotation. */
 export const lockResources: { readonly [Kind in LockKind]: LockResource<LockObject<Kind>> } = {
   Lease: leases,
-  ConfigMap: { ...configMaps, metadataOnly: true, passes: carriesRecord },
-  Endpoints: { ...endpoints, metadataOnly: true, passes: carriesRecord },
+  ConfigMap: { ...configMaps, metadataOnly: true, passes: hasLeaderAnnotation },
+  Endpoints: { ...endpoints, metadataOnly: true, passes: hasLeaderAnnotation },
 };
 
 /** The place of a lock's whole object. */
-export function lockPlace<Kind extends LockKind>(
+export function lockApiLocation<Kind extends LockKind>(
   lock: LockRef & { readonly kind: Kind },
-): ObjectPlace<LockObject<Kind>> {
+): ObjectApiLocation<LockObject<Kind>> {
   const { apiVersion, plural } = lockResources[lock.kind];
   return { apiVersion, plural, namespace: lock.namespace, name: lock.name };
 }

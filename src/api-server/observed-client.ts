@@ -3,9 +3,9 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import { KubeError } from './errors.ts';
 
 /** `error` is null after a success. A stream has succeeded once it is open. */
-export type OutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
+export type RequestOutcomeListener = (request: KubeRequest, error: KubeError | null) => void;
 
-export function observedClient(client: KubeClient, listener: OutcomeListener): KubeClient {
+export function withRequestOutcomeListener(client: KubeClient, listener: RequestOutcomeListener): KubeClient {
   const observe = <T>(request: KubeRequest, answer: Promise<T>): Promise<T> => {
     answer.then(
       () => listener(request, null),
@@ -21,7 +21,7 @@ export function observedClient(client: KubeClient, listener: OutcomeListener): K
     request: (request) => observe(request, client.request(request)),
     stream: (request) => observe(request, client.stream(request)),
     close: () => client.close(),
-    ...(another && { another: (address) => observedClient(another(address), listener) }),
+    ...(another && { another: (address) => withRequestOutcomeListener(another(address), listener) }),
     opened: () => client.opened?.() ?? 0,
     ...(reconnect && { reconnect }),
   };

@@ -3,18 +3,18 @@ import type { KubeClient, KubeRequest } from './client.ts';
 import type { KubeError } from './errors.ts';
 import { listAt, textAt } from '../core/locks/json.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { collectionPath, type ObjectPlace } from './paths.ts';
-import { exchange, get, type ObjectRequest } from './requests.ts';
+import { collectionPath, type ObjectApiLocation } from './paths.ts';
+import { sendObjectRequest, get, type ObjectRequest } from './requests.ts';
 import {
-  isOlderVersion,
-  selectorsOf,
-  watchedObject,
+  isOlderResourceVersion,
+  selectorQueryParams,
+  parseWatchedObject,
   type WatchedObject,
   type WatchedResource,
 } from './resource.ts';
-import { Watch, type WatchSink } from './watch.ts';
+import { Watch, type WatchEventHandler } from './watch.ts';
 
-export interface ObservedObjectOptions {
+export interface SingleObjectWatchOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
@@ -27,9 +27,9 @@ export interface ObservedObjectOptions {
   readonly sleep: Sleep;
 }
 
-export class ObservedObject<T> {
+export class SingleObjectWatch<T> {
   readonly #client: KubeClient;
-  readonly #place: ObjectPlace<T>;
+  readonly #place: ObjectApiLocation<T>;
   readonly #resource: WatchedResource<T>;
   readonly #watch: Watch<T>;
   readonly #onChange: () => void;
@@ -40,16 +40,16 @@ export class ObservedObject<T> {
   /** The version of the last poll. A watch that lags may still bring events from before it. */
   #polledVersion = '';
 
-  constructor(place: ObjectPlace<T>, options: ObservedObjectOptions) {
+  constructor(place: ObjectApiLocation<T>, options: SingleObjectWatchOptions) {
     this.#client = options.client;
     this.#place = place;
     this.#onChange = options.onChange;
     const { client, clock, logger, what, onLost, sleep } = options;
     this.#resource = { ...place, fieldSelector: `metadata.name=${place.name}` };
     const update = (event: WatchedObject<T>, object: WatchedObject<T> | null = event): void => {
-      if (!isOlderVersion(event.resourceVersion, this.#polledVersion)) this.#update(object);
+      if (!isOlderResourceVersion(event.resourceVersion, this.#polledVersion)) this.#update(object);
     };
-    const sink: WatchSink<T> = {
+    const sink: WatchEventHandler<T> = {
       listed: (objects) => {
         for (const object of objects) this.#latest = object;
       },
@@ -107,22 +107,24 @@ export class ObservedObject<T> {
   /** Corrects a watch that hangs. It needs only the permission to list, and `onChange` is called only for a change. @throws KubeError */
   async poll(limits: Pick<KubeRequest, 'timeoutMs' | 'signal'>): Promise<void> {
     const before = this.#changes;
-    const [path, query] = [collectionPath(this.#place), selectorsOf(this.#resource)];
+    const [path, query] = [collectionPath(this.#place), selectorQueryParams(this.#resource)];
     const { body } = await this.#client.request({ method: 'GET', path, query, ...limits });
     if (this.#changes !== before) return;
     this.#polledVersion = textAt(body, 'metadata', 'resourceVersion');
-    const stored = watchedObject<T>(listAt(body, 'items')[0]);
+    const stored = parseWatchedObject<T>(listAt(body, 'items')[0]);
     if ((stored?.resourceVersion ?? '') !== this.resourceVersion) this.#update(stored);
   }
 
   /** Writes the object. What was stored is known at once, and not only when the watch shows it. @throws KubeError */
   async write(request: ObjectRequest<T>): Promise<void> {
-    await this.#updateFrom(exchange(this.#client, this.#place, request).then(({ object }) => object));
+    await this.#updateFrom(
+      sendObjectRequest(this.#client, this.#place, request).then(({ object }) => object),
+    );
   }
 
   async #updateFrom(response: Promise<T | null>): Promise<void> {
     const before = this.#changes;
-    const stored = watchedObject<T>(await response);
+    const stored = parseWatchedObject<T>(await response);
     // INVARIANT: a response must not overwrite a later version, or a deletion, that the watch has shown in the meantime.
     if (this.#changes !== before) return;
     this.#known = true;

@@ -10,15 +10,15 @@ export interface User {
 }
 
 /** @throws KubeError, also if the API server is older than 1.28 and lacks this API */
-export async function ownUser(client: KubeClient, signal?: AbortSignal): Promise<User> {
+export async function readOwnUserInfo(client: KubeClient, signal?: AbortSignal): Promise<User> {
   const review = { apiVersion: selfSubjectReviews.apiVersion, kind: 'SelfSubjectReview' };
   const { status } = await create(client, selfSubjectReviews, review, { signal });
   return { name: status?.userInfo?.username ?? '', groups: status?.userInfo?.groups ?? [] };
 }
 
 /** The name alone, which is never empty. @throws KubeError */
-export async function ownName(client: KubeClient, signal?: AbortSignal): Promise<string> {
-  const { name } = await ownUser(client, signal);
+export async function readOwnUsername(client: KubeClient, signal?: AbortSignal): Promise<string> {
+  const { name } = await readOwnUserInfo(client, signal);
   if (name === '') throw new KubeError('malformed', 'the API server does not say who this is');
   return name;
 }

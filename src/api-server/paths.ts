@@ -13,30 +13,30 @@ export interface Resource<T> {
 }
 
 /** The objects of a resource in one namespace. Without a namespace: those of the whole cluster. */
-export interface Collection<T> extends Resource<T> {
+export interface ResourceCollection<T> extends Resource<T> {
   readonly namespace?: string | null | undefined;
 }
 
-export interface ObjectPlace<T> extends Collection<T> {
+export interface ObjectApiLocation<T> extends ResourceCollection<T> {
   readonly name: string;
   /** A subresource, such as `status` or `log`. */
   readonly subresource?: string;
 }
 
 /** The path at which the API server lists its API groups. */
-export const groupsPath = '/apis';
+export const apiGroupsPath = '/apis';
 
 /** The path of an API version, at which the API server lists its resources. */
-export function versionPath(apiVersion: string): string {
+export function groupVersionPath(apiVersion: string): string {
   return `/${apiVersion.includes('/') ? 'apis' : 'api'}/${apiVersion}`;
 }
 
-export function collectionPath({ apiVersion, plural, namespace }: Collection<unknown>): string {
+export function collectionPath({ apiVersion, plural, namespace }: ResourceCollection<unknown>): string {
   const scope = typeof namespace === 'string' ? `/namespaces/${encodeURIComponent(namespace)}` : '';
-  return `${versionPath(apiVersion)}${scope}/${plural}`;
+  return `${groupVersionPath(apiVersion)}${scope}/${plural}`;
 }
 
-export function objectPath(place: ObjectPlace<unknown>): string {
+export function objectPath(place: ObjectApiLocation<unknown>): string {
   const path = `${collectionPath(place)}/${encodeURIComponent(place.name)}`;
   return place.subresource === undefined ? path : `${path}/${place.subresource}`;
 }

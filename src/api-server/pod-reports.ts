@@ -1,17 +1,17 @@
 /** Reads the state of a pod's processes from Pod objects. */
-import type { PodRef, ProcessLookup } from '../core/facts.ts';
+import type { PodRef, HolderProcessLookup } from '../core/facts.ts';
 import { uuidsIn } from '../core/pod-names.ts';
-import { isHolderPod, type ContainerReport, type PodReport } from '../core/process.ts';
-import { answerBytesMax, type KubeClient } from './client.ts';
-import { errorOfEvent } from './errors.ts';
-import { jsonLines } from './json-lines.ts';
+import { isHolderPod, type ContainerRunStatus, type PodProcessStatus } from '../core/process.ts';
+import { responseBytesMax, type KubeClient } from './client.ts';
+import { kubeErrorFromWatchEvent } from './errors.ts';
+import { parseJsonLineStream } from './json-lines.ts';
 import type { Container, ContainerState, ContainerStatus, ObjectMeta, Pod } from './objects.ts';
 import { collectionPath } from './paths.ts';
 import { get, type RequestOptions } from './requests.ts';
 import { acceptHeaderFor } from './resource.ts';
 import { pods } from './resources.ts';
-import { unixMs } from './unix-ms.ts';
-import { at, fieldsOf } from '../core/locks/json.ts';
+import { timestampToUnixMs } from './unix-ms.ts';
+import { jsonValueAt, fieldsOf } from '../core/locks/json.ts';
 
 export interface PodWatch {
   /** @throws KubeError, also after `close` */
@@ -49,9 +49,9 @@ export async function watchRunningPods(
 }
 
 async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
-  for await (const event of jsonLines(chunks, answerBytesMax)) {
+  for await (const event of parseJsonLineStream(chunks, responseBytesMax)) {
     const { type, object } = fieldsOf(event);
-    if (type === 'ERROR') throw errorOfEvent(object);
+    if (type === 'ERROR') throw kubeErrorFromWatchEvent(object);
     yield { object: fieldsOf(object), isDeleted: type === 'DELETED' };
   }
 }
@@ -60,15 +60,15 @@ async function* changesIn(chunks: AsyncIterable<Buffer>): PodWatch['changes'] {
  * Watches the holder's pod from `version`, even if it has been deleted since. Null starts with its current state. Ends with the watch, or when the pod
  * is deleted. @throws KubeError, also if `signal` aborts
  */
-export async function* podReports(
+export async function* watchHolderPodStates(
   client: KubeClient,
-  { pod, tenancy, version }: ProcessLookup,
+  { pod, tenancy, version }: HolderProcessLookup,
   signal: AbortSignal,
-): AsyncGenerator<PodReport, void, void> {
+): AsyncGenerator<PodProcessStatus, void, void> {
   const watch = await watchPod(client, pod, version === null ? null : String(version), { signal });
   try {
     for await (const { object, isDeleted } of watch.changes) {
-      const report = podReportOf(object, isDeleted);
+      const report = summarizePodProcesses(object, isDeleted);
       if (report === null || !isHolderPod(report, pod, tenancy)) continue;
       yield report;
       if (report.isDeleted) return;
@@ -79,13 +79,17 @@ export async function* podReports(
 }
 
 /** The present state of a pod. Null if it is gone, or another pod has its name. @throws KubeError */
-export async function readPod(client: KubeClient, pod: PodRef, signal?: AbortSignal): Promise<Pod | null> {
-  const found = await readPodNamed(client, pod, signal);
+export async function readPodWithSameUid(
+  client: KubeClient,
+  pod: PodRef,
+  signal?: AbortSignal,
+): Promise<Pod | null> {
+  const found = await readPodByName(client, pod, signal);
   return found?.metadata?.uid === pod.uid ? found : null;
 }
 
 /** The pod that has a name at present, or null. @throws KubeError */
-export function readPodNamed(
+export function readPodByName(
   client: KubeClient,
   { namespace, name }: Pick<PodRef, 'namespace' | 'name'>,
   signal?: AbortSignal,
@@ -97,14 +101,17 @@ export function readPodNamed(
 const finalPhases: readonly string[] = ['Succeeded', 'Failed'];
 
 /** The state of a pod's processes; null if there is no pod. `isDeleted` means that the object is gone, and this is its last state. */
-export function podReportOf(pod: Pod | null | undefined, isDeleted: boolean): PodReport | null {
+export function summarizePodProcesses(
+  pod: Pod | null | undefined,
+  isDeleted: boolean,
+): PodProcessStatus | null {
   if (!pod?.metadata?.uid) return null;
   const { metadata, spec = {}, status = {} } = pod;
   const isEnding = isDeleted || metadata.deletionTimestamp != null;
   return {
     name: metadata.name ?? '',
     uid: pod.metadata.uid,
-    createdAt: unixMs(metadata.creationTimestamp),
+    createdAt: timestampToUnixMs(metadata.creationTimestamp),
     reportedAt: reportedAt(metadata),
     isDeleted,
     isLast: isEnding || finalPhases.includes(status.phase ?? ''),
@@ -125,9 +132,9 @@ export function podReportOf(pod: Pod | null | undefined, isDeleted: boolean): Po
 /** When the kubelet last wrote the statuses of the containers, according to managedFields. */
 function reportedAt({ managedFields }: ObjectMeta): number | null {
   const stamp = managedFields?.find(
-    (each) => at(each.fieldsV1, 'f:status', 'f:containerStatuses') !== undefined,
+    (each) => jsonValueAt(each.fieldsV1, 'f:status', 'f:containerStatuses') !== undefined,
   );
-  return unixMs(stamp?.time);
+  return timestampToUnixMs(stamp?.time);
 }
 
 /** Sidecars are the only init containers that keep running. */
@@ -150,13 +157,13 @@ function hasExited({ state }: ContainerStatus): boolean {
   return Object.keys(state?.terminated ?? {}).length > 0;
 }
 
-function containerReport(status: ContainerStatus): ContainerReport {
+function containerReport(status: ContainerStatus): ContainerRunStatus {
   const endedAt = endOf(status.state);
   return {
     name: status.name ?? '',
     endedAt: endedAt ?? endOf(status.lastState),
     isOver: endedAt !== null,
-    runningSince: unixMs(status.state?.running?.startedAt),
+    runningSince: timestampToUnixMs(status.state?.running?.startedAt),
   };
 }
 
@@ -170,7 +177,7 @@ function containerReport(status: ContainerStatus): ContainerReport {
 function endOf(state: ContainerState | undefined): number | null {
   const { containerID = '', reason = '', exitCode = 0, finishedAt } = state?.terminated ?? {};
   const isGuessed = containerID === '' || guessedReasons.includes(reason) || guessedCodes.includes(exitCode);
-  return isGuessed ? null : unixMs(finishedAt);
+  return isGuessed ? null : timestampToUnixMs(finishedAt);
 }
 
 const guessedReasons: readonly string[] = ['Unknown', 'ContainerStatusUnknown', 'RestartingAllContainers'];

@@ -4,7 +4,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 // Imported from its own file, so that other commands need not load a library for WebSockets.
 import { PortForward } from '@kubernetes/client-node/dist/portforward.js';
 import { messageOf } from '../runtime/errors.ts';
-import { Deadline } from './deadline.ts';
+import { RequestDeadline } from './deadline.ts';
 import { KubeError } from './errors.ts';
 import { objectAt } from '../core/locks/json.ts';
 
@@ -28,7 +28,7 @@ const timeoutMs = 10_000;
  *
  * @throws KubeError if the API server rejects, or does not answer
  */
-export async function forwardTo(config: KubeConfig, target: ForwardTarget): Promise<Duplex> {
+export async function openPortForward(config: KubeConfig, target: ForwardTarget): Promise<Duplex> {
   const [toPod, fromPod] = [new PassThrough(), new PassThrough()];
   const socket = Duplex.from({ writable: toPod, readable: fromPod });
   // An error may occur before the caller listens. The caller then finds the stream destroyed.
@@ -43,7 +43,7 @@ export async function forwardTo(config: KubeConfig, target: ForwardTarget): Prom
   });
   const { namespace, pod, port } = target;
   const forward = new PortForward(config);
-  const deadline = new Deadline();
+  const deadline = new RequestDeadline();
   deadline.setTimeout('the API server did not begin a port-forward', timeoutMs);
   try {
     const opening = forward.portForward(namespace, encodeURIComponent(pod), [port], fromPod, errors, toPod);

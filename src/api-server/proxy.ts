@@ -5,12 +5,15 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
 
 /** Variables by their names, as in `process.env`. */
-export type Environment = Readonly<Partial<Record<string, string>>>;
+export type EnvironmentVariables = Readonly<Partial<Record<string, string>>>;
 
 /** The URL of the proxy for a server; null if it is reached without one. */
-export function proxyOf(server: URL, environment: Environment): string | null {
-  const proxy = proxyIn(environment, server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY');
-  const { host, port } = addressOf(server);
+export function proxyUrlForServer(server: URL, environment: EnvironmentVariables): string | null {
+  const proxy = proxyUrlFromVariable(
+    environment,
+    server.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY',
+  );
+  const { host, port } = hostAndPortOfUrl(server);
   const exceptions = [
     'localhost',
     '127.0.0.0/8',
@@ -21,19 +24,22 @@ export function proxyOf(server: URL, environment: Environment): string | null {
 }
 
 /** The URL in the variable `name`, which may omit the scheme. Null if it is not set. */
-export function proxyIn(environment: Environment, name: 'HTTPS_PROXY' | 'HTTP_PROXY'): string | null {
+export function proxyUrlFromVariable(
+  environment: EnvironmentVariables,
+  name: 'HTTPS_PROXY' | 'HTTP_PROXY',
+): string | null {
   const proxy = environmentVariable(environment, name);
   if (proxy === '') return null;
   return proxy.includes('://') ? proxy : `http://${proxy}`;
 }
 
 /** The host and port to connect to. A URL omits a default port, and has brackets around an IPv6 address. */
-export function addressOf({ protocol, hostname, port }: URL): { host: string; port: string } {
+export function hostAndPortOfUrl({ protocol, hostname, port }: URL): { host: string; port: string } {
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: port || (protocol === 'http:' ? '80' : '443') };
 }
 
 /** The value of a variable in upper or lower case, or an empty text. */
-export function environmentVariable(environment: Environment, name: string): string {
+export function environmentVariable(environment: EnvironmentVariables, name: string): string {
   const values = [name, name.toLowerCase()].map((each) => (environment[each] ?? '').trim());
   return values.find((each) => each !== '') ?? '';
 }

@@ -6,7 +6,7 @@
 import type { KubeClient } from './client.ts';
 import { KubeError } from './errors.ts';
 import { listPages } from './list.ts';
-import { isOlderVersion, type WatchedObject, type WatchedResource } from './resource.ts';
+import { isOlderResourceVersion, type WatchedObject, type WatchedResource } from './resource.ts';
 
 /** How far a watch has come: its version, and the number of objects that pass the resource's filter. */
 export interface WatchProgress {
@@ -15,7 +15,7 @@ export interface WatchProgress {
 }
 
 /** Whether a list shows that a watch has missed nothing. Null if the list fails. It stops at the first page with a later write. */
-export async function hasMissedNothing<T>(
+export async function isWatchUpToDate<T>(
   client: KubeClient,
   resource: WatchedResource<T>,
   { version, tracked }: WatchProgress,
@@ -25,8 +25,9 @@ export async function hasMissedNothing<T>(
   const missed = new AbortController();
   let listed = 0;
   const compare = (objects: readonly WatchedObject<T>[], listVersion: string): void => {
-    const isRestored = isOlderVersion(listVersion, version);
-    if (isRestored || objects.some((each) => isOlderVersion(version, each.resourceVersion))) missed.abort();
+    const isRestored = isOlderResourceVersion(listVersion, version);
+    if (isRestored || objects.some((each) => isOlderResourceVersion(version, each.resourceVersion)))
+      missed.abort();
     listed += objects.filter(({ object }) => resource.passes?.(object) ?? true).length;
   };
   try {

@@ -4,15 +4,15 @@
  */
 import { isObject } from '../core/locks/json.ts';
 import type { KubeClient, KubeRequest, KubeResponse } from './client.ts';
-import { KubeError, nullIf } from './errors.ts';
+import { KubeError, nullOnErrorKind } from './errors.ts';
 import type { ApiGroupList, ApiResourceList, DeleteOptions, MergePatch } from './objects.ts';
 import {
   collectionPath,
-  groupsPath,
+  apiGroupsPath,
   objectPath,
-  versionPath,
-  type Collection,
-  type ObjectPlace,
+  groupVersionPath,
+  type ResourceCollection,
+  type ObjectApiLocation,
 } from './paths.ts';
 
 type Client = Pick<KubeClient, 'request'>;
@@ -20,17 +20,25 @@ type Client = Pick<KubeClient, 'request'>;
 export type RequestOptions = Omit<KubeRequest, 'method' | 'path' | 'body'>;
 
 /** Reads an object. Null if it does not exist, or if the API server does not serve its resource. */
-export function get<T>(client: Client, place: ObjectPlace<T>, options?: RequestOptions): Promise<T | null> {
-  return getExisting(client, place, options).catch(nullIf('not-found'));
+export function get<T>(
+  client: Client,
+  place: ObjectApiLocation<T>,
+  options?: RequestOptions,
+): Promise<T | null> {
+  return getOrThrow(client, place, options).catch(nullOnErrorKind('not-found'));
 }
 
 /** Like `get`, but a missing object is an error of the kind `not-found`. */
-export function getExisting<T>(client: Client, place: ObjectPlace<T>, options?: RequestOptions): Promise<T> {
+export function getOrThrow<T>(
+  client: Client,
+  place: ObjectApiLocation<T>,
+  options?: RequestOptions,
+): Promise<T> {
   return send(client, { ...options, method: 'GET', path: objectPath(place) });
 }
 
 export function getApiGroups(client: Client, options?: RequestOptions): Promise<ApiGroupList> {
-  return send(client, { ...options, method: 'GET', path: groupsPath });
+  return send(client, { ...options, method: 'GET', path: apiGroupsPath });
 }
 
 export function getApiResources(
@@ -38,13 +46,13 @@ export function getApiResources(
   apiVersion: string,
   options?: RequestOptions,
 ): Promise<ApiResourceList> {
-  return send(client, { ...options, method: 'GET', path: versionPath(apiVersion) });
+  return send(client, { ...options, method: 'GET', path: groupVersionPath(apiVersion) });
 }
 
 /** Creates an object in a collection, or sends it to a subresource. */
 export function create<T>(
   client: Client,
-  target: Collection<T> | (ObjectPlace<T> & { readonly subresource: string }),
+  target: ResourceCollection<T> | (ObjectApiLocation<T> & { readonly subresource: string }),
   body: NoInfer<T>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -55,7 +63,7 @@ export function create<T>(
 /** Replaces an object. If `body` has a resource version, the write fails with a conflict unless that is the stored one. */
 export function update<T>(
   client: Client,
-  place: ObjectPlace<T>,
+  place: ObjectApiLocation<T>,
   body: NoInfer<T>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -64,7 +72,7 @@ export function update<T>(
 
 export function patch<T>(
   client: Client,
-  place: ObjectPlace<T>,
+  place: ObjectApiLocation<T>,
   body: MergePatch<NoInfer<T>>,
   options?: RequestOptions,
 ): Promise<T> {
@@ -75,7 +83,7 @@ export function patch<T>(
 /** Deletes an object. `body` has the options of the deletion, such as its preconditions. */
 export async function remove(
   client: Client,
-  place: ObjectPlace<unknown>,
+  place: ObjectApiLocation<unknown>,
   options?: RequestOptions & { readonly body?: DeleteOptions },
 ): Promise<void> {
   await client.request({ ...options, method: 'DELETE', path: objectPath(place) });
@@ -94,9 +102,9 @@ export interface ObjectResponse<T> extends Pick<KubeResponse, 'dateMs' | 'warnin
 /**
  * Sends one read or write, for a caller that chooses between creating and replacing, or that needs the date or the warnings of the answer.
  */
-export async function exchange<T>(
+export async function sendObjectRequest<T>(
   client: Client,
-  place: ObjectPlace<T>,
+  place: ObjectApiLocation<T>,
   request: ObjectRequest<NoInfer<T>>,
 ): Promise<ObjectResponse<T>> {
   const path = request.method === 'POST' ? collectionPath(place) : objectPath(place);

@@ -1,12 +1,12 @@
 /** Collections that can be listed and watched, and the fields that identify their objects. */
 import { parseVersion } from '../core/resource-version.ts';
 import { asText, fieldsOf, isObject, objectAt } from '../core/locks/json.ts';
-import type { Collection } from './paths.ts';
+import type { ResourceCollection } from './paths.ts';
 
 /** A collection, and which of its objects to list or watch. */
-export type WatchedResource<T> = Collection<T> & Selection<T>;
+export type WatchedResource<T> = ResourceCollection<T> & ListWatchFilter<T>;
 
-export interface Selection<T> {
+export interface ListWatchFilter<T> {
   /** Ask for `PartialObjectMetadata`: the rest of each object then never leaves the API server. */
   readonly metadataOnly?: boolean;
   /**
@@ -30,7 +30,10 @@ export function labelsOf(object: unknown): Readonly<Record<string, string>> {
 }
 
 /** The part of a query that selects objects. */
-export function selectorsOf({ fieldSelector, labelSelector }: Selection<never>): Record<string, string> {
+export function selectorQueryParams({
+  fieldSelector,
+  labelSelector,
+}: ListWatchFilter<never>): Record<string, string> {
   return {
     ...(fieldSelector !== undefined && { fieldSelector }),
     ...(labelSelector !== undefined && { labelSelector }),
@@ -49,15 +52,15 @@ export interface WatchedObject<T> {
 }
 
 /** Whether a resource version is lower than another one of the same collection. */
-export function isOlderVersion(version: string, than: string): boolean {
+export function isOlderResourceVersion(version: string, than: string): boolean {
   return (parseVersion(version) ?? 0) < (parseVersion(than) ?? 0);
 }
 
 /** A deleted object whose last state was not seen. */
-export type VanishedObject = Pick<WatchedObject<unknown>, 'namespace' | 'name' | 'uid'>;
+export type ObjectDeletedUnseen = Pick<WatchedObject<unknown>, 'namespace' | 'name' | 'uid'>;
 
 /** Extracts the identifying fields of an object. Null if it lacks a name or a version. */
-export function watchedObject<T>(value: unknown): WatchedObject<T> | null {
+export function parseWatchedObject<T>(value: unknown): WatchedObject<T> | null {
   if (!isObject(value)) return null;
   const { namespace, name, uid, resourceVersion } = fieldsOf(value['metadata']);
   if (
@@ -74,7 +77,7 @@ export function watchedObject<T>(value: unknown): WatchedObject<T> | null {
  * The Accept header for a list or a watch of `resource`.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/api-concepts/ (metadata-only fetches)
  */
-export function acceptHeaderFor(resource: Selection<never>, verb: 'list' | 'watch'): string {
+export function acceptHeaderFor(resource: ListWatchFilter<never>, verb: 'list' | 'watch'): string {
   if (resource.metadataOnly !== true) return 'application/json';
   const kind = verb === 'list' ? 'PartialObjectMetadataList' : 'PartialObjectMetadata';
   return `application/json;as=${kind};g=meta.k8s.io;v=v1`;

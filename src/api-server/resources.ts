@@ -15,7 +15,7 @@ export const serviceAccounts = resource<objects.ServiceAccount>('v1', 'serviceac
 
 export const pods = resource<objects.Pod>('v1', 'pods');
 export const coreEvents = resource<objects.CoreEvent>('v1', 'events');
-export const events = resource<objects.EventsEvent>('events.k8s.io/v1', 'events');
+export const events = resource<objects.EventsApiEvent>('events.k8s.io/v1', 'events');
 export const daemonSets = resource<objects.DaemonSet>('apps/v1', 'daemonsets');
 export const deployments = resource<objects.Deployment>('apps/v1', 'deployments');
 export const replicaSets = resource<objects.ReplicaSet>('apps/v1', 'replicasets');

@@ -1,5 +1,5 @@
 /** Samples the API server's clock from `Date` headers. */
-import { stampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
+import { serverTimestampResolutionMs, type Interval, type MonotonicMs } from '../core/time.ts';
 import type { KubeClient, KubeRequest } from './client.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
@@ -12,11 +12,11 @@ export interface ServerTimeSample {
 }
 
 /** Bounds on the server's clock minus the monotonic clock. */
-export function clockOffsetOf({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
-  return { min: dateMs - receivedAt, max: dateMs + stampResolutionMs - sentAt };
+export function serverClockOffsetBounds({ sentAt, receivedAt, dateMs }: ServerTimeSample): Interval {
+  return { min: dateMs - receivedAt, max: dateMs + serverTimestampResolutionMs - sentAt };
 }
 
-export interface ServerTimeOptions {
+export interface ServerTimeSamplerOptions {
   readonly clock: MonotonicClock;
   readonly onSample: (sample: ServerTimeSample) => void;
   readonly sleep: Sleep;
@@ -39,8 +39,8 @@ export async function sampleServerTime(
 }
 
 /** Takes a sample periodically and passes it to `onSample`. It is for commands: a replica gets its samples from its probes. */
-export class ServerTimeSamples extends Loop {
-  constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeOptions) {
+export class ServerTimeSampler extends Loop {
+  constructor(client: KubeClient, { clock, onSample, sleep }: ServerTimeSamplerOptions) {
     super({
       check: async (signal) => {
         const sample = await sampleServerTime(client, clock, { timeoutMs, signal });

@@ -2,7 +2,7 @@
  * Repeats requests that the API server has turned away with 429. It has not begun to work on them, so writes are safe to repeat too.
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/rest/with_retry.go
  */
-import { isKind, KubeError } from './errors.ts';
+import { isKubeErrorOfKind, KubeError } from './errors.ts';
 import type { MonotonicClock, Sleep } from '../runtime/ports.ts';
 
 interface Limits {
@@ -28,7 +28,7 @@ export async function retryThrottled<T>(
     try {
       return await send(attemptMs);
     } catch (error) {
-      if (!isKind(error, 'throttled') || retries === retriesMax) throw error;
+      if (!isKubeErrorOfKind(error, 'throttled') || retries === retriesMax) throw error;
       if (error.retryAfterMs === 0 || error.retryAfterMs >= leftMs()) throw error;
       await sleep(error.retryAfterMs, signal);
       if (signal.aborted) throw new KubeError('aborted', 'the request was given up');

@@ -1,8 +1,8 @@
 /** Which objects of a collection are of interest, by key and uid alone. */
-import type { VanishedObject, WatchedObject } from './resource.ts';
+import type { ObjectDeletedUnseen, WatchedObject } from './resource.ts';
 
 /** The objects that passed the filter, so that one that stops passing, or is missing from a list, is noticed. */
-export class TrackedObjects<T> {
+export class WatchedObjectUidTracker<T> {
   readonly #passes: (object: T) => boolean;
   /** The uids by key. */
   readonly #known = new Map<string, string>();
@@ -32,7 +32,7 @@ export class TrackedObjects<T> {
   }
 
   /** The known object that `object` has replaced under the same name, or null. */
-  replacedBy(object: WatchedObject<T>): VanishedObject | null {
+  replacedBy(object: WatchedObject<T>): ObjectDeletedUnseen | null {
     const uid = this.#known.get(keyOf(object));
     return uid === undefined || uid === object.uid
       ? null
@@ -45,7 +45,7 @@ export class TrackedObjects<T> {
   }
 
   /** Ends a complete list. Removes and returns the tracked objects that were not in it. */
-  listEnds(): readonly VanishedObject[] {
+  listEnds(): readonly ObjectDeletedUnseen[] {
     const listed = this.#listed ?? new Set();
     this.#listed = null;
     const vanished = [...this.#known].filter(([key]) => !listed.has(key));

@@ -1,5 +1,5 @@
 /** A time that the API server has written, in Unix milliseconds. Null if it is unset. */
-export function unixMs(time: string | null | undefined): number | null {
+export function timestampToUnixMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return Number.isNaN(ms) ? null : ms;
 }

@@ -9,31 +9,31 @@
  */
 import type { MonotonicMs } from '../core/time.ts';
 import { Backoff, type BackoffOptions } from '../runtime/backoff.ts';
-import { answerBytesMax, type KubeClient, type KubeStream } from './client.ts';
-import { errorOfEvent, KubeError } from './errors.ts';
+import { responseBytesMax, type KubeClient, type KubeStream } from './client.ts';
+import { kubeErrorFromWatchEvent, KubeError } from './errors.ts';
 import { asText, fieldsOf, objectAt, textAt } from '../core/locks/json.ts';
-import { JsonLines } from './json-lines.ts';
-import { listPages, presentVersion } from './list.ts';
-import { Pacer, urgentPace } from '../runtime/pacer.ts';
+import { JsonLinesParser } from './json-lines.ts';
+import { listPages, readCurrentResourceVersion } from './list.ts';
+import { WorkTimeSlicer, urgentWorkTimeSlices } from '../runtime/pacer.ts';
 import type { Logger, MonotonicClock, Sleep } from '../runtime/ports.ts';
-import { hasMissedNothing } from './quiet.ts';
+import { isWatchUpToDate } from './quiet.ts';
 import { collectionPath } from './paths.ts';
 import {
   acceptHeaderFor,
-  isOlderVersion,
-  selectorsOf,
-  watchedObject,
-  type VanishedObject,
+  isOlderResourceVersion,
+  selectorQueryParams,
+  parseWatchedObject,
+  type ObjectDeletedUnseen,
   type WatchedObject,
   type WatchedResource,
 } from './resource.ts';
-import { TrackedObjects } from './tracked.ts';
+import { WatchedObjectUidTracker } from './tracked.ts';
 
 /**
  * Receives the results of a watch, one call at a time, in resource version order. An object that stops passing the filter is delivered one
  * last time, in its new state.
  */
-export interface WatchSink<T> {
+export interface WatchEventHandler<T> {
   /** etcd was restored from a backup. Later writes are lost, and versions continue from `version`. A list follows. */
   restored?(version: string): void;
   /** One page of a list. Each state may be the result of several writes that were not seen. */
@@ -45,7 +45,7 @@ export interface WatchSink<T> {
   /** A live event; `object` is the state that was deleted. */
   deleted(object: WatchedObject<T>): void;
   /** A list no longer has the object (or has another of its name): deleted at some time, in an unknown state. */
-  deletedUnseen(object: VanishedObject): void;
+  deletedUnseen(object: ObjectDeletedUnseen): void;
   /** The watch is connected or reconnected. After an idle timeout, only an event or a list without news proves that. */
   connected(): void;
   /** The watch or list failed; the next attempt comes in `retryInMs`. Called for each failed attempt. */
@@ -53,10 +53,10 @@ export interface WatchSink<T> {
 }
 
 /** A sink for callers that only need to know that something may have changed. */
-export function changeSink(
+export function handlerForAnyChange(
   onChange: () => void,
-  disconnected: WatchSink<unknown>['disconnected'],
-): WatchSink<unknown> {
+  disconnected: WatchEventHandler<unknown>['disconnected'],
+): WatchEventHandler<unknown> {
   const ignore = (): void => undefined;
   return {
     listed: ignore,
@@ -122,12 +122,12 @@ const timeoutSlackMs = 1_000;
 const eventDelayMs = 2_000;
 
 /** The reason of an error that ends a watch on purpose. Its sender limits the rate, so the back-off does not grow. */
-export const reconnectReason = 'Moved';
+export const deliberateReconnectReason = 'Moved';
 
 export class Watch<T> {
   readonly #client: KubeClient;
   readonly #resource: WatchedResource<T>;
-  readonly #sink: WatchSink<T>;
+  readonly #sink: WatchEventHandler<T>;
   readonly #clock: MonotonicClock;
   readonly #logger: Logger;
   readonly #sleep: Sleep;
@@ -135,7 +135,7 @@ export class Watch<T> {
   readonly #idleMs: number;
   readonly #compareEveryMs: WatchOptions['compareEveryMs'];
   readonly #backoff: Backoff;
-  readonly #tracked: TrackedObjects<T>;
+  readonly #tracked: WatchedObjectUidTracker<T>;
   readonly #stopping = new AbortController();
   #running: Promise<void> | null = null;
   /** The latest resource version seen; empty before the first list. */
@@ -164,7 +164,7 @@ export class Watch<T> {
   constructor(
     client: KubeClient,
     resource: WatchedResource<T>,
-    sink: WatchSink<NoInfer<T>>,
+    sink: WatchEventHandler<NoInfer<T>>,
     options: WatchOptions,
   ) {
     this.#client = client;
@@ -177,7 +177,7 @@ export class Watch<T> {
     this.#idleMs = options.idleMs ?? idleMsDefault;
     this.#compareEveryMs = options.compareEveryMs;
     this.#backoff = new Backoff({ ...options.backoff, random: this.#random });
-    this.#tracked = new TrackedObjects(resource.passes ?? (() => true));
+    this.#tracked = new WatchedObjectUidTracker(resource.passes ?? (() => true));
   }
 
   /** Starts to list and watch. The API server need not be reachable yet. */
@@ -207,7 +207,7 @@ export class Watch<T> {
       if (signal.aborted) return;
       if (error === null) continue;
       // An API server that is back has forgotten its history. Its first 410 ends the outage, and the list must not wait as if it went on.
-      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === reconnectReason)
+      if ((error.kind === 'gone' && !this.#hasExpired) || error.reason === deliberateReconnectReason)
         this.#backoff.reset();
       this.#hasExpired ||= error.kind === 'gone';
       const retryInMs = this.#backoff.nextMs(error.retryAfterMs);
@@ -240,7 +240,10 @@ export class Watch<T> {
    * until it is reached. A lagging API server does not trigger this, because the version is read from etcd.
    */
   async #isRestored(signal: AbortSignal): Promise<boolean> {
-    return isOlderVersion(await presentVersion(this.#client, this.#resource, signal), this.#version);
+    return isOlderResourceVersion(
+      await readCurrentResourceVersion(this.#client, this.#resource, signal),
+      this.#version,
+    );
   }
 
   #report(error: KubeError, retryInMs: number): void {
@@ -265,11 +268,11 @@ export class Watch<T> {
     this.#mustList = true;
     this.#tracked.listBegins();
     const take = (objects: readonly WatchedObject<T>[], version: string): void => {
-      if (isOlderVersion(version, this.#version)) {
+      if (isOlderResourceVersion(version, this.#version)) {
         this.#logger.warn(
           {
             path: collectionPath(this.#resource),
-            ...selectorsOf(this.#resource),
+            ...selectorQueryParams(this.#resource),
             version,
             seen: this.#version,
           },
@@ -327,8 +330,8 @@ export class Watch<T> {
 
   /** A socket delivers thousands of events at once to a process that is behind. The pauses let it answer reviews meanwhile. */
   async #takeAll({ chunks }: KubeStream, over: AbortSignal): Promise<void> {
-    const lines = new JsonLines(answerBytesMax);
-    const pacer = new Pacer({ clock: this.#clock, sleep: this.#sleep }, over, urgentPace);
+    const lines = new JsonLinesParser(responseBytesMax);
+    const pacer = new WorkTimeSlicer({ clock: this.#clock, sleep: this.#sleep }, over, urgentWorkTimeSlices);
     for await (const chunk of chunks)
       await pacer.forEachOfBatch(lines.endedBy(chunk), (value) => this.#take(value));
   }
@@ -368,7 +371,7 @@ export class Watch<T> {
       // After a pause of this process, the idle timeout may be due as well.
       if (this.#silentMs >= this.#idleMs) return false;
       const progress = { version: this.#version, tracked: this.#tracked.size };
-      if ((await hasMissedNothing(this.#client, this.#resource, progress, over)) === true) {
+      if ((await isWatchUpToDate(this.#client, this.#resource, progress, over)) === true) {
         this.#isSilent = false;
         stream.close();
         return true;
@@ -389,7 +392,7 @@ export class Watch<T> {
       const [writes, progress] = [this.#writes, { version: this.#version, tracked: this.#tracked.size }];
       if (this.#clock.monotonicMs() - comparedAt < this.#compareEveryMs(progress.tracked)) continue;
       comparedAt = this.#clock.monotonicMs();
-      const isComplete = await hasMissedNothing(this.#client, resource, progress, over, true);
+      const isComplete = await isWatchUpToDate(this.#client, resource, progress, over, true);
       this.#hasMissed = isComplete === false && (await waited(eventDelayMs)) && this.#writes === writes;
       if (!this.#hasMissed) continue;
       stream.close();
@@ -416,7 +419,7 @@ export class Watch<T> {
   #take(value: unknown): void {
     const { type, object: payload } = fieldsOf(value);
     // An error is no sign of life. It must neither reset the back-off nor end a silence.
-    if (type === 'ERROR') throw errorOfEvent(payload);
+    if (type === 'ERROR') throw kubeErrorFromWatchEvent(payload);
     this.#status.lastEventAt = this.#clock.monotonicMs();
     if (this.#isSilent) this.#sink.connected();
     this.#isSilent = false;
@@ -430,7 +433,7 @@ export class Watch<T> {
       this.#version = textAt(objectAt(payload, 'metadata'), 'resourceVersion') || this.#version;
       return;
     }
-    const object = watchedObject<T>(payload);
+    const object = parseWatchedObject<T>(payload);
     if (object === null) throw new KubeError('malformed', 'a watch event has no object');
     this.#deliver(type, object);
     this.#writes += 1;
@@ -473,7 +476,7 @@ export class Watch<T> {
       allowWatchBookmarks: 'true',
       resourceVersion: this.#version,
       timeoutSeconds: String(timeoutSeconds),
-      ...selectorsOf(this.#resource),
+      ...selectorQueryParams(this.#resource),
     };
   }
 }

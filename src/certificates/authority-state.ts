@@ -3,25 +3,31 @@
  * leaves nothing half done.
  */
 import { distinctCertificates } from './bundle.ts';
-import { chainOf, pemOf, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
-import { noOffer, type CertificateOffer } from './source.ts';
+import {
+  chainPemOfLeaf,
+  pemOf,
+  type Certificate,
+  type CertificateWithKey,
+  type LeafCertificate,
+} from './certificate.ts';
+import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
 
-export interface NextAuthority extends KeyPair {
+export interface PreparedNextAuthority extends CertificateWithKey {
   /** The next CA's key, signed by the current CA. Null if that one had expired or did not exist. */
   readonly cross: Certificate | null;
   readonly preparedAtMs: number;
 }
 
 /** INVARIANT: `current` and `leaf` are both null or both not. If they are null, `next` is not. Times are the API server's. */
-export interface AuthorityState {
+export interface CaSecretState {
   readonly createdAtMs: number;
   /** The cluster that the CA was created for; null if that was unknown. */
   readonly cluster: string | null;
-  readonly current: KeyPair | null;
-  readonly next: NextAuthority | null;
+  readonly current: CertificateWithKey | null;
+  readonly next: PreparedNextAuthority | null;
   /** Earlier CAs, latest first. Their keys are deleted, and API servers still trust them for a while. */
   readonly retired: readonly { readonly certificate: Certificate; readonly retiredAtMs: number }[];
-  readonly leaf: Leaf | null;
+  readonly leaf: LeafCertificate | null;
   /** When `current` took over. */
   readonly switchedAtMs: number | null;
   /** When every live replica was seen serving a leaf of `current`. */
@@ -31,34 +37,34 @@ export interface AuthorityState {
 }
 
 /** The result of reading a Secret. An expired CA is a `state` like any other. */
-export type AuthorityReading =
+export type CaSecretReadResult =
   | { readonly kind: 'missing' }
   | { readonly kind: 'broken'; readonly why: string }
-  | { readonly kind: 'state'; readonly state: AuthorityState };
+  | { readonly kind: 'state'; readonly state: CaSecretState };
 
 /** LIMIT: at this many retired CAs, a requested rotation waits. Before a scheduled rotation, earlier ones have long expired. */
-export const retiredMax = 8;
+export const retiredAuthoritiesMax = 8;
 
 /** The text of each key of the Secret. A key without text is left out. */
 const encoders = {
   'ca.crt': ({ current }) => current?.certificate.pem,
   'ca.key': ({ current }) => current?.keyPem,
-  'tls.crt': ({ leaf }) => leaf && chainOf(leaf),
+  'tls.crt': ({ leaf }) => leaf && chainPemOfLeaf(leaf),
   'tls.key': ({ leaf }) => leaf?.keyPem,
   'next-ca.crt': ({ next }) => next?.certificate.pem,
   'next-ca.key': ({ next }) => next?.keyPem,
   'next-ca-cross.crt': ({ next }) => next?.cross?.pem,
   'retired-ca.crt': ({ retired }) => pemOf(retired.map(({ certificate }) => certificate)),
   'state.json': (state) => `${JSON.stringify(stateJson(state), null, 2)}\n`,
-} satisfies Record<string, (state: AuthorityState) => string | null | undefined>;
+} satisfies Record<string, (state: CaSecretState) => string | null | undefined>;
 
-export type SecretKey = keyof typeof encoders;
-export const secretKeys = Object.keys(encoders) as readonly SecretKey[];
+export type CaSecretDataKey = keyof typeof encoders;
+export const caSecretDataKeys = Object.keys(encoders) as readonly CaSecretDataKey[];
 
 /** The `data` of a Secret that stores `state`. Keys of other writers are copied from `before`. */
-export function secretData(state: AuthorityState, before: object = {}): Record<string, string> {
+export function encodeCaSecretData(state: CaSecretState, before: object = {}): Record<string, string> {
   const data = new Map<string, string>(Object.entries(before));
-  for (const key of secretKeys) {
+  for (const key of caSecretDataKeys) {
     const text = encoders[key](state);
     if (text) data.set(key, Buffer.from(text).toString('base64'));
     else data.delete(key);
@@ -66,7 +72,7 @@ export function secretData(state: AuthorityState, before: object = {}): Record<s
   return Object.fromEntries(data);
 }
 
-function stateJson(state: AuthorityState): object {
+function stateJson(state: CaSecretState): object {
   const date = (ms?: number | null): Date | null => (ms == null ? null : new Date(ms));
   return {
     version: 1,
@@ -81,16 +87,17 @@ function stateJson(state: AuthorityState): object {
 }
 
 /** The CAs that API servers must trust, in PEM. Empty if all have expired. */
-export function bundleFor({ current, next, retired }: AuthorityState, nowMs: number): string {
+export function caBundleOfSecretState({ current, next, retired }: CaSecretState, nowMs: number): string {
   const all = [current, next, ...retired].flatMap((each) => each?.certificate ?? []);
   return pemOf(distinctCertificates(all).filter((each) => !each.isExpiredAt(nowMs)));
 }
 
-export function offerOf(reading: AuthorityReading, nowMs: number): CertificateOffer {
-  if (reading.kind === 'missing') return noOffer('the Secret is missing');
-  if (reading.kind === 'broken') return noOffer(`the Secret cannot be used: ${reading.why}`);
+export function certificatesInCaSecret(reading: CaSecretReadResult, nowMs: number): CertificateSourceContent {
+  if (reading.kind === 'missing') return unusableCertificateSource('the Secret is missing');
+  if (reading.kind === 'broken')
+    return unusableCertificateSource(`the Secret cannot be used: ${reading.why}`);
   const { leaf, current, confirmedAtMs } = reading.state;
-  const caPem = bundleFor(reading.state, nowMs);
+  const caPem = caBundleOfSecretState(reading.state, nowMs);
   if (current === null) return { leaf: null, problem: 'the authority has no leaf yet', caPem };
   return { leaf, caPem, issuer: current, isUnconfirmed: confirmedAtMs === null };
 }

@@ -8,15 +8,15 @@
 import 'reflect-metadata';
 import { KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
-import { readCertificate, type Certificate, type KeyPair } from './certificate.ts';
+import { readCertificate, type Certificate, type CertificateWithKey } from './certificate.ts';
 
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
 /** The period in which a certificate is valid, in Unix milliseconds. Certificates round both ends down to whole seconds. */
-export type Validity = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
+export type ValidityPeriod = Pick<Certificate, 'notBeforeMs' | 'notAfterMs'>;
 
 /** The subject or the issuer of a certificate. */
-export interface CertificateIdentity {
+export interface NamedKeyPair {
   readonly name: x509.Name | string;
   readonly publicKey: x509.PublicKey | webcrypto.CryptoKey;
   readonly privateKey: webcrypto.CryptoKey;
@@ -31,36 +31,44 @@ const caExtensions = [
 ];
 
 /** Generates a key for a distinguished name such as `CN=lockwarden`. */
-export async function generateIdentity(name: string): Promise<CertificateIdentity> {
+export async function generateNamedKeyPair(name: string): Promise<NamedKeyPair> {
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
   const keyPem = KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }).toString();
   return { ...keys, name, keyPem };
 }
 
 /** @throws if the certificate cannot be parsed, or the key is not a P-256 key in PKCS #8 */
-export async function loadAuthority(certPem: string, keyPem: string): Promise<CertificateIdentity> {
+export async function loadAuthority(certPem: string, keyPem: string): Promise<NamedKeyPair> {
   const { subjectName: name, publicKey } = new x509.X509Certificate(certPem);
   const der = x509.PemConverter.decodeFirst(keyPem);
   const privateKey = await webcrypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign']);
   return { name, publicKey, privateKey, keyPem };
 }
 
-export async function createAuthority(name: string, validity: Validity): Promise<KeyPair> {
-  const identity = await generateIdentity(`CN=${name}`);
-  return { certificate: await sign(identity, identity, validity, caExtensions), keyPem: identity.keyPem };
+export async function createAuthority(name: string, validity: ValidityPeriod): Promise<CertificateWithKey> {
+  const identity = await generateNamedKeyPair(`CN=${name}`);
+  return {
+    certificate: await signCertificate(identity, identity, validity, caExtensions),
+    keyPem: identity.keyPem,
+  };
 }
 
 /** Certifies the name and key of `next`. With this intermediate, clients that trust only `current` accept the leaves of `next`. */
-export async function crossSign(next: KeyPair, current: KeyPair): Promise<Certificate> {
+export async function crossSign(next: CertificateWithKey, current: CertificateWithKey): Promise<Certificate> {
   const subject = await loadAuthority(next.certificate.pem, next.keyPem);
   const issuer = await loadAuthority(current.certificate.pem, current.keyPem);
-  return sign(subject, issuer, commonValidity(next.certificate, current.certificate), caExtensions);
+  return signCertificate(
+    subject,
+    issuer,
+    overlapOfValidityPeriods(next.certificate, current.certificate),
+    caExtensions,
+  );
 }
 
-export async function sign(
-  subject: CertificateIdentity,
-  issuer: CertificateIdentity,
-  { notBeforeMs, notAfterMs }: Validity,
+export async function signCertificate(
+  subject: NamedKeyPair,
+  issuer: NamedKeyPair,
+  { notBeforeMs, notAfterMs }: ValidityPeriod,
   extensions: readonly x509.Extension[],
 ): Promise<Certificate> {
   const signed = await x509.X509CertificateGenerator.create({
@@ -82,7 +90,7 @@ export async function sign(
   return readCertificate(signed.toString('pem'));
 }
 
-export function commonValidity(one: Validity, other: Validity): Validity {
+export function overlapOfValidityPeriods(one: ValidityPeriod, other: ValidityPeriod): ValidityPeriod {
   return {
     notBeforeMs: Math.max(one.notBeforeMs, other.notBeforeMs),
     notAfterMs: Math.min(one.notAfterMs, other.notAfterMs),

@@ -2,14 +2,14 @@
  * Adds the CA of a follower to the bundle, if there is no leader or the leader has another certificate. Any replica may add a missing
  * CA, since that removes nothing.
  */
-import { splitBundle, widenedBundle } from './bundle.ts';
+import { splitBundle, bundleWithAddedAuthorities } from './bundle.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { KubeClient } from '../api-server/client.ts';
-import { isKind } from '../api-server/errors.ts';
-import { getExisting, update } from '../api-server/requests.ts';
+import { isKubeErrorOfKind } from '../api-server/errors.ts';
+import { getOrThrow, update } from '../api-server/requests.ts';
 import type { Logger, MonotonicClock } from '../runtime/ports.ts';
-import { configurationPlace } from '../enforcement/cel/webhook-configuration.ts';
-import { bundleOf } from './observed-bundle.ts';
+import { webhookConfigurationPlace } from '../enforcement/cel/webhook-configuration.ts';
+import { caBundleOfWebhook } from './observed-bundle.ts';
 
 interface CaBundleRepairOptions {
   readonly client: KubeClient;
@@ -52,24 +52,24 @@ export class CaBundleRepair {
   async #add(needed: string): Promise<void> {
     const { client, logger } = this.#options;
     try {
-      const stored = await getExisting(client, configurationPlace);
+      const stored = await getOrThrow(client, webhookConfigurationPlace);
       const entries = stored.webhooks ?? [];
       const webhooks = entries.map((entry) => {
-        const caBundle = btoa(widenedBundle(bundleOf(entry), needed));
+        const caBundle = btoa(bundleWithAddedAuthorities(caBundleOfWebhook(entry), needed));
         return { ...entry, clientConfig: { ...entry.clientConfig, caBundle } };
       });
       if (JSON.stringify(webhooks) === JSON.stringify(entries)) return;
       // The stored resource version makes this a compare-and-swap.
       await update(
         client,
-        configurationPlace,
+        webhookConfigurationPlace,
         { ...stored, webhooks },
         { query: { fieldManager: 'lockwarden' } },
       );
       logger.warn({ authorities: splitBundle(needed).length }, 'trust widened in the place of a leader');
     } catch (error) {
       // The configuration was changed or deleted meanwhile. The watch delivers the new state.
-      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return;
+      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return;
       logger.warn({ reason: messageOf(error) }, 'trust not widened');
     }
   }

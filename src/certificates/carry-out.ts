@@ -1,14 +1,14 @@
 /** Carries out one step of a rotation: creates keys, signs certificates, and returns the state to store. */
 import { randomBytes } from 'node:crypto';
 import { LockwardenError } from '../runtime/errors.ts';
-import type { AuthorityState, NextAuthority } from './authority-state.ts';
+import type { CaSecretState, PreparedNextAuthority } from './authority-state.ts';
 import { createAuthority, crossSign } from './authority.ts';
-import type { KeyPair } from './certificate.ts';
-import { newLeaf, type IssueOptions } from './leaf.ts';
-import { validityFrom } from './lifetimes.ts';
-import type { SecretAction } from './plan.ts';
+import type { CertificateWithKey } from './certificate.ts';
+import { issueLeafWithIntermediates, type IssueOptions } from './leaf.ts';
+import { backdatedValidityPeriod } from './lifetimes.ts';
+import type { CaSecretWriteAction } from './plan.ts';
 
-type Changes = Partial<AuthorityState>;
+type Changes = Partial<CaSecretState>;
 
 /**
  * The state after `action`. `before` is the state that it was planned from; null for `create` and `replaceBroken`.
@@ -16,10 +16,10 @@ type Changes = Partial<AuthorityState>;
  * @throws LockwardenError `CertificateInvalid` if the state does not allow the action
  */
 export async function carryOutRotationStep(
-  action: SecretAction,
-  before: AuthorityState | null,
+  action: CaSecretWriteAction,
+  before: CaSecretState | null,
   options: IssueOptions & { readonly cluster?: string | null },
-): Promise<AuthorityState> {
+): Promise<CaSecretState> {
   const isNew = action.kind === 'create' || action.kind === 'replaceBroken';
   const state = isNew ? await initialState(options) : required(before);
   return {
@@ -31,8 +31,8 @@ export async function carryOutRotationStep(
 }
 
 async function changesFor(
-  action: SecretAction,
-  state: AuthorityState,
+  action: CaSecretWriteAction,
+  state: CaSecretState,
   options: IssueOptions,
 ): Promise<Changes> {
   const { current, leaf } = state;
@@ -45,7 +45,9 @@ async function changesFor(
     case 'switch':
       return switchToNext(state, options);
     case 'renewLeaf':
-      return { leaf: await newLeaf(required(current), required(leaf).intermediates, options) };
+      return {
+        leaf: await issueLeafWithIntermediates(required(current), required(leaf).intermediates, options),
+      };
     case 'confirm':
       return { confirmedAtMs: options.nowMs };
     case 'retire': {
@@ -56,7 +58,7 @@ async function changesFor(
   }
 }
 
-async function initialState(options: IssueOptions): Promise<AuthorityState> {
+async function initialState(options: IssueOptions): Promise<CaSecretState> {
   return {
     createdAtMs: options.nowMs,
     cluster: null,
@@ -70,16 +72,19 @@ async function initialState(options: IssueOptions): Promise<AuthorityState> {
   };
 }
 
-async function nextAuthority(current: KeyPair | null, options: IssueOptions): Promise<NextAuthority> {
+async function nextAuthority(
+  current: CertificateWithKey | null,
+  options: IssueOptions,
+): Promise<PreparedNextAuthority> {
   const { nowMs, lifetimes } = options;
   // Each CA has a unique name, so that a verifier that looks up the issuer by name finds the right one first.
   const name = `lockwarden ${new Date(nowMs).toISOString().slice(0, 10)} ${randomBytes(4).toString('hex')}`;
-  const next = await createAuthority(name, validityFrom(nowMs, lifetimes.caValidityMs));
+  const next = await createAuthority(name, backdatedValidityPeriod(nowMs, lifetimes.caValidityMs));
   const cross = current?.certificate.isValidAt(nowMs) ? await crossSign(next, current) : null;
   return { ...next, cross, preparedAtMs: nowMs };
 }
 
-async function switchToNext(state: AuthorityState, options: IssueOptions): Promise<Changes> {
+async function switchToNext(state: CaSecretState, options: IssueOptions): Promise<Changes> {
   const { nowMs } = options;
   const { current, next, leaf, retired } = state;
   const { certificate, keyPem, cross } = required(next);
@@ -89,7 +94,7 @@ async function switchToNext(state: AuthorityState, options: IssueOptions): Promi
     current: { certificate, keyPem },
     next: null,
     retired: [...replaced, ...retired].filter((each) => !each.certificate.isExpiredAt(nowMs)),
-    leaf: await newLeaf({ certificate, keyPem }, intermediates, options),
+    leaf: await issueLeafWithIntermediates({ certificate, keyPem }, intermediates, options),
     switchedAtMs: nowMs,
     confirmedAtMs: null,
   };

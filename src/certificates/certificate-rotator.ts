@@ -1,21 +1,26 @@
 /** The leader's loop that plans the next step of a rotation, and writes it to the Secret. A leader may stop after any step. */
-import { isKind, KubeError } from '../api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../api-server/errors.ts';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import type { LeaderTask } from '../election/leader-task.ts';
 import { NotLeading, type Term } from '../election/term.ts';
 import { messageOf } from '../runtime/errors.ts';
-import type { Issuer } from './issuer.ts';
-import type { ClusterView } from './observed-bundle.ts';
-import { planRotation, type RotationPlan, type SecretAction } from './plan.ts';
-import { fenceAnnotationIn, rotationRequestIn, type SecretStore, type WriteTerm } from './secret-store.ts';
+import type { CertificateIssuer } from './issuer.ts';
+import type { TrustStateObserver } from './observed-bundle.ts';
+import { planRotation, type RotationPlan, type CaSecretWriteAction } from './plan.ts';
+import {
+  leaseTransitionsAnnotatedOn,
+  rotationRequestIn,
+  type CaSecretStore,
+  type SecretWriterLeadership,
+} from './secret-store.ts';
 
 interface CertificateRotatorOptions {
-  readonly store: SecretStore;
-  readonly view: ClusterView;
-  readonly issuer: Issuer;
+  readonly store: CaSecretStore;
+  readonly view: TrustStateObserver;
+  readonly issuer: CertificateIssuer;
   readonly onPlan: (plan: RotationPlan) => void;
-  readonly onStep: (step: SecretAction['kind'], why: string) => void;
+  readonly onStep: (step: CaSecretWriteAction['kind'], why: string) => void;
   readonly onFailure: () => void;
   readonly logger: Logger;
   readonly sleep: Sleep;
@@ -54,7 +59,7 @@ export class CertificateRotator implements LeaderTask {
 
   /** Takes a due step at a follower. That is safe beside any other writer, because a write replaces only the version that it was planned from. */
   stepAsFollower(): void {
-    const fence = Math.max(0, fenceAnnotationIn(this.#options.store.secret ?? null));
+    const fence = Math.max(0, leaseTransitionsAnnotatedOn(this.#options.store.secret ?? null));
     this.#stepping ??= this.#check({ fence, guard: () => undefined, remainingMs: () => Infinity })
       .catch((error: unknown) => this.#failed(error, tickMs))
       .finally(() => (this.#stepping = null));
@@ -65,7 +70,7 @@ export class CertificateRotator implements LeaderTask {
     await this.#stepping;
   }
 
-  async #check(term: WriteTerm, onPlan?: (plan: RotationPlan) => void): Promise<number> {
+  async #check(term: SecretWriterLeadership, onPlan?: (plan: RotationPlan) => void): Promise<number> {
     const { store, view, issuer, onStep, logger } = this.#options;
     if (this.#mustRead) await store.refresh();
     this.#mustRead = false;
@@ -86,7 +91,7 @@ export class CertificateRotator implements LeaderTask {
     } catch (error) {
       this.#mustRead = true;
       // A concurrent write, such as a rotation request, is not a failure. The step is planned again.
-      if (isKind(error, 'conflict') || isKind(error, 'already-exists')) return tickMs;
+      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists')) return tickMs;
       throw error;
     }
     logger.info({ step: action.kind, reason: action.why, fence: term.fence }, 'authority step');

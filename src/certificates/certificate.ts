@@ -70,17 +70,17 @@ export function commonNameOf({ x509 }: Certificate): string {
   return parts.find((part) => part.startsWith('CN='))?.slice('CN='.length) ?? parts.join(', ');
 }
 
-export interface KeyPair {
+export interface CertificateWithKey {
   readonly certificate: Certificate;
   readonly keyPem: string;
 }
 
 /** A serving certificate. With lockwarden's own CA, the intermediates are cross-signatures by earlier CAs. */
-export interface Leaf extends KeyPair {
+export interface LeafCertificate extends CertificateWithKey {
   readonly intermediates: readonly Certificate[];
 }
 
-export function chainOf({ certificate, intermediates }: Leaf): string {
+export function chainPemOfLeaf({ certificate, intermediates }: LeafCertificate): string {
   return pemOf([certificate, ...intermediates]);
 }
 
@@ -91,7 +91,7 @@ export function pemOf(certificates: readonly Certificate[]): string {
 const recentBlocks = new Map<string, readonly (Certificate | null)[]>();
 
 /** Parses the first `max` certificate blocks in `pem`. An invalid block gives null. */
-export function parseBlocks(pem: string, max = Infinity): readonly (Certificate | null)[] {
+export function parsePemCertificates(pem: string, max = Infinity): readonly (Certificate | null)[] {
   const known = recentBlocks.get(pem);
   if (known !== undefined) return known.slice(0, max);
   const blocks: readonly string[] = pem.match(blockPattern) ?? [];
@@ -108,21 +108,21 @@ export function parseBlocks(pem: string, max = Infinity): readonly (Certificate 
 }
 
 /** The certificates in `pem`; null if there is none, or if one is invalid. */
-export function readChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
-  const [first, ...rest] = parseBlocks(pem);
+export function parseCertificateChain(pem: string): readonly [Certificate, ...Certificate[]] | null {
+  const [first, ...rest] = parsePemCertificates(pem);
   return first != null && rest.every((each) => each !== null) ? [first, ...rest] : null;
 }
 
 /** Parses a certificate that lockwarden has issued. */
 export function readCertificate(pem: string): Certificate {
-  const [certificate] = parseBlocks(pem);
+  const [certificate] = parsePemCertificates(pem);
   if (certificate == null) throw new Error('a certificate that was just issued cannot be read');
   return certificate;
 }
 
 /** Why OpenSSL refuses to serve a leaf, for example because its key is too short; null if it does not. */
-export function whyNotLoadable(leaf: Leaf): string | null {
-  const cert = chainOf(leaf);
+export function whyOpenSslRejectsLeaf(leaf: LeafCertificate): string | null {
+  const cert = chainPemOfLeaf(leaf);
   const error = cached(`context ${cert} ${leaf.keyPem}`, () => {
     createSecureContext({ cert, key: leaf.keyPem });
     return null;

@@ -4,28 +4,28 @@
  * INVARIANT: a replica never switches to a leaf that has expired or that no entry verifies. It uses one that only some entries verify only
  * if there is nothing better. A leaf is withdrawn shortly before it expires.
  */
-import { chainOf, pemOf, type KeyPair, type Leaf } from './certificate.ts';
-import type { ClusterFacts } from './observed-bundle.ts';
-import type { CertificateOffer } from './source.ts';
-import { anchorsOf, whyNotServable } from './verify.ts';
+import { chainPemOfLeaf, pemOf, type CertificateWithKey, type LeafCertificate } from './certificate.ts';
+import type { ObservedTrustState } from './observed-bundle.ts';
+import type { CertificateSourceContent } from './source.ts';
+import { fingerprintsOfVerifyingCas, whyLeafWouldBeRejected } from './verify.ts';
 
-export interface LeafStatus {
+export interface LeafTrustStatus {
   /** Why calls through at least one webhook entry fail, or null. */
   readonly problem: string | null;
   /** Whether calls through at least one webhook entry succeed. */
   readonly works: boolean;
 }
 
-export interface LeafChoice extends LeafStatus {
+export interface ServingCertificateChoice extends LeafTrustStatus {
   /** The best existing leaf; null: serve nothing. */
-  readonly leaf: Leaf | null;
+  readonly leaf: LeafCertificate | null;
   readonly why: string;
   /** If set, the replica should issue a leaf for itself with this CA, and use `leaf` only if that fails. */
-  readonly issuer: KeyPair | null;
+  readonly issuer: CertificateWithKey | null;
 }
 
-interface Candidate extends LeafStatus {
-  readonly leaf: Leaf;
+interface Candidate extends LeafTrustStatus {
+  readonly leaf: LeafCertificate;
   readonly leftMs: number;
 }
 
@@ -35,11 +35,11 @@ interface Candidate extends LeafStatus {
  */
 const expiryMarginMs = 3_000;
 
-export function chooseLeaf(
-  offer: CertificateOffer,
-  servedLeaf: Leaf | null,
-  facts: ClusterFacts,
-): LeafChoice {
+export function chooseServingCertificate(
+  offer: CertificateSourceContent,
+  servedLeaf: LeafCertificate | null,
+  facts: ObservedTrustState,
+): ServingCertificateChoice {
   const offered = offer.leaf && assess(offer.leaf, facts);
   const served = servedLeaf && assess(servedLeaf, facts);
   const isGood = (candidate: Candidate): boolean =>
@@ -62,13 +62,13 @@ export function chooseLeaf(
   return { leaf: null, problem: served?.problem ?? why, works: false, why, issuer };
 }
 
-function assess(leaf: Leaf, facts: ClusterFacts): Candidate {
+function assess(leaf: LeafCertificate, facts: ObservedTrustState): Candidate {
   const bundles = facts.bundles.length === 0 ? [null] : [...new Set(facts.bundles)];
   const soon = { ...facts, nowMs: facts.nowMs + expiryMarginMs };
   const problems = bundles.map(
     (bundle) =>
-      whyNotServable(leaf, bundle, facts) ??
-      (whyNotServable(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
+      whyLeafWouldBeRejected(leaf, bundle, facts) ??
+      (whyLeafWouldBeRejected(leaf, bundle, soon) === null ? null : 'the certificate expires within seconds'),
   );
   const problem = problems.find((each) => each !== null) ?? null;
   return { leaf, leftMs: leaf.certificate.notAfterMs - facts.nowMs, problem, works: problems.includes(null) };
@@ -85,21 +85,23 @@ function isBetter(offered: Candidate, served: Candidate | null): boolean {
  * Whether an API server that accepts `served` might not accept `offered` yet. It accepts both if it trusts a CA that both lead to.
  * Otherwise it needs the configuration that this replica already sees, and is given time to load it.
  */
-function mustWait(served: Leaf, offered: Leaf, facts: ClusterFacts): boolean {
+function mustWait(served: LeafCertificate, offered: LeafCertificate, facts: ObservedTrustState): boolean {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
   if (nowMs - bundleSinceMs >= lifetimes.publishDwellMs) return false;
   return bundles.some((bundle) => {
-    const anchors = anchorsOf(chainOf(offered), bundle, nowMs);
-    return anchorsOf(chainOf(served), bundle, nowMs).some((each) => !anchors.includes(each));
+    const anchors = fingerprintsOfVerifyingCas(chainPemOfLeaf(offered), bundle, nowMs);
+    return fingerprintsOfVerifyingCas(chainPemOfLeaf(served), bundle, nowMs).some(
+      (each) => !anchors.includes(each),
+    );
   });
 }
 
 /** The offer's CA, if a new leaf of it would last for `minimumMs` and every entry would verify it. */
 function usableIssuer(
-  { issuer, leaf }: CertificateOffer,
+  { issuer, leaf }: CertificateSourceContent,
   minimumMs: number,
-  facts: ClusterFacts,
-): KeyPair | null {
+  facts: ObservedTrustState,
+): CertificateWithKey | null {
   const { bundles, nowMs, lifetimes } = facts;
   if (!issuer?.certificate.isValidAt(nowMs)) return null;
   if (Math.min(lifetimes.leafValidityMs, issuer.certificate.notAfterMs - nowMs) < minimumMs) return null;
@@ -109,6 +111,6 @@ function usableIssuer(
     .filter(({ details }) => details.publicKey === issuer.certificate.details.publicKey)
     .map((each) => pemOf([each, ...intermediates]));
   const trusts = (bundle: string): boolean =>
-    chains.some((each) => anchorsOf(each, bundle, nowMs).length > 0);
+    chains.some((each) => fingerprintsOfVerifyingCas(each, bundle, nowMs).length > 0);
   return bundles.every(trusts) ? issuer : null;
 }

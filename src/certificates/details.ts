@@ -6,7 +6,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import * as asn from '@peculiar/asn1-x509';
-import { namesOf, type CertificateNames } from './name-constraints.ts';
+import { altNamesAndConstraintsOf, type AltNamesAndConstraints } from './name-constraints.ts';
 
 export interface CertificateDetails {
   /** Go compares names and keys byte for byte, so these three are their encodings. */
@@ -17,12 +17,12 @@ export interface CertificateDetails {
   readonly isVersion3: boolean;
   /** How many intermediates may come below this certificate. */
   readonly pathLength: number;
-  readonly names: CertificateNames;
+  readonly names: AltNamesAndConstraints;
   /** Each flaw is a predicate, such as `has a negative serial number`. Null: there is none of that kind. */
   readonly flaws: Readonly<Record<'parsing' | 'extension' | 'signature' | 'asIssuer', string | null>>;
 }
 
-export const sha1Flaw = 'is signed with SHA-1, which API servers reject';
+export const sha1SignatureMessage = 'is signed with SHA-1, which API servers reject';
 
 /** The encoded identifiers of P-224, P-256, P-384 and P-521. */
 const namedCurves = ['06052b81040021', '06082a8648ce3d030107', '06052b81040022', '06052b81040023'];
@@ -52,7 +52,7 @@ export function certificateDetailsOf(x509: X509Certificate): CertificateDetails 
   const usages = extension(asn.id_ce_keyUsage, asn.KeyUsage)?.toJSON() ?? [];
   const isVersion3 = body.version === asn.Version.v3;
   const maySign = (constraints?.cA ?? !isVersion3) && (usages.length === 0 || usages.includes('keyCertSign'));
-  const names = namesOf(
+  const names = altNamesAndConstraintsOf(
     extension(asn.id_ce_subjectAltName, asn.SubjectAlternativeName),
     extension(asn.id_ce_nameConstraints, asn.NameConstraints),
   );
@@ -84,7 +84,7 @@ function parsingFlaw(body: asn.TBSCertificate): string | null {
   return wrong === undefined ? null : `must not mark the extension ${wrong.extnID} as critical`;
 }
 
-function extensionFlaw({ extensions }: asn.TBSCertificate, names: CertificateNames): string | null {
+function extensionFlaw({ extensions }: asn.TBSCertificate, names: AltNamesAndConstraints): string | null {
   const isUnderstood = (id: string): boolean =>
     id === asn.id_ce_nameConstraints ? !names.hasOtherConstraints : mayBeCritical.includes(id);
   const unknown = extensions?.find(({ critical, extnID }) => critical && !isUnderstood(extnID));
@@ -95,7 +95,7 @@ function signatureFlaw({ algorithm, parameters }: asn.AlgorithmIdentifier): stri
   if (goodSignature.test(algorithm)) return null;
   if (algorithm === pssSignature)
     return goodPss.test(hex(parameters)) ? null : 'is signed with RSA-PSS parameters that API servers reject';
-  if (sha1Signatures.includes(algorithm)) return sha1Flaw;
+  if (sha1Signatures.includes(algorithm)) return sha1SignatureMessage;
   const name = algorithm === '1.2.840.113549.1.1.4' ? 'MD5' : `the algorithm ${algorithm}`;
   return `is signed with ${name}, which API servers reject`;
 }

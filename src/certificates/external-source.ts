@@ -7,10 +7,19 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { Loop } from '../runtime/loop.ts';
 import type { Logger } from '../runtime/ports.ts';
-import { messageOf, systemCodeOf } from '../runtime/errors.ts';
-import { externalNames, readExternal, textMax, type ExternalFiles } from './read-external.ts';
-import { observeSecret, type SourceOptions } from './secret-store.ts';
-import { noOffer, type CertificateOffer, type LeafSource } from './source.ts';
+import { messageOf, systemErrorCodeOf } from '../runtime/errors.ts';
+import {
+  externalCertificateFileNames,
+  parseExternalCertificate,
+  certificateFileLengthMax,
+  type ExternalCertificateFiles,
+} from './read-external.ts';
+import { observeSecret, type SecretWatchOptions } from './secret-store.ts';
+import {
+  unusableCertificateSource,
+  type CertificateSourceContent,
+  type ServingCertificateSource,
+} from './source.ts';
 
 /**
  * LIMIT: a kubelet takes a minute or two to update a mounted Secret, so a few more seconds do not matter. Reading three small files takes a
@@ -25,27 +34,30 @@ interface Reporting {
 }
 
 /** Watches a Secret through the API. A mounted one would change up to two minutes later. */
-export function secretSource(name: string, options: SourceOptions & Reporting): LeafSource {
+export function certificateSourceFromSecret(
+  name: string,
+  options: SecretWatchOptions & Reporting,
+): ServingCertificateSource {
   const secret = observeSecret(name, options);
   return externalSource(secret, options, (facts) => {
     if (!secret.known) return null;
-    if (secret.object === null) return noOffer('the Secret does not exist');
-    const files: ExternalFiles = {};
-    for (const key of externalNames) {
+    if (secret.object === null) return unusableCertificateSource('the Secret does not exist');
+    const files: ExternalCertificateFiles = {};
+    for (const key of externalCertificateFileNames) {
       const value = secret.object.data?.[key] ?? '';
       // cert-manager leaves a value empty if its issuer does not provide that part.
-      if (value !== '' && value.length <= textMax) files[key] = Buffer.from(value, 'base64');
+      if (value !== '' && value.length <= certificateFileLengthMax) files[key] = Buffer.from(value, 'base64');
     }
-    return readExternal(files, facts);
+    return parseExternalCertificate(files, facts);
   });
 }
 
-export function folderSource(
+export function certificateSourceFromFolder(
   path: string,
-  options: Pick<SourceOptions, 'onChange' | 'sleep'> & Reporting,
-): LeafSource {
+  options: Pick<SecretWatchOptions, 'onChange' | 'sleep'> & Reporting,
+): ServingCertificateSource {
   const { onChange, sleep, logger } = options;
-  let files: ExternalFiles | null = null;
+  let files: ExternalCertificateFiles | null = null;
   let lastFailure = '';
   const loop = new Loop({
     check: async () => {
@@ -64,17 +76,19 @@ export function folderSource(
     sleep,
   });
   return externalSource(loop, options, (facts) =>
-    lastFailure === '' ? files && readExternal(files, facts) : noOffer(`it cannot be read: ${lastFailure}`),
+    lastFailure === ''
+      ? files && parseExternalCertificate(files, facts)
+      : unusableCertificateSource(`it cannot be read: ${lastFailure}`),
   );
 }
 
-async function readFolder(path: string): Promise<ExternalFiles> {
-  const files: ExternalFiles = {};
-  const reads = externalNames.map(async (name) => {
+async function readFolder(path: string): Promise<ExternalCertificateFiles> {
+  const files: ExternalCertificateFiles = {};
+  const reads = externalCertificateFileNames.map(async (name) => {
     try {
       files[name] = await readFile(join(path, name));
     } catch (error) {
-      if (systemCodeOf(error) !== 'ENOENT') throw error;
+      if (systemErrorCodeOf(error) !== 'ENOENT') throw error;
     }
   });
   await Promise.all(reads);
@@ -83,12 +97,12 @@ async function readFolder(path: string): Promise<ExternalFiles> {
 
 /** Keeps the last good leaf and CAs while the source has a problem, and logs each problem once. */
 function externalSource(
-  watch: Pick<LeafSource, 'start' | 'stop'>,
+  watch: Pick<ServingCertificateSource, 'start' | 'stop'>,
   { logger, onRejected }: Reporting,
-  read: LeafSource['read'],
-): LeafSource {
+  read: ServingCertificateSource['read'],
+): ServingCertificateSource {
   let lastProblem: string | undefined;
-  let lastGood: CertificateOffer | null = null;
+  let lastGood: CertificateSourceContent | null = null;
   return {
     start: () => watch.start(),
     stop: () => watch.stop(),
@@ -101,7 +115,7 @@ function externalSource(
       }
       lastProblem = reason;
       if (reason === undefined) return (lastGood = offer);
-      return { ...(lastGood ?? noOffer(reason)), problem: reason };
+      return { ...(lastGood ?? unusableCertificateSource(reason)), problem: reason };
     },
   };
 }

@@ -4,14 +4,14 @@
  */
 import type { WebhookConfiguration } from '../api-server/objects.ts';
 import type { MonotonicClock } from '../runtime/ports.ts';
-import { stampResolutionMs } from '../core/time.ts';
+import { serverTimestampResolutionMs } from '../core/time.ts';
 
 /**
  * LIMIT: an API server usually loads a configuration within a second. The wait of a rotation is too long, because no other replica may run.
  */
 const loadsMs = 3_000;
 
-export class InitialTrustWait {
+export class StartupCaPropagationWait {
   readonly #clock: MonotonicClock;
   /** The latest time at which the CA bundle may have changed, by the API server's clock. */
   #writtenMs = -Infinity;
@@ -26,7 +26,7 @@ export class InitialTrustWait {
     const stamps = (configuration?.metadata?.managedFields ?? []).map(
       (each) => Date.parse(each.time ?? '') || Infinity,
     );
-    const stampedMs = stamps.length === 0 ? Infinity : Math.max(...stamps) + stampResolutionMs;
+    const stampedMs = stamps.length === 0 ? Infinity : Math.max(...stamps) + serverTimestampResolutionMs;
     // Without webhook entries no call comes, and the first entries bring their CA along.
     this.#writtenMs = (configuration?.webhooks ?? []).length === 0 ? -Infinity : stampedMs;
   }

@@ -1,10 +1,13 @@
 /** Everything that generates keys. It runs on Node's thread pool, so a simulation has to know when it ends. */
 import { carryOutRotationStep } from './carry-out.ts';
-import { newLeaf } from './leaf.ts';
+import { issueLeafWithIntermediates } from './leaf.ts';
 
-export interface Issuer {
+export interface CertificateIssuer {
   readonly carryOut: typeof carryOutRotationStep;
-  readonly newLeaf: typeof newLeaf;
+  readonly newLeaf: typeof issueLeafWithIntermediates;
 }
 
-export const webCryptoIssuer: Issuer = { carryOut: carryOutRotationStep, newLeaf };
+export const webCryptoIssuer: CertificateIssuer = {
+  carryOut: carryOutRotationStep,
+  newLeaf: issueLeafWithIntermediates,
+};

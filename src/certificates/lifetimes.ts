@@ -1,6 +1,6 @@
 /** How long certificates are valid, and how long a rotation waits. Seconds are allowed, so that a test can see many rotations. */
-import { span } from '../core/span.ts';
-import type { Validity } from './authority.ts';
+import { formatTimeSpan } from '../core/span.ts';
+import type { ValidityPeriod } from './authority.ts';
 
 export interface Lifetimes {
   readonly caValidityMs: number;
@@ -34,12 +34,12 @@ const renewFraction = 1 / 3;
 const backdateMs = hourMs;
 
 /** lockwarden cannot replace an external certificate, so there is no break-glass period. */
-export function externalLifetimes(publishDwellMs: number): Lifetimes {
+export function lifetimesForExternalCertificate(publishDwellMs: number): Lifetimes {
   return { ...defaultLifetimes, publishDwellMs, breakGlassMs: 0 };
 }
 
 /** An error message if `lifetimes` is invalid; otherwise null. */
-export function lifetimesProblem(lifetimes: Lifetimes): string | null {
+export function whyLifetimesAreInvalid(lifetimes: Lifetimes): string | null {
   const { caValidityMs, leafValidityMs, publishDwellMs, retireAfterMs, breakGlassMs } = lifetimes;
   // LIMIT: fifty years keep every date within the four digits of a certificate's year.
   if (Math.max(caValidityMs, retireAfterMs) > 50 * 365 * dayMs)
@@ -48,19 +48,22 @@ export function lifetimesProblem(lifetimes: Lifetimes): string | null {
   if (leafValidityMs < 10_000) return '--certificate-validity must be at least 10 seconds';
   if (caValidityMs < leafValidityMs) return '--ca-validity must not be shorter than --certificate-validity';
   if (caValidityMs * renewFraction <= 2 * publishDwellMs)
-    return `the last third of --ca-validity must be longer than twice --publish-dwell (${span(publishDwellMs)})`;
+    return `the last third of --ca-validity must be longer than twice --publish-dwell (${formatTimeSpan(publishDwellMs)})`;
   // INVARIANT: the leader's renewal and the wait for API servers both end before replicas issue their own certificates.
   if (leafValidityMs * renewFraction <= publishDwellMs + breakGlassMs)
-    return `the last third of --certificate-validity must be longer than --publish-dwell (${span(publishDwellMs)}) plus a reserve of ${span(breakGlassMs)}`;
+    return `the last third of --certificate-validity must be longer than --publish-dwell (${formatTimeSpan(publishDwellMs)}) plus a reserve of ${formatTimeSpan(breakGlassMs)}`;
   return null;
 }
 
 /** The validity of a new certificate. It is backdated for API servers whose clocks are behind. */
-export function validityFrom(nowMs: number, lifetimeMs: number): Validity {
+export function backdatedValidityPeriod(nowMs: number, lifetimeMs: number): ValidityPeriod {
   return { notBeforeMs: nowMs - Math.min(backdateMs, lifetimeMs / 2), notAfterMs: nowMs + lifetimeMs };
 }
 
 /** When a certificate is due for renewal. Its lifetime is capped at the configured one, because it is backdated. */
-export function renewalMs({ notBeforeMs, notAfterMs }: Validity, lifetimeMs: number): number {
+export function certificateRenewalDueAtMs(
+  { notBeforeMs, notAfterMs }: ValidityPeriod,
+  lifetimeMs: number,
+): number {
   return notAfterMs - Math.min(lifetimeMs, notAfterMs - notBeforeMs) * renewFraction;
 }

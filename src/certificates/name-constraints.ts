@@ -13,14 +13,17 @@ interface Name {
 }
 
 /** A certificate's own names, and its constraints on the certificates below it. */
-export interface CertificateNames extends Readonly<
+export interface AltNamesAndConstraints extends Readonly<
   Record<'own' | 'permitted' | 'excluded', readonly Name[]>
 > {
   /** Whether the certificate constrains a kind of name that Go does not check, such as directory names. */
   readonly hasOtherConstraints: boolean;
 }
 
-export function namesOf(own: Iterable<GeneralName> = [], constraints?: NameConstraints): CertificateNames {
+export function altNamesAndConstraintsOf(
+  own: Iterable<GeneralName> = [],
+  constraints?: NameConstraints,
+): AltNamesAndConstraints {
   const bases = (subtrees: Iterable<GeneralSubtree> = []) => [...subtrees].map(({ base }) => base);
   const [permitted, excluded] = [bases(constraints?.permittedSubtrees), bases(constraints?.excludedSubtrees)];
   return {
@@ -39,8 +42,8 @@ function checkedName(name: GeneralName): readonly Name[] {
 }
 
 /** The first of `names` that an issuer's constraints forbid, or null. */
-export function forbiddenName(
-  { permitted, excluded }: CertificateNames,
+export function firstNameViolatingConstraints(
+  { permitted, excluded }: AltNamesAndConstraints,
   names: readonly Name[],
 ): string | null {
   const isForbidden = (name: Name): boolean => {

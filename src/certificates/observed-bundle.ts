@@ -8,7 +8,7 @@ import type { MonotonicClock } from '../runtime/ports.ts';
 import type { Lifetimes } from './lifetimes.ts';
 
 /** The input of every decision about certificates, besides the certificates themselves. */
-export interface ClusterFacts {
+export interface ObservedTrustState {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: number;
   /** The `caBundle` of each webhook entry, in PEM. Without entries, no call can come. */
@@ -22,20 +22,20 @@ export interface ClusterFacts {
     readonly needs?: readonly string[] | undefined;
   }[];
   /** The replicas that have stopped reporting without announcing a shutdown. They may be dead, or only cut off. */
-  readonly unheard?: ClusterFacts['replicas'];
+  readonly unheard?: ObservedTrustState['replicas'];
   /** The DNS names and IP addresses that API servers call. */
   readonly hosts: readonly string[];
   readonly lifetimes: Lifetimes;
 }
 
-interface ClusterViewOptions extends Pick<ClusterFacts, 'hosts' | 'lifetimes'> {
+interface ClusterViewOptions extends Pick<ObservedTrustState, 'hosts' | 'lifetimes'> {
   readonly clock: MonotonicClock;
   readonly nowMs: () => number | null;
-  readonly replicas: () => ClusterFacts['replicas'];
-  readonly unheard?: () => ClusterFacts['replicas'];
+  readonly replicas: () => ObservedTrustState['replicas'];
+  readonly unheard?: () => ObservedTrustState['replicas'];
 }
 
-export class ClusterView {
+export class TrustStateObserver {
   readonly #options: ClusterViewOptions;
   #observed: { readonly bundles: readonly string[]; readonly at: number } | null = null;
 
@@ -49,13 +49,13 @@ export class ClusterView {
 
   /** Records the current webhook configuration; null: it does not exist. */
   observe(configuration: WebhookConfiguration | null): void {
-    const bundles = bundlesIn(configuration) ?? [];
+    const bundles = caBundlesInConfiguration(configuration) ?? [];
     if (isDeepStrictEqual(bundles, this.#observed?.bundles)) return;
     this.#observed = { bundles, at: this.#options.clock.monotonicMs() };
   }
 
   /** The present facts. Null until the webhook configuration and the API server's time are known. */
-  facts(): ClusterFacts | null {
+  facts(): ObservedTrustState | null {
     const { clock, replicas, unheard, hosts, lifetimes } = this.#options;
     const nowMs = this.#options.nowMs();
     if (nowMs === null || this.#observed === null) return null;
@@ -67,11 +67,13 @@ export class ClusterView {
 }
 
 /** The bundles of a configuration's entries; null if it has none. */
-export function bundlesIn(configuration: WebhookConfiguration | null): readonly string[] | null {
-  const bundles = (configuration?.webhooks ?? []).map(bundleOf);
+export function caBundlesInConfiguration(
+  configuration: WebhookConfiguration | null,
+): readonly string[] | null {
+  const bundles = (configuration?.webhooks ?? []).map(caBundleOfWebhook);
   return bundles.length === 0 ? null : bundles;
 }
 
-export function bundleOf(entry: Webhook): string {
+export function caBundleOfWebhook(entry: Webhook): string {
   return Buffer.from(entry.clientConfig?.caBundle ?? '', 'base64').toString();
 }

@@ -5,16 +5,22 @@
  * `confirm` that every live replica serves that leaf; `retire` the old CA from the Secret; `narrow` the entries to the remaining CAs.
  */
 import {
-  bundleFor,
-  offerOf,
-  retiredMax,
-  type AuthorityReading,
-  type AuthorityState,
+  caBundleOfSecretState,
+  certificatesInCaSecret,
+  retiredAuthoritiesMax,
+  type CaSecretReadResult,
+  type CaSecretState,
 } from './authority-state.ts';
-import { bundleToPublish, extraAuthorities, isPublished, replicasNotServing, trustsAll } from './bundle.ts';
-import { renewalMs } from './lifetimes.ts';
-import type { ClusterFacts } from './observed-bundle.ts';
-import { uncoveredHosts } from './verify.ts';
+import {
+  bundleToPublish,
+  otherPublishedAuthorities,
+  isCaInEveryBundle,
+  replicasNotServingLeaf,
+  bundleContainsAllCas,
+} from './bundle.ts';
+import { certificateRenewalDueAtMs } from './lifetimes.ts';
+import type { ObservedTrustState } from './observed-bundle.ts';
+import { hostsMissingFromCertificate } from './verify.ts';
 
 /** The phases of a rotation, and what each means. */
 export const rotationPhases = {
@@ -36,13 +42,13 @@ export interface RotationRequest {
   readonly token: string;
 }
 
-export interface AuthorityFacts extends ClusterFacts {
-  readonly authority: AuthorityReading;
+export interface RotationPlanInput extends ObservedTrustState {
+  readonly authority: CaSecretReadResult;
   readonly request: RotationRequest | null;
 }
 
 /** A write of the Secret. `carryOutRotationStep` turns it into the state to write. */
-export interface SecretAction {
+export interface CaSecretWriteAction {
   readonly writes: 'secret';
   readonly kind: 'create' | 'replaceBroken' | 'prepare' | 'switch' | 'renewLeaf' | 'confirm' | 'retire';
   readonly why: string;
@@ -51,7 +57,7 @@ export interface SecretAction {
   /** For `create` and `replaceBroken`: whether to use the new CA without publishing it first. */
   readonly serveAtOnce?: boolean;
   /** For `retire`: the retired CAs that stay. Default: none. */
-  readonly keep?: AuthorityState['retired'];
+  readonly keep?: CaSecretState['retired'];
 }
 
 /** A write of the webhook configuration. The plan only reports it; `WebhookWriter` carries it out. */
@@ -62,7 +68,7 @@ interface BundleAction {
   readonly bundle: string;
 }
 
-export type RotationAction = SecretAction | BundleAction;
+export type RotationAction = CaSecretWriteAction | BundleAction;
 
 export interface PendingRotationStep {
   readonly what: string;
@@ -79,12 +85,12 @@ export interface RotationPlan {
 }
 
 /** An action that is due now, or when it will be due. Null if the step does not apply. */
-type RotationStep = SecretAction | PendingRotationStep | null;
+type RotationStep = CaSecretWriteAction | PendingRotationStep | null;
 
 /** In order of priority: steps that protect callers now come before those that prepare for later. */
 const allSteps = [switchStep, renewStep, prepareStep, confirmStep, retireStep, narrowStep];
 
-export function planRotation(facts: AuthorityFacts): RotationPlan {
+export function planRotation(facts: RotationPlanInput): RotationPlan {
   const { authority, nowMs } = facts;
   const steps =
     authority.kind === 'state'
@@ -101,16 +107,16 @@ export function planRotation(facts: AuthorityFacts): RotationPlan {
 }
 
 export function rotationPhaseOf(
-  facts: Pick<AuthorityFacts, 'authority' | 'bundles' | 'nowMs'>,
+  facts: Pick<RotationPlanInput, 'authority' | 'bundles' | 'nowMs'>,
 ): RotationPhase {
   const { authority, bundles, nowMs } = facts;
   if (authority.kind !== 'state') return authority.kind === 'missing' ? 'Missing' : 'Broken';
   const { next, retired, confirmedAtMs } = authority.state;
-  if (next !== null) return isPublished(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
-  const caPem = bundleFor(authority.state, nowMs);
-  if (!isPublished(bundles, caPem)) return 'Unpublished';
+  if (next !== null) return isCaInEveryBundle(bundles, next.certificate.pem) ? 'Published' : 'Prepared';
+  const caPem = caBundleOfSecretState(authority.state, nowMs);
+  if (!isCaInEveryBundle(bundles, caPem)) return 'Unpublished';
   if (confirmedAtMs === null) return 'Switched';
-  return retired.length > 0 || extraAuthorities(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
+  return retired.length > 0 || otherPublishedAuthorities(caPem, facts).length > 0 ? 'Confirmed' : 'Stable';
 }
 
 /** The wait to show in the status: a running rotation, then a step that waits for a condition (an operator can help), then the earliest. */
@@ -120,21 +126,21 @@ function waitToReport(waits: readonly PendingRotationStep[]): PendingRotationSte
   return running ?? earliest ?? waiting('prepare', null, 'nothing can be renewed');
 }
 
-function bundleAction(facts: AuthorityFacts): BundleAction | null {
-  const offer = offerOf(facts.authority, facts.nowMs);
+function bundleAction(facts: RotationPlanInput): BundleAction | null {
+  const offer = certificatesInCaSecret(facts.authority, facts.nowMs);
   const bundle = bundleToPublish(offer, facts);
   if (bundle === null) return null;
-  const lacking = facts.bundles.filter((each) => !trustsAll(each, offer.caPem)).length;
+  const lacking = facts.bundles.filter((each) => !bundleContainsAllCas(each, offer.caPem)).length;
   if (lacking > 0) {
     const why = `${lacking} of ${facts.bundles.length} webhook entries do not trust every authority in use`;
     return { writes: 'bundle', kind: 'publish', why, bundle };
   }
-  const extra = extraAuthorities(bundle, facts).length;
+  const extra = otherPublishedAuthorities(bundle, facts).length;
   const why = `webhook entries trust ${extra === 1 ? 'an authority' : `${extra} authorities`} that nobody needs`;
   return extra === 0 ? null : { writes: 'bundle', kind: 'narrow', why, bundle };
 }
 
-function createStep(facts: AuthorityFacts): SecretAction {
+function createStep(facts: RotationPlanInput): CaSecretWriteAction {
   const { authority, replicas, request } = facts;
   const action =
     authority.kind === 'broken'
@@ -142,10 +148,10 @@ function createStep(facts: AuthorityFacts): SecretAction {
       : due('create', 'there is no authority yet', request?.token);
   // INVARIANT: replicas that still serve a leaf of the lost CA continue until API servers trust the new one.
   const isServing = replicas.some(({ servesLeaf }) => servesLeaf !== null);
-  return { ...action, serveAtOnce: !isServing || extraAuthorities('', facts).length === 0 };
+  return { ...action, serveAtOnce: !isServing || otherPublishedAuthorities('', facts).length === 0 };
 }
 
-function switchStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
+function switchStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const { bundles, bundleSinceMs, nowMs, lifetimes } = facts;
   const next = state.next?.certificate;
   if (next === undefined) return null;
@@ -153,14 +159,21 @@ function switchStep(state: AuthorityState, facts: AuthorityFacts): RotationStep 
     return waiting('switch', next.notBeforeMs, 'the next authority is not valid yet');
   const atMs = bundleSinceMs + lifetimes.publishDwellMs;
   const skipReason = reasonToSkipWait(state, facts);
-  if (next.isExpiredAt(nowMs) || !isPublished(bundles, next.pem) || (skipReason === null && nowMs < atMs))
+  if (
+    next.isExpiredAt(nowMs) ||
+    !isCaInEveryBundle(bundles, next.pem) ||
+    (skipReason === null && nowMs < atMs)
+  )
     return waiting('switch', atMs, 'API servers are given time to hear of the next authority');
   const why = skipReason ?? 'every webhook entry has trusted the next authority for long enough';
   // A switch issues a new leaf too, so it fulfils a request for one.
   return due('switch', why, pendingToken('leaf', state, facts));
 }
 
-function reasonToSkipWait(state: AuthorityState, { bundles, replicas, nowMs }: ClusterFacts): string | null {
+function reasonToSkipWait(
+  state: CaSecretState,
+  { bundles, replicas, nowMs }: ObservedTrustState,
+): string | null {
   if (bundles.length === 0) return 'no webhook entry exists, so nobody has to be told first';
   if (state.current?.certificate.isExpiredAt(nowMs))
     return 'the authority in use has expired, so no call can fail that would not have failed';
@@ -169,38 +182,39 @@ function reasonToSkipWait(state: AuthorityState, { bundles, replicas, nowMs }: C
   return null;
 }
 
-function renewStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
+function renewStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const { hosts, nowMs, lifetimes } = facts;
   const current = state.current?.certificate;
   const leaf = state.leaf?.certificate;
   if (leaf === undefined || !current?.isValidAt(nowMs)) return null;
   const token = pendingToken('leaf', state, facts);
   if (token !== null) return due('renewLeaf', 'a new leaf was asked for', token);
-  const missing = uncoveredHosts(leaf, hosts);
+  const missing = hostsMissingFromCertificate(leaf, hosts);
   if (missing.length > 0) return due('renewLeaf', `the leaf does not name ${missing.join(', ')}`);
-  const atMs = renewalMs(leaf, lifetimes.leafValidityMs);
+  const atMs = certificateRenewalDueAtMs(leaf, lifetimes.leafValidityMs);
   if (nowMs < atMs) return waiting('renewLeaf', atMs, 'the leaf is renewed before it comes near its end');
   // INVARIANT: a leaf that expires with its CA gains nothing by renewal, and would be renewed for ever.
   if (Math.min(nowMs + lifetimes.leafValidityMs, current.notAfterMs) < leaf.notAfterMs + 1000) return null;
   return due('renewLeaf', leaf.isExpiredAt(nowMs) ? 'the leaf has expired' : 'the leaf is near its end');
 }
 
-function prepareStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
+function prepareStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const { nowMs, lifetimes } = facts;
   const { current, next, retired } = state;
   const token = pendingToken('authority', state, facts);
   const prepare = (why: string): RotationStep => due('prepare', why, token);
   const newest = (next ?? current)?.certificate;
   if (newest === undefined) return prepare('there is no authority in use');
-  const atMs = renewalMs(newest, lifetimes.caValidityMs);
+  const atMs = certificateRenewalDueAtMs(newest, lifetimes.caValidityMs);
   if (next !== null) return nowMs < atMs ? null : prepare('the next authority grew old before it was used');
   if (newest.isExpiredAt(nowMs)) return prepare('the authority has expired');
   if (nowMs >= atMs) return prepare('the authority is near its end');
-  if (token !== null && retired.length < retiredMax) return prepare('a new authority was asked for');
+  if (token !== null && retired.length < retiredAuthoritiesMax)
+    return prepare('a new authority was asked for');
   return waiting('prepare', atMs, 'the authority is renewed before it comes near its end');
 }
 
-function confirmStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
+function confirmStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   if (state.leaf === null || state.confirmedAtMs !== null) return null;
   const wait = waitForReplicas('confirm', state, facts) ?? waitForUnheard(state, facts);
   return wait ?? due('confirm', 'every live replica serves a leaf of the authority in use');
@@ -210,14 +224,18 @@ function confirmStep(state: AuthorityState, facts: AuthorityFacts): RotationStep
  * A CA that was lost with the Secret is dropped right after `confirm`, while a retired one stays trusted. So this step waits for a replica
  * that may only be cut off, and would come back with a leaf of the lost CA.
  */
-function waitForUnheard(state: AuthorityState, facts: ClusterFacts): PendingRotationStep | null {
+function waitForUnheard(state: CaSecretState, facts: ObservedTrustState): PendingRotationStep | null {
   const { unheard = [], bundleSinceMs, nowMs, lifetimes } = facts;
-  const names = replicasNotServing(
+  const names = replicasNotServingLeaf(
     state.leaf,
     unheard.filter(({ servesLeaf }) => servesLeaf !== null),
   );
   const isOver = nowMs >= bundleSinceMs + lifetimes.retireAfterMs;
-  if (names.length === 0 || isOver || extraAuthorities(bundleFor(state, nowMs), facts).length === 0)
+  if (
+    names.length === 0 ||
+    isOver ||
+    otherPublishedAuthorities(caBundleOfSecretState(state, nowMs), facts).length === 0
+  )
     return null;
   return waiting(
     'confirm',
@@ -226,7 +244,7 @@ function waitForUnheard(state: AuthorityState, facts: ClusterFacts): PendingRota
   );
 }
 
-function retireStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
+function retireStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
   const { nowMs, lifetimes } = facts;
   const { retired, confirmedAtMs } = state;
   if (retired.length === 0) return null;
@@ -238,36 +256,40 @@ function retireStep(state: AuthorityState, facts: AuthorityFacts): RotationStep 
   if (keep.length < retired.length) return { ...due('retire', 'an old authority has expired'), keep };
   if (nowMs >= atMs) return wait;
   const why =
-    pendingToken('authority', state, facts) !== null && retired.length >= retiredMax
+    pendingToken('authority', state, facts) !== null && retired.length >= retiredAuthoritiesMax
       ? 'the new authority that was asked for waits until earlier ones have retired'
       : 'the old authority stays trusted for a while, should an API server not have heard of the new one';
   return waiting('retire', Math.min(atMs, ...retired.map(({ certificate }) => certificate.notAfterMs)), why);
 }
 
 /** Waits while entries trust extra CAs that a replica may still need. Afterwards `bundleAction` removes them. */
-function narrowStep(state: AuthorityState, facts: AuthorityFacts): RotationStep {
-  const extra = extraAuthorities(bundleFor(state, facts.nowMs), facts);
+function narrowStep(state: CaSecretState, facts: RotationPlanInput): RotationStep {
+  const extra = otherPublishedAuthorities(caBundleOfSecretState(state, facts.nowMs), facts);
   return extra.length === 0 ? null : waitForReplicas('narrow', state, facts);
 }
 
 /** Which replicas a step still waits for. Null once every live replica serves the leaf in the Secret. */
 function waitForReplicas(
   what: RotationAction['kind'],
-  state: AuthorityState,
-  facts: ClusterFacts,
+  state: CaSecretState,
+  facts: ObservedTrustState,
 ): PendingRotationStep | null {
   // INVARIANT: an empty list of replicas does not count as confirmation by all.
   if (facts.replicas.length === 0) return waiting(what, null, 'no live replica was seen yet');
-  const names = replicasNotServing(state.leaf, facts.replicas);
+  const names = replicasNotServingLeaf(state.leaf, facts.replicas);
   if (names.length === 0) return null;
   return waiting(what, null, `waits for ${names.join(', ')} to be seen serving the leaf in the Secret`);
 }
 
-function pendingToken(what: RotationRequest['what'], state: AuthorityState, { request }: AuthorityFacts) {
+function pendingToken(what: RotationRequest['what'], state: CaSecretState, { request }: RotationPlanInput) {
   return request?.what === what && request.token !== state.rotatedFor ? request.token : null;
 }
 
-function due(kind: SecretAction['kind'], why: string, token: string | null = null): SecretAction {
+function due(
+  kind: CaSecretWriteAction['kind'],
+  why: string,
+  token: string | null = null,
+): CaSecretWriteAction {
   return { writes: 'secret', kind, why, token };
 }
 

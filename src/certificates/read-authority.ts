@@ -5,13 +5,18 @@
 import { createPrivateKey } from 'node:crypto';
 import { isObject, parseJson, textAt, type JsonObject } from '../core/locks/json.ts';
 import {
-  retiredMax,
-  secretKeys,
-  type AuthorityReading,
-  type AuthorityState,
-  type SecretKey,
+  retiredAuthoritiesMax,
+  caSecretDataKeys,
+  type CaSecretReadResult,
+  type CaSecretState,
+  type CaSecretDataKey,
 } from './authority-state.ts';
-import { readChain, type Certificate, type KeyPair, type Leaf } from './certificate.ts';
+import {
+  parseCertificateChain,
+  type Certificate,
+  type CertificateWithKey,
+  type LeafCertificate,
+} from './certificate.ts';
 
 /** LIMIT: a chain with a cross-signature for each retired CA takes 8 KB. */
 const valueMax = 64 * 1024;
@@ -20,7 +25,7 @@ const nameMax = 253;
 /** LIMIT: API servers that share an etcd are within seconds of each other; a time further ahead cannot come from them. */
 const aheadMaxMs = 5 * 60_000;
 /** The limit for requested rotations, plus two scheduled ones. */
-const listMax = retiredMax + 2;
+const listMax = retiredAuthoritiesMax + 2;
 const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRIVATE KEY-----/;
 
 /**
@@ -28,12 +33,12 @@ const keyPattern = /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]+-----END [A-Z ]*PRI
  *
  * @param cluster this cluster, if known. Another cluster's Secret is broken, because whoever has its keys there must not be trusted here
  */
-export function readAuthority(
+export function parseCaSecret(
   data: JsonObject,
   nowMs: number,
   cluster: string | null = null,
-): AuthorityReading {
-  if (!secretKeys.some((key) => key in data)) return { kind: 'missing' };
+): CaSecretReadResult {
+  if (!caSecretDataKeys.some((key) => key in data)) return { kind: 'missing' };
   try {
     const state = new SecretReader(data, nowMs).state();
     const isOurs = cluster === null || state.cluster === null || state.cluster === cluster;
@@ -46,7 +51,7 @@ export function readAuthority(
 
 class BrokenSecret extends Error {}
 
-function check(condition: boolean, key: SecretKey, problem: string): asserts condition {
+function check(condition: boolean, key: CaSecretDataKey, problem: string): asserts condition {
   if (!condition) throw new BrokenSecret(`\`${key}\` ${problem}`);
 }
 
@@ -57,7 +62,7 @@ class SecretReader {
   constructor(data: JsonObject, nowMs: number) {
     this.#data = data;
     this.#latestMs = nowMs + aheadMaxMs;
-    for (const key of secretKeys) {
+    for (const key of caSecretDataKeys) {
       const { [key]: value = '' } = data;
       check(
         typeof value === 'string' && /^[A-Za-z0-9+/\s]*(?:={1,2}\s*)?$/.test(value),
@@ -68,7 +73,7 @@ class SecretReader {
     }
   }
 
-  state(): AuthorityState {
+  state(): CaSecretState {
     const { preparedAtMs, retiredAtMs, ...rest } = parseStateJson(this.#text('state.json'), this.#latestMs);
     const current = this.#authority('ca');
     check(current !== null || !('tls.crt' in this.#data), 'ca.crt', 'is missing');
@@ -78,7 +83,7 @@ class SecretReader {
     return { ...rest, current, next, leaf, retired: this.#retired(retiredAtMs) };
   }
 
-  #authority(name: 'ca' | 'next-ca'): KeyPair | null {
+  #authority(name: 'ca' | 'next-ca'): CertificateWithKey | null {
     if (!(`${name}.crt` in this.#data || `${name}.key` in this.#data)) return null;
     const certificate = this.#certificate(`${name}.crt`);
     check(certificate.x509.ca, `${name}.crt`, 'is not an authority');
@@ -90,8 +95,8 @@ class SecretReader {
     return { certificate, keyPem };
   }
 
-  #leaf(current: KeyPair): Leaf {
-    const chain = readChain(this.#text('tls.crt'));
+  #leaf(current: CertificateWithKey): LeafCertificate {
+    const chain = parseCertificateChain(this.#text('tls.crt'));
     check(chain !== null, 'tls.crt', 'is cut short or is not a certificate chain');
     const [certificate, ...intermediates] = chain;
     check(intermediates.length <= listMax, 'tls.crt', 'holds too many certificates');
@@ -101,7 +106,7 @@ class SecretReader {
     return { certificate, intermediates, keyPem };
   }
 
-  #next(current: KeyPair | null, preparedAtMs: number | null): AuthorityState['next'] {
+  #next(current: CertificateWithKey | null, preparedAtMs: number | null): CaSecretState['next'] {
     const next = this.#authority('next-ca');
     if (next === null) return null;
     check(preparedAtMs !== null, 'state.json', 'does not say when `next-ca.crt` was made');
@@ -113,9 +118,9 @@ class SecretReader {
     return { ...next, cross, preparedAtMs };
   }
 
-  #retired(times: readonly number[]): AuthorityState['retired'] {
+  #retired(times: readonly number[]): CaSecretState['retired'] {
     const key = 'retired-ca.crt';
-    const certificates = key in this.#data ? readChain(this.#text(key)) : [];
+    const certificates = key in this.#data ? parseCertificateChain(this.#text(key)) : [];
     check(certificates !== null, key, 'is cut short or holds no certificates');
     check(certificates.length <= listMax, key, 'holds too many certificates');
     return certificates.map((certificate, index) => {
@@ -125,8 +130,8 @@ class SecretReader {
     });
   }
 
-  #certificate(key: SecretKey): Certificate {
-    const chain = readChain(this.#text(key));
+  #certificate(key: CaSecretDataKey): Certificate {
+    const chain = parseCertificateChain(this.#text(key));
     check(chain?.length === 1, key, 'is cut short or is not one certificate');
     this.#checkNotBefore(chain[0], key);
     return chain[0];
@@ -139,12 +144,12 @@ class SecretReader {
     return keyPem;
   }
 
-  #text(key: SecretKey): string {
+  #text(key: CaSecretDataKey): string {
     check(key in this.#data, key, 'is missing');
     return Buffer.from(textAt(this.#data, key), 'base64').toString();
   }
 
-  #checkNotBefore({ notBeforeMs }: Certificate, key: SecretKey): void {
+  #checkNotBefore({ notBeforeMs }: Certificate, key: CaSecretDataKey): void {
     check(notBeforeMs <= this.#latestMs, key, `is valid only from ${inFuture(notBeforeMs)}`);
   }
 }

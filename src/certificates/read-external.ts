@@ -1,53 +1,67 @@
 /** Parses and validates the files of an externally issued certificate, and explains what is wrong with them. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { systemCodeOf } from '../runtime/errors.ts';
+import { systemErrorCodeOf } from '../runtime/errors.ts';
 import { decodeText } from '../text/input/decode.ts';
 import { splitBundle } from './bundle.ts';
-import { pemOf, readChain } from './certificate.ts';
-import { noOffer, type CertificateOffer } from './source.ts';
-import { untrustedMessage, whyNotServable, type Handshake } from './verify.ts';
+import { pemOf, parseCertificateChain } from './certificate.ts';
+import { unusableCertificateSource, type CertificateSourceContent } from './source.ts';
+import { untrustedCertificateMessage, whyLeafWouldBeRejected, type HandshakeHostsAndTime } from './verify.ts';
 
-export const externalNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
+export const externalCertificateFileNames = ['tls.crt', 'tls.key', 'ca.crt'] as const;
 
 /** The files that exist, in PEM or DER. */
-export type ExternalFiles = Partial<Record<(typeof externalNames)[number], Buffer>>;
+export type ExternalCertificateFiles = Partial<Record<(typeof externalCertificateFileNames)[number], Buffer>>;
 
 /** LIMIT: chains and bundles take a few kilobytes, those of public CAs included. */
-export const textMax = 256 * 1024;
+export const certificateFileLengthMax = 256 * 1024;
 
 /** Checks that the files belong together, name the hosts, and are valid now. */
-export function readExternal(files: ExternalFiles, handshake: Handshake): CertificateOffer {
-  const [chainPem, keyPem, ca] = externalNames.map((name) => files[name] && toPem(files[name]));
-  if (chainPem === undefined || keyPem === undefined || ca === undefined) return noOffer(missingFiles(files));
-  if ([chainPem, keyPem, ca].some((each) => each.length > textMax))
-    return noOffer('a file is longer than 256 KB');
+export function parseExternalCertificate(
+  files: ExternalCertificateFiles,
+  handshake: HandshakeHostsAndTime,
+): CertificateSourceContent {
+  const [chainPem, keyPem, ca] = externalCertificateFileNames.map(
+    (name) => files[name] && toPem(files[name]),
+  );
+  if (chainPem === undefined || keyPem === undefined || ca === undefined)
+    return unusableCertificateSource(missingFiles(files));
+  if ([chainPem, keyPem, ca].some((each) => each.length > certificateFileLengthMax))
+    return unusableCertificateSource('a file is longer than 256 KB');
 
-  const chain = readChain(chainPem);
+  const chain = parseCertificateChain(chainPem);
   if (chain === null)
-    return noOffer(`\`tls.crt\` is cut short or is not a certificate chain${hint('CERTIFICATE', chainPem)}`);
+    return unusableCertificateSource(
+      `\`tls.crt\` is cut short or is not a certificate chain${hint('CERTIFICATE', chainPem)}`,
+    );
   const problemOfKey = keyProblem(keyPem);
-  if (problemOfKey !== null) return noOffer(`\`tls.key\` ${problemOfKey}`);
+  if (problemOfKey !== null) return unusableCertificateSource(`\`tls.key\` ${problemOfKey}`);
   // People put the certificates of a chain in any order. The key identifies the leaf.
   const certificate = chain.find((each) => each.hasKey(keyPem));
-  if (certificate === undefined) return noOffer('`tls.key` is not the key of `tls.crt`');
+  if (certificate === undefined) return unusableCertificateSource('`tls.key` is not the key of `tls.crt`');
   const leaf = { certificate, keyPem, intermediates: chain.filter((each) => each !== certificate) };
 
   // API servers skip what they cannot parse in a bundle.
   const authorities = splitBundle(ca);
   if (authorities.length === 0)
-    return noOffer(`\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`);
+    return unusableCertificateSource(
+      `\`ca.crt\` is cut short or is not a certificate${hint('CERTIFICATE', ca)}`,
+    );
 
   const caPem = pemOf(authorities);
-  const problem = whyNotServable(leaf, caPem, handshake);
+  const problem = whyLeafWouldBeRejected(leaf, caPem, handshake);
   if (problem === null) return { leaf, caPem };
-  return noOffer(problem === untrustedMessage ? '`tls.crt` was not signed by what is in `ca.crt`' : problem);
+  return unusableCertificateSource(
+    problem === untrustedCertificateMessage ? '`tls.crt` was not signed by what is in `ca.crt`' : problem,
+  );
 }
 
-function missingFiles(files: ExternalFiles): string {
-  const missing = externalNames.filter((name) => files[name] === undefined);
+function missingFiles(files: ExternalCertificateFiles): string {
+  const missing = externalCertificateFileNames.filter((name) => files[name] === undefined);
   const list = missing.map((name) => `\`${name}\``).join(', ');
   if (list === '`ca.crt`') return `${list} is missing: API servers have to be told which authority to trust`;
-  return missing.length === externalNames.length ? `there is none of ${list}` : `${list} missing`;
+  return missing.length === externalCertificateFileNames.length
+    ? `there is none of ${list}`
+    : `${list} missing`;
 }
 
 /** Converts PEM or DER to PEM text. Other content is returned unchanged, and is rejected when it is parsed. */
@@ -62,7 +76,8 @@ function toPem(bytes: Buffer): string {
         .export({ type: 'pkcs8', format: 'pem' })
         .toString();
     } catch (error) {
-      if (systemCodeOf(error) === 'ERR_MISSING_PASSPHRASE') return '-----BEGIN ENCRYPTED PRIVATE KEY-----\n';
+      if (systemErrorCodeOf(error) === 'ERR_MISSING_PASSPHRASE')
+        return '-----BEGIN ENCRYPTED PRIVATE KEY-----\n';
     }
   }
   return bytes.toString('latin1');

@@ -1,16 +1,21 @@
 /** Stores lockwarden's own CA in one Secret. Each write is a compare-and-swap, so a paused leader cannot undo its successor's writes. */
 import { asText } from '../core/locks/json.ts';
-import { timeoutMsDefault } from '../api-server/client.ts';
+import { defaultRequestTimeoutMs } from '../api-server/client.ts';
 import type { Secret } from '../api-server/objects.ts';
-import { ObservedObject, type ObservedObjectOptions } from '../api-server/observed-object.ts';
-import type { ObjectPlace } from '../api-server/paths.ts';
+import { SingleObjectWatch, type SingleObjectWatchOptions } from '../api-server/observed-object.ts';
+import type { ObjectApiLocation } from '../api-server/paths.ts';
 import { secrets } from '../api-server/resources.ts';
 import type { Term } from '../election/term.ts';
-import { offerOf, secretData, type AuthorityReading, type AuthorityState } from './authority-state.ts';
-import type { ClusterFacts } from './observed-bundle.ts';
+import {
+  certificatesInCaSecret,
+  encodeCaSecretData,
+  type CaSecretReadResult,
+  type CaSecretState,
+} from './authority-state.ts';
+import type { ObservedTrustState } from './observed-bundle.ts';
 import type { RotationRequest } from './plan.ts';
-import { readAuthority } from './read-authority.ts';
-import type { CertificateOffer, LeafSource } from './source.ts';
+import { parseCaSecret } from './read-authority.ts';
+import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
 
 export const authoritySecretName = 'lockwarden-certs';
 /** Requests a rotation: `leaf:TOKEN` or `authority:TOKEN`, with a new token for each request. */
@@ -19,28 +24,28 @@ export const rotateAnnotation = 'lockwarden.dev/rotate';
 const fenceAnnotation = 'lockwarden.dev/fence';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'authority' };
 
-export interface SourceOptions extends Omit<ObservedObjectOptions, 'what'> {
+export interface SecretWatchOptions extends Omit<SingleObjectWatchOptions, 'what'> {
   readonly namespace: string;
 }
 
-export type WriteTerm = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
+export type SecretWriterLeadership = Pick<Term, 'fence' | 'guard' | 'remainingMs'>;
 
-interface StoreOptions extends SourceOptions {
+interface StoreOptions extends SecretWatchOptions {
   readonly isStandalone: boolean;
   readonly identity: { readonly cluster: string | null };
 }
 
-export class SecretStore implements LeafSource {
+export class CaSecretStore implements ServingCertificateSource {
   readonly #options: StoreOptions;
   /** The watch of the Secret. Null in a standalone process, which keeps the Secret in memory. */
-  readonly #observed: ObservedObject<Secret> | null;
+  readonly #observed: SingleObjectWatch<Secret> | null;
   #inMemory: Secret | null = null;
   /** The Secret is read several times a second, and parsing its keys is costly. */
   #lastValid: {
     readonly secret: Secret | null | undefined;
     readonly cluster: string | null;
     readonly nowMs: number;
-    readonly reading: AuthorityReading;
+    readonly reading: CaSecretReadResult;
   } | null = null;
 
   constructor(options: StoreOptions) {
@@ -71,23 +76,23 @@ export class SecretStore implements LeafSource {
     await this.#observed?.refresh();
   }
 
-  authority(nowMs: number): AuthorityReading {
+  authority(nowMs: number): CaSecretReadResult {
     const { secret, cluster } = this;
     const last = this.#lastValid;
     // A valid Secret stays valid as time goes on.
     if (last !== null && last.secret === secret && last.cluster === cluster && last.nowMs <= nowMs)
       return last.reading;
-    const reading = readAuthority(secret?.data ?? {}, nowMs, cluster);
+    const reading = parseCaSecret(secret?.data ?? {}, nowMs, cluster);
     this.#lastValid = reading.kind === 'state' ? { secret, cluster, nowMs, reading } : null;
     return reading;
   }
 
-  read({ nowMs }: ClusterFacts): CertificateOffer | null {
-    return this.secret === undefined ? null : offerOf(this.authority(nowMs), nowMs);
+  read({ nowMs }: ObservedTrustState): CertificateSourceContent | null {
+    return this.secret === undefined ? null : certificatesInCaSecret(this.authority(nowMs), nowMs);
   }
 
   /** Replaces `before` while leadership is certain. @throws KubeError `conflict` or `already-exists` after a concurrent write */
-  async write(state: AuthorityState, before: Secret | null, term: WriteTerm): Promise<void> {
+  async write(state: CaSecretState, before: Secret | null, term: SecretWriterLeadership): Promise<void> {
     const body = secretFor(state, before, term.fence);
     term.guard();
     if (this.#observed === null) {
@@ -99,12 +104,12 @@ export class SecretStore implements LeafSource {
       method: before === null ? 'POST' : 'PUT',
       query: { fieldManager: 'lockwarden' },
       body,
-      timeoutMs: Math.min(term.remainingMs(), timeoutMsDefault),
+      timeoutMs: Math.min(term.remainingMs(), defaultRequestTimeoutMs),
     });
   }
 }
 
-function secretFor(state: AuthorityState, before: Secret | null, fence: number): Secret {
+function secretFor(state: CaSecretState, before: Secret | null, fence: number): Secret {
   const metadata = before?.metadata;
   return {
     apiVersion: 'v1',
@@ -112,7 +117,7 @@ function secretFor(state: AuthorityState, before: Secret | null, fence: number):
     // Not `kubernetes.io/tls`, which requires a leaf from the start. An existing Secret keeps its type, which is immutable.
     type: 'Opaque',
     ...before,
-    data: secretData(state, before?.data),
+    data: encodeCaSecretData(state, before?.data),
     metadata: {
       name: authoritySecretName,
       ...metadata,
@@ -123,7 +128,7 @@ function secretFor(state: AuthorityState, before: Secret | null, fence: number):
 }
 
 /** The fence annotation of a Secret; -1 if there is none. */
-export function fenceAnnotationIn(secret: Secret | null): number {
+export function leaseTransitionsAnnotatedOn(secret: Secret | null): number {
   const text = asText(secret?.metadata?.annotations?.[fenceAnnotation]);
   return /^\d{1,15}$/.test(text) ? Number(text) : -1;
 }
@@ -134,12 +139,12 @@ export function rotationRequestIn(secret: Secret | null): RotationRequest | null
   return (what === 'leaf' || what === 'authority') && token !== undefined ? { what, token } : null;
 }
 
-export function authoritySecretPlace(namespace: string): ObjectPlace<Secret> {
+export function authoritySecretPlace(namespace: string): ObjectApiLocation<Secret> {
   return { ...secrets, namespace, name: authoritySecretName };
 }
 
-export function observeSecret(name: string, options: SourceOptions): ObservedObject<Secret> {
-  return new ObservedObject(
+export function observeSecret(name: string, options: SecretWatchOptions): SingleObjectWatch<Secret> {
+  return new SingleObjectWatch(
     { ...secrets, namespace: options.namespace, name },
     { ...options, what: `secret/${name}` },
   );

@@ -6,12 +6,12 @@ import { Loop } from '../runtime/loop.ts';
 import type { Logger, Sleep } from '../runtime/ports.ts';
 import { messageOf } from '../runtime/errors.ts';
 import { bundleToPublish } from './bundle.ts';
-import { chainOf, type Certificate, type Leaf } from './certificate.ts';
-import { chooseLeaf, type LeafStatus } from './choose-leaf.ts';
-import type { Issuer } from './issuer.ts';
-import type { ClusterFacts, ClusterView } from './observed-bundle.ts';
-import type { CertificateOffer, LeafSource } from './source.ts';
-import { firstToExpire } from './verify.ts';
+import { chainPemOfLeaf, type Certificate, type LeafCertificate } from './certificate.ts';
+import { chooseServingCertificate, type LeafTrustStatus } from './choose-leaf.ts';
+import type { CertificateIssuer } from './issuer.ts';
+import type { ObservedTrustState, TrustStateObserver } from './observed-bundle.ts';
+import type { CertificateSourceContent, ServingCertificateSource } from './source.ts';
+import { firstToExpireInChain } from './verify.ts';
 
 export interface CertificateServer {
   /** Serves this certificate from the next handshake on. @throws if it cannot be served */
@@ -20,16 +20,16 @@ export interface CertificateServer {
 }
 
 interface ServingCertificateOptions {
-  readonly source: LeafSource;
-  readonly view: ClusterView;
-  readonly issuer: Issuer;
+  readonly source: ServingCertificateSource;
+  readonly view: TrustStateObserver;
+  readonly issuer: CertificateIssuer;
   readonly servers: readonly CertificateServer[];
   readonly isStandalone?: boolean;
   readonly onChecked: (
-    served: Leaf | null,
-    status: LeafStatus,
-    offer: CertificateOffer,
-    facts: ClusterFacts,
+    served: LeafCertificate | null,
+    status: LeafTrustStatus,
+    offer: CertificateSourceContent,
+    facts: ObservedTrustState,
   ) => void;
   readonly onReload: () => void;
   readonly onFailure: () => void;
@@ -43,7 +43,7 @@ const tickMs = 1_000;
 /** After `stop`, the last certificate stays in use. */
 export class ServingCertificate extends Loop {
   readonly #options: ServingCertificateOptions;
-  #served: Leaf | null = null;
+  #served: LeafCertificate | null = null;
   #hasServed = false;
   #lastProblem = '';
 
@@ -83,7 +83,7 @@ export class ServingCertificate extends Loop {
     const offer = facts && source.read(facts);
     if (facts === null || offer === null) return tickMs;
 
-    let choice = chooseLeaf(offer, this.#served, facts);
+    let choice = chooseServingCertificate(offer, this.#served, facts);
     let failure: string | null = null;
     if (choice.issuer !== null) {
       try {
@@ -103,18 +103,18 @@ export class ServingCertificate extends Loop {
     return tickMs;
   }
 
-  #serve(leaf: Leaf | null, reason: string, { bundles, nowMs }: ClusterFacts): void {
+  #serve(leaf: LeafCertificate | null, reason: string, { bundles, nowMs }: ObservedTrustState): void {
     const { servers, onReload, logger } = this.#options;
     if (leaf === null) {
       this.#served = null;
       for (const server of servers) server.withhold();
       return;
     }
-    const certPem = chainOf(leaf);
-    if (leaf.keyPem === this.#served?.keyPem && certPem === chainOf(this.#served)) return;
+    const certPem = chainPemOfLeaf(leaf);
+    if (leaf.keyPem === this.#served?.keyPem && certPem === chainPemOfLeaf(this.#served)) return;
     for (const server of servers) server.reload({ certPem, keyPem: leaf.keyPem });
     const { fingerprint } = leaf.certificate;
-    const { notAfterMs } = firstToExpire(leaf, [...new Set(bundles)].join('\n'), nowMs);
+    const { notAfterMs } = firstToExpireInChain(leaf, [...new Set(bundles)].join('\n'), nowMs);
     const message = this.#hasServed ? 'serving certificate replaced' : 'serving certificate loaded';
     this.#hasServed = true;
     this.#served = leaf;

@@ -7,23 +7,23 @@
 import { isIP } from 'node:net';
 import { splitBundle } from './bundle.ts';
 import {
-  chainOf,
+  chainPemOfLeaf,
   commonNameOf,
-  readChain,
-  whyNotLoadable,
+  parseCertificateChain,
+  whyOpenSslRejectsLeaf,
   type Certificate,
-  type Leaf,
+  type LeafCertificate,
 } from './certificate.ts';
-import { sha1Flaw } from './details.ts';
-import { forbiddenName } from './name-constraints.ts';
-import type { ClusterFacts } from './observed-bundle.ts';
+import { sha1SignatureMessage } from './details.ts';
+import { firstNameViolatingConstraints } from './name-constraints.ts';
+import type { ObservedTrustState } from './observed-bundle.ts';
 
-export type Handshake = Pick<ClusterFacts, 'hosts' | 'nowMs'>;
+export type HandshakeHostsAndTime = Pick<ObservedTrustState, 'hosts' | 'nowMs'>;
 
 /** A leaf, and then the issuer of each certificate. */
 type Path = readonly [Certificate, ...Certificate[]];
 
-export const untrustedMessage =
+export const untrustedCertificateMessage =
   'no authority that the webhook configuration trusts vouches for the certificate';
 
 /** LIMIT: Go gives up after so many signatures. */
@@ -35,35 +35,46 @@ const serverAuth = '1.3.6.1.5.5.7.3.1';
 const anyUsage = '2.5.29.37.0';
 
 /** Why a client that trusts `bundle` would reject `leaf`, or null. Without a bundle, only the leaf itself is checked. */
-export function whyNotServable(leaf: Leaf, bundle: string | null, handshake: Handshake): string | null {
+export function whyLeafWouldBeRejected(
+  leaf: LeafCertificate,
+  bundle: string | null,
+  handshake: HandshakeHostsAndTime,
+): string | null {
   const { hosts, nowMs } = handshake;
   const problem = handshakeProblem(leaf) ?? pathProblem([leaf.certificate], nowMs);
   if (problem !== null) return problem;
-  const missing = uncoveredHosts(leaf.certificate, hosts);
+  const missing = hostsMissingFromCertificate(leaf.certificate, hosts);
   if (missing.length > 0) return `the certificate does not name ${missing.join(', ')}`;
   if (bundle !== null) {
     if (splitBundle(bundle).length === 0) return 'the webhook configuration trusts no authority';
     const path = bestPath(leaf, bundle, nowMs);
-    const why = path === undefined ? untrustedMessage : pathProblem(path, nowMs);
+    const why = path === undefined ? untrustedCertificateMessage : pathProblem(path, nowMs);
     if (why !== null) return why;
   }
-  const rejection = whyNotLoadable(leaf);
+  const rejection = whyOpenSslRejectsLeaf(leaf);
   return rejection === null ? null : `it cannot be served: ${rejection}`;
 }
 
 /** The certificate whose expiry ends the use of `leaf`: the leaf itself, or a CA that it depends on. */
-export function firstToExpire(leaf: Leaf, bundle: string, nowMs: number): Certificate {
+export function firstToExpireInChain(leaf: LeafCertificate, bundle: string, nowMs: number): Certificate {
   return earliestOf(bestPath(leaf, bundle, nowMs) ?? [leaf.certificate]);
 }
 
 /** The fingerprints of the CAs in `bundle` that verify the first certificate of `chainPem`. */
-export function anchorsOf(chainPem: string, bundle: string, nowMs: number): readonly string[] {
+export function fingerprintsOfVerifyingCas(
+  chainPem: string,
+  bundle: string,
+  nowMs: number,
+): readonly string[] {
   const paths = pathsOf(chainPem, bundle).filter((path) => pathProblem(path, nowMs) === null);
   return [...new Set(paths.flatMap((path) => path.at(-1)?.fingerprint ?? []))];
 }
 
 /** Only alternative names count, and a wildcard stands for the whole first label. */
-export function uncoveredHosts({ x509, details }: Certificate, hosts: readonly string[]): readonly string[] {
+export function hostsMissingFromCertificate(
+  { x509, details }: Certificate,
+  hosts: readonly string[],
+): readonly string[] {
   const names = details.names.own.flatMap(({ type, value }) => (type === 'dns' ? value.toLowerCase() : []));
   return hosts.filter((host) => {
     if (isIP(host) !== 0) return x509.checkIP(host) === undefined;
@@ -73,9 +84,9 @@ export function uncoveredHosts({ x509, details }: Certificate, hosts: readonly s
 }
 
 /** The path that works for longest. If none works, the one that would last longest explains why. */
-function bestPath(leaf: Leaf, bundle: string, nowMs: number): Path | undefined {
+function bestPath(leaf: LeafCertificate, bundle: string, nowMs: number): Path | undefined {
   const endMs = (path: Path): number => earliestOf(path).notAfterMs;
-  const paths = pathsOf(chainOf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
+  const paths = pathsOf(chainPemOfLeaf(leaf), bundle).toSorted((one, other) => endMs(other) - endMs(one));
   return paths.find((path) => pathProblem(path, nowMs) === null) ?? paths[0];
 }
 
@@ -85,7 +96,7 @@ function earliestOf(path: Path): Certificate {
 
 /** Every path of signatures from the first certificate of `chainPem` into `bundle`, valid or not. */
 function pathsOf(chainPem: string, bundle: string): readonly Path[] {
-  const [leaf, ...intermediates] = readChain(chainPem) ?? [];
+  const [leaf, ...intermediates] = parseCertificateChain(chainPem) ?? [];
   if (leaf === undefined) return [];
   const anchors = splitBundle(bundle);
   if (anchors.some(({ pem }) => pem === leaf.pem)) return [[leaf]];
@@ -111,7 +122,7 @@ function isSameEntity({ details: one, x509 }: Certificate, other: Certificate): 
 }
 
 /** A client parses every certificate that it is sent, even one that it does not need. */
-function handshakeProblem({ certificate: leaf, intermediates }: Leaf): string | null {
+function handshakeProblem({ certificate: leaf, intermediates }: LeafCertificate): string | null {
   for (const each of [leaf, ...intermediates]) {
     const isTooLong = (each.key.modulusLength ?? 0) > rsaBitsMax;
     const flaw = isTooLong ? `has an RSA key of more than ${rsaBitsMax} bits` : each.details.flaws.parsing;
@@ -119,7 +130,7 @@ function handshakeProblem({ certificate: leaf, intermediates }: Leaf): string | 
   }
   // Even a self-signed leaf is sent only if the client announces its kind of signature. Go announces SHA-1 too.
   const { signature } = leaf.details.flaws;
-  if (signature !== null && signature !== sha1Flaw) return `the certificate ${signature}`;
+  if (signature !== null && signature !== sha1SignatureMessage) return `the certificate ${signature}`;
   // Go verifies the signature of a certificate with P-224, but not that of a handshake.
   return leaf.key.namedCurve === 'secp224r1' ? `the certificate ${unusableKey}` : null;
 }
@@ -134,7 +145,7 @@ function pathProblem(path: Path, nowMs: number): string | null {
       (index === 0 ? null : flawAsIssuer(each, index - 1, isAnchor));
     if (flaw !== null) return `${describeCertificate(each, path[0])} ${flaw}`;
     const below = path.slice(0, index).flatMap(({ details }) => details.names.own);
-    const name = forbiddenName(each.details.names, below);
+    const name = firstNameViolatingConstraints(each.details.names, below);
     if (name !== null) return `the name constraints of an authority forbid ${name}`;
   }
   return null;

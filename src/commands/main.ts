@@ -1,8 +1,8 @@
 /** The entry point of the command. It runs the program, and turns errors into a message and an exit code. */
 import { inspect } from 'node:util';
 import { CommanderError } from 'commander';
-import { buildProgram } from './cli/program.ts';
-import { exitCodeOf, LockwardenError, systemCodeOf } from '../runtime/errors.ts';
+import { buildCommandTree } from './cli/program.ts';
+import { exitCodeOf, LockwardenError, systemErrorCodeOf } from '../runtime/errors.ts';
 import { asLockwardenError, KubeError } from '../api-server/errors.ts';
 import { printableLines } from '../text/print/text.ts';
 import { ownVersion } from '../runtime/version.ts';
@@ -15,7 +15,7 @@ export async function main(args: readonly string[]): Promise<number> {
     const { runCandidate } = await import('./sandbox/demo/candidate.ts');
     return runCandidate(args.slice(1));
   }
-  const program = buildProgram(ownVersion());
+  const program = buildCommandTree(ownVersion());
   try {
     await program.parseAsync(args, { from: 'user' });
     return program.exitCode;
@@ -26,7 +26,7 @@ export async function main(args: readonly string[]): Promise<number> {
 
 /** Ignores EPIPE: `lockwarden --help | head` is not a failure, and the server must keep running if nobody reads its log. */
 function ignoreGoneReader(error: Error): void {
-  if (systemCodeOf(error) !== 'EPIPE') throw error;
+  if (systemErrorCodeOf(error) !== 'EPIPE') throw error;
 }
 
 function reportFailure(error: unknown, command: string): number {

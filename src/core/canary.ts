@@ -4,16 +4,16 @@
  */
 import type { LockWrite } from './lock.ts';
 import { builtInDefaults, type Settings } from './settings.ts';
-import { recordOf } from './stamps.ts';
+import { lockRecordOf } from './stamps.ts';
 
 /** The name of the canary's Lease. */
-export const canaryName = 'lockwarden-canary';
+export const canaryLeaseName = 'lockwarden-canary';
 
 /**
  * The holder identities that a dry run writes into the canary. The identity selects the form of the answer, because API servers count and
  * log every rejection.
  */
-export const canaryThieves = {
+export const canaryTakeoverIdentities = {
   /** The webhook rejects this identity. Earlier releases know only this one. */
   refused: 'lockwarden-canary-rogue',
   /** The webhook allows this identity, and answers with `probeWarning` in place of the rejection. */
@@ -23,18 +23,18 @@ export const canaryThieves = {
 } as const;
 
 /** The holder that `suspend` and `resume` write in their dry runs, and the name of the Lease that they pretend to create. */
-export const probeIdentity = 'lockwarden-probe';
+export const dryRunHolderIdentity = 'lockwarden-probe';
 
 // INVARIANT: replicas and commands of other releases compare this text, so it keeps its words.
-export const probeWarning = 'lockwarden was called, and would refuse this takeover of its canary';
+export const canaryWouldRejectWarning = 'lockwarden was called, and would refuse this takeover of its canary';
 
-export function isRoutineProbe({ after }: LockWrite): boolean {
-  const holder = recordOf(after)?.holder;
-  return holder === canaryThieves.routine || holder === canaryThieves.unlessSuspended;
+export function isWarnOnlyCanaryTakeover({ after }: LockWrite): boolean {
+  const holder = lockRecordOf(after)?.holder;
+  return holder === canaryTakeoverIdentities.routine || holder === canaryTakeoverIdentities.unlessSuspended;
 }
 
 /** The canary's takeover must be rejected even if the requester's own pod stored its holder (U20), or that pod has ended (U21). */
-export const canarySettings: Settings = {
+export const canaryLeasePolicySettings: Settings = {
   ...builtInDefaults,
   policy: 'built-in canary',
   enforcement: { ...builtInDefaults.enforcement, HandedOn: 'Deny', DeadHolderTakeover: 'Deny' },
@@ -44,7 +44,10 @@ export const canarySettings: Settings = {
  * Whether a write is a trial takeover of the canary, which must be a dry run. Other writes in `ownNamespace` are not reviewed, so that
  * lockwarden's objects can be changed while it is down.
  */
-export function isCanaryAttempt({ operation, dryRun, lock }: LockWrite, ownNamespace: string): boolean {
-  const isCanary = lock.kind === 'Lease' && lock.namespace === ownNamespace && lock.name === canaryName;
+export function isDryRunTakeoverOfCanary(
+  { operation, dryRun, lock }: LockWrite,
+  ownNamespace: string,
+): boolean {
+  const isCanary = lock.kind === 'Lease' && lock.namespace === ownNamespace && lock.name === canaryLeaseName;
   return isCanary && dryRun && operation === 'UPDATE';
 }

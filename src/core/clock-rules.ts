@@ -6,12 +6,12 @@
  * of the only candidate is wrong: a lock that is free, or that nobody took for one more lease after it expired, is given to any clock.
  */
 import type { RuleContext } from './context.ts';
-import { isTimedLease } from './expiry.ts';
+import { isLeaseWithDurationAndTime } from './expiry.ts';
 import type { Rule } from './finding.ts';
-import { seconds } from './message.ts';
+import { formatDurationInSeconds } from './message.ts';
 import type { Enforcement } from './reasons.ts';
-import { span } from './span.ts';
-import { stampResolutionMs } from './time.ts';
+import { formatTimeSpan } from './span.ts';
+import { serverTimestampResolutionMs } from './time.ts';
 
 /** LIMIT: clients tolerate clock skew. A minute is more than any NTP error, and less than a time zone mistake of an hour. */
 const skewWorthAWarningMs = 60_000;
@@ -27,11 +27,11 @@ export const staleRenewTimeRule: Rule = (context) => {
   const behind = `the new renew time is ${offBy(now.min - renewedAt)} behind the API server's clock`;
   const stale = { reason: 'StaleRenewTime', ...atMostOf(context) } as const;
   if (after.leaseDurationMs !== null && behindMs >= after.leaseDurationMs) {
-    const detail = `${behind}, its duration only ${seconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
+    const detail = `${behind}, its duration only ${formatDurationInSeconds(after.leaseDurationMs)}: ${adviceFor(context)}`;
     return { clause: 'S1', ...stale, detail };
   }
   // Annotation times have whole seconds and can repeat within one second, so only an old time counts as replayed.
-  if (behindMs > stampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
+  if (behindMs > serverTimestampResolutionMs && facts.storedRenewTimes.includes(renewedAt)) {
     const detail = `${behind}, and repeats one that this identity has stored before: ${adviceFor(context)}`;
     return { clause: 'S2', ...stale, detail };
   }
@@ -55,13 +55,14 @@ export const clockSkewRule: Rule = (context) => {
 
 /** Formats a clock error. It is often hours, for example if the client writes local time. */
 function offBy(ms: number): string {
-  return ms < 3_600_000 ? seconds(ms) : span(ms);
+  return ms < 3_600_000 ? formatDurationInSeconds(ms) : formatTimeSpan(ms);
 }
 
 /** How much longer candidates with a correct clock have precedence, in milliseconds. */
 function precedenceMs({ transition, expiry }: RuleContext): number {
   // Without any evidence of when the lock was last renewed, the precedence would never end.
-  if (transition !== 'takeover' || !isTimedLease(expiry) || expiry.source === 'recorded') return 0;
+  if (transition !== 'takeover' || !isLeaseWithDurationAndTime(expiry) || expiry.source === 'recorded')
+    return 0;
   return Math.max(0, 2 * expiry.leaseDurationMs - expiry.ageMs.min);
 }
 

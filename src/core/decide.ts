@@ -5,50 +5,54 @@
  * The same input always gives the same decision, so any decision can be replayed.
  * The specification is docs/semantics.md; test/unit/core/semantics has a test for each of its clauses.
  */
-import { holderTracesOf } from './admitted.ts';
+import { timesAndTransitionsKeyOf } from './admitted.ts';
 import {
-  awaitsProcessLookup,
+  needsHolderProcessLookup,
   ruleContextOf,
-  mayBreakRules,
+  requesterMayBreakRules,
   isReleaseCommand,
-  isSuspiciousRenewal,
+  renewalNeedsHolderCheck,
   type RuleContext,
 } from './context.ts';
 import type {
-  EndAttribution,
-  WriteBasis,
+  LeaseEndedBy,
+  WriteTargetVersion,
   Decision,
-  WriteEffect,
-  PendingAttribution,
+  WriteEffectOnLockMemory,
+  LeaseEndedByOrSuspected,
   Violation,
 } from './decision.ts';
-import { mayBeLive } from './expiry.ts';
-import type { Facts, PodRef, ProcessLookup } from './facts.ts';
+import { leaseMayBeLive } from './expiry.ts';
+import type { DecisionFacts, PodRef, HolderProcessLookup } from './facts.ts';
 import type { RuleFinding } from './finding.ts';
-import { podNamesIn } from './holder-pod.ts';
+import { possiblePodNamesInIdentity } from './holder-pod.ts';
 import {
   mayBeGarbageCollector,
-  isSystemDeleter,
+  isControlPlaneDeleter,
   isExempt,
-  identityMeansPod,
+  identityRefersToPod,
   isIdentityOfOnePod,
   isSharedIdentity,
-  mayBeResourceUid,
+  identityMayBeResourceUid,
   requesterPodOf,
 } from './identity.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { violationMessageFor } from './message.ts';
-import { areReplicas, hasPodName } from './pod-names.ts';
-import { holderTimesOf } from './process.ts';
+import { arePodsOfSameWorkload, identityContainsPodName } from './pod-names.ts';
+import { holderAcquireAndRenewTimesOf } from './process.ts';
 import { milderEnforcement, enforcementSeverity } from './reasons.ts';
 import { applyRules } from './rules.ts';
-import { firstPodWithIdentity, isOnePodRuleInForce, isSecondPod } from './second-pod.ts';
-import { responsiblePolicyFor, type FloorCheck, type Settings } from './settings.ts';
-import { endsWithRenewal, isRenewTimeSetBack, recordOf } from './stamps.ts';
-import { mayBeSuccessorOfKeeper, passesIfHolderEnded } from './succession.ts';
+import {
+  firstPodWithIdentity,
+  isOnePodPerIdentityEnforced,
+  isSecondPodWithSameIdentity,
+} from './second-pod.ts';
+import { responsiblePolicyFor, type PolicyFloorSettings, type Settings } from './settings.ts';
+import { isLastWriteARenewal, isRenewTimeSetBack, lockRecordOf } from './stamps.ts';
+import { mayBeSuccessorOfManagingPod, isTakeoverAllowedIfHolderDead } from './succession.ts';
 
 /** Judges a write to a lock. */
-export function decide(write: LockWrite, facts: Facts, settings: Settings): Decision {
+export function decide(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decideBy(write, facts, settings);
   if (decision.outcome === 'Allow') return decision;
   const cause = settings.tightened?.find(
@@ -58,7 +62,12 @@ export function decide(write: LockWrite, facts: Facts, settings: Settings): Deci
 }
 
 /** @param responsible the policy to name, instead of those that set the rules */
-function decideBy(write: LockWrite, facts: Facts, settings: Settings, responsible?: string): Decision {
+function decideBy(
+  write: LockWrite,
+  facts: DecisionFacts,
+  settings: Settings,
+  responsible?: string,
+): Decision {
   const context = ruleContextOf(write, facts, settings);
   let found = violationsIn(context, responsible);
   const contexts = [context];
@@ -95,7 +104,7 @@ function strictestFirst(a: Found, b: Found): number {
 function violationsIn(
   context: RuleContext,
   responsible?: string,
-  caps?: FloorCheck['atMost'],
+  caps?: PolicyFloorSettings['atMost'],
 ): readonly Found[] {
   const found = applyRules(context).map((finding) => {
     const { reason, atMost = 'Deny' } = finding;
@@ -135,7 +144,7 @@ function withViolationsOfFloor(own: readonly Found[], ofFloor: readonly Found[])
 function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   const { settings } = context;
   const asked = milderEnforcement(settings.enforcement[finding.reason], finding.atMost ?? 'Deny');
-  const exempt = mayBreakRules(context);
+  const exempt = requesterMayBreakRules(context);
   const clause = exempt && finding.clause === 'U15' ? 'U14' : finding.clause;
   // A handover by a keeper (U20) and the takeover of a dead holder (U21) do not count as capped: set to `Deny`, they are rejected as early
   // takeovers (U15).
@@ -150,17 +159,17 @@ function violationOf(finding: RuleFinding, context: RuleContext): Violation {
   };
 }
 
-function effectOf(context: RuleContext): WriteEffect | null {
+function effectOf(context: RuleContext): WriteEffectOnLockMemory | null {
   const { write, after, transition, facts } = context;
   const ending = endingOf(context);
   if (ending !== null || write.after === null) return ending;
-  const basis: WriteBasis =
+  const basis: WriteTargetVersion =
     write.before === null
       ? { uid: write.after.uid, replaces: 'nothing' }
       : { uid: write.before.uid, replaces: write.before.version };
   if (transition === 'create-free' || transition === 'unheld') {
-    const vacant = { kind: 'vacant', ...basis, traces: holderTracesOf(write.after) } as const;
-    if (isReleaseCommand(context) && mayBreakRules(context)) return { ...vacant, frees: true };
+    const vacant = { kind: 'vacant', ...basis, traces: timesAndTransitionsKeyOf(write.after) } as const;
+    if (isReleaseCommand(context) && requesterMayBreakRules(context)) return { ...vacant, frees: true };
     const isGuarded = facts.tombstone !== null && facts.tombstone.mayBeOver !== true;
     return isGuarded ? vacant : null;
   }
@@ -173,12 +182,12 @@ function effectOf(context: RuleContext): WriteEffect | null {
     ...asserted,
     pod: pod !== null && carriesOn(after.holder, pod, context) ? pod : null,
     renews: true,
-    ...(isOnePodRuleInForce(context) && { refreshes: true }),
+    ...(isOnePodPerIdentityEnforced(context) && { refreshes: true }),
   };
 }
 
 /** What the replica must remember of a write that deletes, releases or shortens a held lock. Null for other writes. */
-function endingOf(context: RuleContext): WriteEffect | null {
+function endingOf(context: RuleContext): WriteEffectOnLockMemory | null {
   const { write, before, transition, relation } = context;
   const state = write.before;
   if (state === null || before?.holder == null) return null;
@@ -197,32 +206,36 @@ function endingOf(context: RuleContext): WriteEffect | null {
 /** Whether a renewal makes `pod` the holder's pod. Otherwise a thief could become the holder with one harmless renewal. */
 function carriesOn(holder: string, pod: PodRef, context: RuleContext): boolean {
   // A second pod whose renewal passes for lack of proof must not replace the first as the holder's pod.
-  if (isSecondPod(context)) return false;
+  if (isSecondPodWithSameIdentity(context)) return false;
   const { facts, expiry } = context;
   const { bindings } = facts;
   const { holderPod, holderProcess } = bindings;
   if (holderPod === null)
     return (
-      hasPodName(holder, pod.name) || (!isIdentityOfOnePod(holder, pod) && !namesAnotherReplica(holder, pod))
+      identityContainsPodName(holder, pod.name) ||
+      (!isIdentityOfOnePod(holder, pod) && !namesAnotherReplica(holder, pod))
     );
   if (holderPod.uid === pod.uid) return true;
-  if (identityMeansPod(holder, pod, holderPod) || isSharedIdentity(holder, bindings)) return true;
+  if (identityRefersToPod(holder, pod, holderPod) || isSharedIdentity(holder, bindings)) return true;
   // The rule of one pod per identity (P5) lets the next pod in when the lease may have expired, so it must protect that pod from then on.
-  const isOver = isOnePodRuleInForce(context) ? expiry.verdict !== 'live' : !mayBeLive(expiry);
-  return mayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
+  const isOver = isOnePodPerIdentityEnforced(context) ? expiry.verdict !== 'live' : !leaseMayBeLive(expiry);
+  return identityMayBeResourceUid(holder, holderPod) && (holderProcess === 'ended' || isOver);
 }
 
 /** Whether an allowed write ends the lease of somebody else, whose process may still run. */
-export function endsOthersLease({ before, requester }: LockWrite, { transition, effect }: Decision): boolean {
+export function endsLeaseOfAnotherHolder(
+  { before, requester }: LockWrite,
+  { transition, effect }: Decision,
+): boolean {
   if (!['release', 'shorten', 'delete'].includes(transition)) return false;
   const by = effect?.kind === 'ended' ? effect.attribution : 'unknown';
   if (by !== 'unknown' && by !== 'suspected') return by === 'other';
-  const [holder, pod] = [recordOf(before)?.holder ?? '', requesterPodOf(requester)];
-  return pod !== null && !hasPodName(holder, pod.name) && namesAnotherReplica(holder, pod);
+  const [holder, pod] = [lockRecordOf(before)?.holder ?? '', requesterPodOf(requester)];
+  return pod !== null && !identityContainsPodName(holder, pod.name) && namesAnotherReplica(holder, pod);
 }
 
 function namesAnotherReplica(holder: string, pod: PodRef): boolean {
-  return podNamesIn(holder).some((name) => areReplicas(pod, { ...pod, name }));
+  return possiblePodNamesInIdentity(holder).some((name) => arePodsOfSameWorkload(pod, { ...pod, name }));
 }
 
 /**
@@ -240,21 +253,21 @@ function asserts({ transition, write, before, after }: RuleContext): boolean {
  * Attributes a release, shortening or deletion that was allowed before the state of the holder's process was known. Returns null for other
  * writes, and if the state is still unknown.
  */
-export function attributionAfterLookup(
+export function whoEndedLeaseAfterPodLookup(
   write: LockWrite,
-  facts: Facts,
+  facts: DecisionFacts,
   settings: Settings,
-): EndAttribution | null {
+): LeaseEndedBy | null {
   const context = ruleContextOf(write, facts, settings);
   const ends = ['release', 'shorten', 'delete'].includes(context.transition);
   const attribution = ends && !write.dryRun ? attributionOf(context) : 'suspected';
   return attribution === 'suspected' ? null : attribution;
 }
 
-function attributionOf(context: RuleContext): PendingAttribution {
+function attributionOf(context: RuleContext): LeaseEndedByOrSuspected {
   const { write, relation, facts } = context;
-  if (mayBreakRules(context)) return 'system';
-  if (isSystemDeleter(write.requester))
+  if (requesterMayBreakRules(context)) return 'system';
+  if (isControlPlaneDeleter(write.requester))
     return mayBeGarbageCollector(write.requester) ? collectedFor(context) : 'system';
   // Clearing up after a holder that has ended is housekeeping, whoever does it.
   if (facts.bindings.holderProcess === 'ended') return 'system';
@@ -269,7 +282,7 @@ function attributionOf(context: RuleContext): PendingAttribution {
  * Who is responsible for a deletion by the garbage collector, which is never the holder. Such deletions are routine, so the lease stays
  * protected only if the holder's process may still run.
  */
-function collectedFor({ relation, facts }: RuleContext): PendingAttribution {
+function collectedFor({ relation, facts }: RuleContext): LeaseEndedByOrSuspected {
   if (relation === 'foreign') return 'other';
   return facts.bindings.holderProcess === 'unknown' ? 'suspected' : 'system';
 }
@@ -277,7 +290,7 @@ function collectedFor({ relation, facts }: RuleContext): PendingAttribution {
 /** Whether the write releases or shortens a live lease, and passes only because the process lookup gave no answer in time. */
 function isSuspected(context: RuleContext): boolean {
   const { transition, expiry, relation, facts } = context;
-  if (mayBreakRules(context)) return false;
+  if (requesterMayBreakRules(context)) return false;
   const ends = transition === 'release' || transition === 'shorten';
   return (
     ends && expiry.verdict === 'live' && relation === 'unknown' && facts.bindings.holderProcess === 'unknown'
@@ -285,23 +298,24 @@ function isSuspected(context: RuleContext): boolean {
 }
 
 /** The lookup that the decision needs, if any. The only kind of lookup is whether the holder's process still runs. */
-function questionOf(context: RuleContext): ProcessLookup | null {
+function questionOf(context: RuleContext): HolderProcessLookup | null {
   const { facts, write, transition, expiry, relation } = context;
-  if (isReleaseCommand(context) && awaitsProcessLookup(context)) return aboutPredecessor(context);
+  if (isReleaseCommand(context) && needsHolderProcessLookup(context)) return aboutPredecessor(context);
   if (isExempt(write.requester, context.settings.exempt)) return null;
-  const first = processLookupFor(firstPodWithIdentity(context), write.before);
+  const first = holderProcessLookupFor(firstPodWithIdentity(context), write.before);
   if (first !== null)
     return { ...first, tenancy: { ...first.tenancy, isExclusive: true }, needsConfirmation: true };
   const isAsked = expiry.verdict === 'live' && relation === 'ask';
-  const aboutHolder = (): ProcessLookup | null => processLookupFor(facts.bindings.holderPod, write.before);
+  const aboutHolder = (): HolderProcessLookup | null =>
+    holderProcessLookupFor(facts.bindings.holderPod, write.before);
   switch (transition) {
     case 'release':
     case 'shorten':
       return isAsked ? aboutHolder() : null;
     case 'renew':
-      return isAsked && isSuspiciousRenewal(context) ? aboutHolder() : null;
+      return isAsked && renewalNeedsHolderCheck(context) ? aboutHolder() : null;
     case 'delete':
-      return mayBeLive(expiry) && relation === 'ask' && isAttributed(context) ? aboutHolder() : null;
+      return leaseMayBeLive(expiry) && relation === 'ask' && isAttributed(context) ? aboutHolder() : null;
     case 'create-held':
     case 'acquire':
     case 'takeover':
@@ -314,40 +328,45 @@ function questionOf(context: RuleContext): ProcessLookup | null {
   }
 }
 
-function aboutPredecessor(context: RuleContext): ProcessLookup | null {
+function aboutPredecessor(context: RuleContext): HolderProcessLookup | null {
   const { holderPod = null, state = null } = context.facts.tombstone ?? {};
-  return awaitsProcessLookup(context) ? processLookupFor(holderPod, state) : null;
+  return needsHolderProcessLookup(context) ? holderProcessLookupFor(holderPod, state) : null;
 }
 
 /**
  * The lookup that could turn an early takeover (U15) into a handover by a keeper (U20) or the takeover of a dead holder (U21). Unlike
  * `Decision.question` it is optional: the decision stands without it.
  */
-export function lookupAfterTakeover(
+export function processLookupForEarlyTakeover(
   write: LockWrite,
-  facts: Facts,
+  facts: DecisionFacts,
   settings: Settings,
-): ProcessLookup | null {
+): HolderProcessLookup | null {
   const { holderProcess, holderPod, takenBy } = facts.bindings;
   if (holderProcess !== 'unasked') return null;
   const context = ruleContextOf(write, facts, settings);
-  if (mayBeSuccessorOfKeeper(context)) return processLookupFor(takenBy, write.before);
-  const question = passesIfHolderEnded(context) ? processLookupFor(holderPod, write.before) : null;
+  if (mayBeSuccessorOfManagingPod(context)) return holderProcessLookupFor(takenBy, write.before);
+  const question = isTakeoverAllowedIfHolderDead(context)
+    ? holderProcessLookupFor(holderPod, write.before)
+    : null;
   return question && { ...question, asksForDeath: true };
 }
 
 /** Builds the lookup for the holder's process in `pod`. Null if the lock is free or the pod is unknown. */
-export function processLookupFor(pod: PodRef | null, state: LockState | null): ProcessLookup | null {
-  const tenancy = state === null ? null : holderTimesOf(state);
+export function holderProcessLookupFor(
+  pod: PodRef | null,
+  state: LockState | null,
+): HolderProcessLookup | null {
+  const tenancy = state === null ? null : holderAcquireAndRenewTimesOf(state);
   if (pod === null || state === null || tenancy === null) return null;
   const question = { pod, tenancy, version: state.version };
-  const mayBeCarriedOn = mayBeResourceUid(tenancy.holder, pod) && endsWithRenewal(state);
+  const mayBeCarriedOn = identityMayBeResourceUid(tenancy.holder, pod) && isLastWriteARenewal(state);
   return mayBeCarriedOn ? { ...question, mayBeCarriedOn } : question;
 }
 
 /** Whether the decision needs to know who deletes the lock, either to reject the deletion or to leave a tombstone. */
 function isAttributed({ write, settings }: RuleContext): boolean {
   if (write.before?.terminating === true) return false;
-  if (isSystemDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;
+  if (isControlPlaneDeleter(write.requester)) return mayBeGarbageCollector(write.requester) && !write.dryRun;
   return settings.deletion === 'Deny' || !write.dryRun;
 }

@@ -18,43 +18,43 @@
  * milliseconds (docs/decisions/0002-tolerance.md).
  */
 import type { RenewalObservation } from './facts.ts';
-import { protectedLeaseMsMax, type LockState } from './lock.ts';
-import type { ServerNow } from './server-clock.ts';
-import { recordOf, startOfLease } from './stamps.ts';
+import { protectedLeaseDurationMaxMs, type LockState } from './lock.ts';
+import type { ApiServerTimeBounds } from './server-clock.ts';
+import { lockRecordOf, startOfLease } from './stamps.ts';
 import {
   enclosingInterval,
   intersect,
-  secondIntervalOf,
-  stampResolutionMs,
+  oneSecondIntervalFrom,
+  serverTimestampResolutionMs,
   type Interval,
   type ServerMs,
 } from './time.ts';
 
 /** The kind of evidence for the time since a lease was last renewed. */
-export type EvidenceSource = 'observed' | 'stamped' | 'recorded';
+export type RenewalTimeSource = 'observed' | 'stamped' | 'recorded';
 
 /**
  * The state of a lock's lease. `untimed`: held, but without a duration or a time to count it from, so nothing can be checked.
  * `free`: nobody holds it. Ages and durations in milliseconds.
  */
-export type Expiry = { readonly verdict: 'free' | 'untimed' } | TimedExpiry;
+export type Expiry = { readonly verdict: 'free' | 'untimed' } | HeldLeaseExpiry;
 
 /** The verdict on a held lock that has a duration, and a renew time or a stamped acquire time. */
-export interface TimedExpiry {
+export interface HeldLeaseExpiry {
   readonly verdict: 'live' | 'expired' | 'doubt';
   readonly holder: string;
   /** The lease duration, capped at `protectedLeaseMsMax`. */
   readonly leaseDurationMs: number;
   /** Bounds on the time since the last renewal was stored. `max` is Infinity if there is no upper bound. */
   readonly ageMs: Interval;
-  readonly source: EvidenceSource;
+  readonly source: RenewalTimeSource;
 }
 
-export function isTimedLease(expiry: Expiry): expiry is TimedExpiry {
+export function isLeaseWithDurationAndTime(expiry: Expiry): expiry is HeldLeaseExpiry {
   return expiry.verdict !== 'free' && expiry.verdict !== 'untimed';
 }
 
-export function mayBeLive(expiry: Expiry): expiry is TimedExpiry & { verdict: 'live' | 'doubt' } {
+export function leaseMayBeLive(expiry: Expiry): expiry is HeldLeaseExpiry & { verdict: 'live' | 'doubt' } {
   return expiry.verdict === 'live' || expiry.verdict === 'doubt';
 }
 
@@ -75,18 +75,18 @@ export function expiryOf(
   now: Interval | null,
   toleranceMs: number,
 ): Expiry {
-  const record = recordOf(state);
+  const record = lockRecordOf(state);
   if (state === null || record?.holder == null) return { verdict: 'free' };
   const { holder, renewTime } = record;
   const { time, stamp } = startOfLease(state);
   if (record.leaseDurationMs === null || time === null) return { verdict: 'untimed' };
-  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMsMax);
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
 
   // An observation cannot tell a new holder without a renew time from an old one whose renew time was removed.
   const seen = renewTime === null ? null : observation;
   const isStamped = stamp !== null && now !== null;
   const isObserved = seen !== null && seen.isOfEarlierPair !== true;
-  const source: EvidenceSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
+  const source: RenewalTimeSource = isObserved ? 'observed' : isStamped ? 'stamped' : 'recorded';
   const bounds = seen !== null && source !== 'recorded' ? observedBounds(seen, now) : [];
   if (isStamped) bounds.push(stampedBounds(stamp, time.at, now, toleranceMs));
 
@@ -101,9 +101,12 @@ export function expiryOf(
  * Bounds on the API server's time of a write: the write's stamp, narrowed or widened by the replica's own estimate.
  * Null when neither exists.
  */
-export function timeOfWrite(stamp: ServerMs | null, serverNow: ServerNow | null): Interval | null {
+export function serverTimeBoundsOfWrite(
+  stamp: ServerMs | null,
+  serverNow: ApiServerTimeBounds | null,
+): Interval | null {
   if (stamp === null) return serverNow;
-  const stamped = secondIntervalOf(stamp);
+  const stamped = oneSecondIntervalFrom(stamp);
   if (serverNow === null) return stamped;
   // The API servers' clocks disagree, or the write was delayed. Neither interval is reliable by itself.
   if (serverNow.isSpread === true || intersect(stamped, serverNow) === null)
@@ -128,14 +131,17 @@ function stampedBounds(
     recorded !== null &&
     stamp <= now.max + stampAheadMaxMs &&
     recorded >= stamp - toleranceMs &&
-    recorded <= stamp + stampResolutionMs + toleranceMs;
+    recorded <= stamp + serverTimestampResolutionMs + toleranceMs;
   // INVARIANT: the client's renew time may only increase the age here. It never makes a lease younger than the API server's stamp says.
   if (agrees) return { min: age.min, max: Math.max(age.max, now.max - recorded) };
   return { min: age.min, max: Infinity };
 }
 
 function ageSince(stamp: ServerMs, now: Interval): Interval {
-  return { min: Math.max(0, now.min - stamp - stampResolutionMs), max: Math.max(0, now.max - stamp) };
+  return {
+    min: Math.max(0, now.min - stamp - serverTimestampResolutionMs),
+    max: Math.max(0, now.max - stamp),
+  };
 }
 
 /**

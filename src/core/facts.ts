@@ -3,9 +3,9 @@
  * value for "unknown", which never causes a rejection.
  */
 import type { LockKind, LockState } from './lock.ts';
-import type { ProcessState, HolderTimes } from './process.ts';
+import type { HolderProcessState, HolderAcquireAndRenewTimes } from './process.ts';
 import type { ResourceVersion } from './resource-version.ts';
-import type { ServerNow } from './server-clock.ts';
+import type { ApiServerTimeBounds } from './server-clock.ts';
 import type { Interval, ServerMs } from './time.ts';
 
 /**
@@ -33,7 +33,7 @@ export interface PodRef {
  * nor the system. `suspected`: counts as `other` if the holder's process still runs. `unknown`: no proof, so the tombstone only causes
  * warnings.
  */
-export interface Tombstone {
+export interface LeaseTombstone {
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
   readonly attribution: 'other' | 'suspected' | 'unknown';
@@ -44,9 +44,9 @@ export interface Tombstone {
 }
 
 /** A request to look up whether the holder's process still runs, in the pod that took or renewed the lock. */
-export interface ProcessLookup {
+export interface HolderProcessLookup {
   readonly pod: PodRef;
-  readonly tenancy: HolderTimes;
+  readonly tenancy: HolderAcquireAndRenewTimes;
   /** The resource version at which the lock was last renewed. Null if it is not known. */
   readonly version: ResourceVersion | null;
   /** The identity may be the UID of a resource, and `version` is that of a renewal. If the pod was gone by then, another pod has renewed. */
@@ -58,13 +58,13 @@ export interface ProcessLookup {
 }
 
 /** Which pods have taken or renewed this lock under which holder identities. */
-export interface HolderBindings {
+export interface KnownHolderPods {
   /** The pod that last took or renewed the lock for the present holder, if a replica saw that write. */
   readonly holderPod: PodRef | null;
   /** The pod that took the lock for the present holder, if a replica saw that write. A renewal never changes it. */
   readonly takenBy: PodRef | null;
   /** Whether the holder's process still runs in `holderPod`: `unasked` until a decision asks for it. */
-  readonly holderProcess: ProcessState | 'unasked';
+  readonly holderProcess: HolderProcessState | 'unasked';
   /** The holder identity that the requester's pod last wrote into this lock. */
   readonly requesterAsserted: string | null;
   /** The requester's pod once wrote the present holder's identity, and another pod has written it since. */
@@ -78,27 +78,27 @@ export interface HolderBindings {
 }
 
 /** A lock of another kind, with the namespace and the name of the one that is written. */
-export interface SameNamedLock {
+export interface SameNamedLockOfOtherKind {
   readonly kind: LockKind;
   readonly state: LockState;
   readonly observation: RenewalObservation | null;
 }
 
-export interface Facts {
+export interface DecisionFacts {
   /** Bounds on the API server's present time, in Unix milliseconds; null when the replica has not learnt it yet. */
-  readonly serverNow: ServerNow | null;
+  readonly serverNow: ApiServerTimeBounds | null;
   /** When this replica saw the holder and renew time in `write.before` stored. */
   readonly observation: RenewalObservation | null;
-  readonly tombstone: Tombstone | null;
-  readonly bindings: HolderBindings;
+  readonly tombstone: LeaseTombstone | null;
+  readonly bindings: KnownHolderPods;
   /** Renew times (Unix milliseconds) that `write.after`'s holder has stored on this lock before. */
   readonly storedRenewTimes: readonly number[];
   /** The locks of other kinds with the same name. They are given only for a Lease that nobody has held yet. */
-  readonly namesakes?: readonly SameNamedLock[];
+  readonly namesakes?: readonly SameNamedLockOfOtherKind[];
 }
 
 /** The facts of a replica that has seen nothing. */
-export const emptyFacts: Facts = {
+export const emptyDecisionFacts: DecisionFacts = {
   serverNow: null,
   observation: null,
   tombstone: null,

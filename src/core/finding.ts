@@ -2,13 +2,13 @@
  * A rule looks at one context and reports at most one finding.
  */
 import type { RuleContext } from './context.ts';
-import type { RuleClause } from './decision.ts';
-import type { Enforcement, Reason } from './reasons.ts';
+import type { SpecClauseId } from './decision.ts';
+import type { Enforcement, ViolationReason } from './reasons.ts';
 
 /** A rule's objection to a write. `atMost` caps the enforcement, for example if the evidence is too weak for a rejection. */
 export interface RuleFinding {
-  readonly clause: RuleClause;
-  readonly reason: Reason;
+  readonly clause: SpecClauseId;
+  readonly reason: ViolationReason;
   /** Replaces the reason's own text, if that would be wrong for this write. */
   readonly summary?: string;
   /** Details to add to the reason, as a lower-case phrase. May be empty. */

@@ -1,7 +1,7 @@
 /** Answers "which pod is this holder?", and says how certain the answer is. */
 import type { PodRef } from './facts.ts';
 import type { LockRef } from './lock.ts';
-import { hasPodName, withoutUuids, workloadOf } from './pod-names.ts';
+import { identityContainsPodName, withoutUuids, workloadOf } from './pod-names.ts';
 
 /**
  * `seen`: lockwarden saw the pod's token store the holder. `found`: the identity names a pod that exists and is old enough. `likely`: the
@@ -11,12 +11,12 @@ import { hasPodName, withoutUuids, workloadOf } from './pod-names.ts';
 export type PodCertainty = 'seen' | 'found' | 'likely' | 'possible';
 
 /** The pod behind a holder's identity. Its `uid` is empty if it is only a guess. */
-export interface ResolvedPod extends PodRef {
+export interface ResolvedHolderPod extends PodRef {
   readonly certainty: PodCertainty;
 }
 
 /** LIMIT: client-go's identities are a host name (64) and a UUID; four times that is not a name any more. */
-export const holderLengthMax = 256;
+export const holderIdentityLengthMax = 256;
 /** LIMIT: each name costs a request. The usual identities give one, and those with a prefix or a suffix up to three. */
 const namesMax = 4;
 
@@ -28,28 +28,28 @@ const controlPlaneLocks: readonly string[] = ['kube-scheduler', 'kube-controller
  *
  * @param known the pod that replicas have seen or found for this holder, if any
  */
-export function resolvePod(
+export function resolveHolderPod(
   lock: Pick<LockRef, 'namespace' | 'name'>,
   holder: string,
   known: PodRef | null = null,
-): ResolvedPod | null {
+): ResolvedHolderPod | null {
   if (known !== null) return { ...known, certainty: known.isFound === true ? 'found' : 'seen' };
-  const name = staticPodName(lock, holder) ?? podNamesIn(holder)[0];
+  const name = staticPodName(lock, holder) ?? possiblePodNamesInIdentity(holder)[0];
   if (name === undefined) return null;
-  const isLikely = workloadOf(name) !== null && hasPodName(holder, name);
+  const isLikely = workloadOf(name) !== null && identityContainsPodName(holder, name);
   return { namespace: lock.namespace, name, uid: '', certainty: isLikely ? 'likely' : 'possible' };
 }
 
 /** The names that the pod behind an identity may have, the most likely first. */
-export function podNamesIn(holder: string): readonly string[] {
-  if (holder.length > holderLengthMax) return [];
+export function possiblePodNamesInIdentity(holder: string): readonly string[] {
+  if (holder.length > holderIdentityLengthMax) return [];
   const [first = [], ...later] = withoutUuids(holder)
     .split(/[^-a-zA-Z0-9]/)
     .map((word) => word.split('-').filter((part) => part !== ''));
   const [whole = '', ...beginnings] = beginningsOf(first);
   const others = [...beginnings, ...later.flatMap(beginningsOf), ...endingsOf(first)];
   const names = [whole, ...others.filter((each) => workloadOf(each) !== null)].filter(
-    (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && hasPodName(holder, each),
+    (each) => /^[-a-z0-9]+$/.test(each) && /[a-z]/.test(each) && identityContainsPodName(holder, each),
   );
   // Names of a Deployment's pods come first, because no other text has their form by chance.
   const ofDeployments = names.filter((each) => workloadOf(each)?.kind === 'Deployment');
@@ -72,7 +72,7 @@ export function staticPodName(
   holder: string,
 ): string | null {
   if (namespace !== 'kube-system' || !controlPlaneLocks.includes(name)) return null;
-  const [host = ''] = holder.slice(0, holderLengthMax).split('_');
+  const [host = ''] = holder.slice(0, holderIdentityLengthMax).split('_');
   if (!/^[-.a-z0-9]+$/.test(host)) return null;
   return host.startsWith(name) ? host : `${name}-${host}`;
 }

@@ -5,17 +5,17 @@
  * write. And a holder may restart under the same identity (a StatefulSet's pod: same name, new uid) and renew unnoticed, because renewals
  * usually do not reach lockwarden.
  */
-import type { HolderBindings, PodRef } from './facts.ts';
-import { podNamesIn } from './holder-pod.ts';
+import type { KnownHolderPods, PodRef } from './facts.ts';
+import { possiblePodNamesInIdentity } from './holder-pod.ts';
 import type { LockWrite, Requester } from './lock.ts';
-import { hasPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
+import { identityContainsPodName, hostNameOf, hostInIdentity, uuidsIn } from './pod-names.ts';
 
 /**
  * How a requester relates to a holder. `own`: its pod took or renewed the lock for the holder, or is the pod that the identity names.
  * `foreign`: the holder is another pod, whose process may still run. `ask`: the result depends on whether that process runs. `unknown`: no
  * evidence either way.
  */
-export type HolderRelation = 'own' | 'foreign' | 'ask' | 'unknown';
+export type RequesterRelationToHolder = 'own' | 'foreign' | 'ask' | 'unknown';
 
 /**
  * How `requester` relates to the identity `holder` (null: nobody), from the identities that its pod and the holder's pod have written
@@ -24,16 +24,16 @@ export type HolderRelation = 'own' | 'foreign' | 'ask' | 'unknown';
 export function relationToHolder(
   holder: string | null,
   requester: Requester,
-  bindings: HolderBindings,
-): HolderRelation {
+  bindings: KnownHolderPods,
+): RequesterRelationToHolder {
   const { holderPod, holderProcess, requesterSuperseded } = bindings;
   if (holder === null) return 'unknown';
   const pod = requesterPodOf(requester);
   if (holderPod === null) return pod !== null && namesFirst(holder, pod) ? 'own' : 'unknown';
   if (pod !== null && (pod.uid === holderPod.uid || hasAppointed(holder, pod, bindings))) return 'own';
   // A StatefulSet's old and new pod have the same name. The identity means the new one, which has superseded the old.
-  const isOlder = requesterSuperseded && hasPodName(holder, holderPod.name);
-  if (pod !== null && identityMeansPod(holder, pod, holderPod) && !isOlder) return 'own';
+  const isOlder = requesterSuperseded && identityContainsPodName(holder, holderPod.name);
+  if (pod !== null && identityRefersToPod(holder, pod, holderPod) && !isOlder) return 'own';
   if (isSharedIdentity(holder, bindings)) return 'unknown';
   switch (holderProcess) {
     case 'running':
@@ -45,7 +45,7 @@ export function relationToHolder(
     case 'unasked':
       return 'ask';
     case 'unknown':
-      return hasAnotherIdentity(holder, requester, bindings) ? 'foreign' : 'unknown';
+      return requesterUsedAnotherIdentity(holder, requester, bindings) ? 'foreign' : 'unknown';
     case 'ended':
       return 'unknown';
   }
@@ -53,26 +53,26 @@ export function relationToHolder(
 
 /** Whether the pod's name is the likeliest one in the identity. `hasPodName` comes first because it is cheap, and nearly always false. */
 function namesFirst(holder: string, { name }: PodRef): boolean {
-  return hasPodName(holder, name) && podNamesIn(holder)[0] === name;
+  return identityContainsPodName(holder, name) && possiblePodNamesInIdentity(holder)[0] === name;
 }
 
 /** Whether the requester's pod last used an identity other than `holder` on this lock. */
-export function hasAnotherIdentity(
+export function requesterUsedAnotherIdentity(
   holder: string | null,
   requester: Requester,
-  { requesterAsserted }: HolderBindings,
+  { requesterAsserted }: KnownHolderPods,
 ): boolean {
   return requester.pod !== null && requesterAsserted !== null && requesterAsserted !== holder;
 }
 
 /** Whether an identity belongs to `pod` alone: it contains the pod's name, or a UUID, which each process generates for itself. */
 export function isIdentityOfOnePod(holder: string, pod: PodRef): boolean {
-  return hasPodName(holder, pod.name) || uuidsIn(holder).length > 0;
+  return identityContainsPodName(holder, pod.name) || uuidsIn(holder).length > 0;
 }
 
 /** Whether the UUID in an identity may be the UID of a resource, such as a job. That is ruled out if the identity also names a pod or a host. */
-export function mayBeResourceUid(holder: string, holderPod: PodRef): boolean {
-  return !hasPodName(holder, holderPod.name) && hostInIdentity(holder) === null;
+export function identityMayBeResourceUid(holder: string, holderPod: PodRef): boolean {
+  return !identityContainsPodName(holder, holderPod.name) && hostInIdentity(holder) === null;
 }
 
 /**
@@ -81,28 +81,28 @@ export function mayBeResourceUid(holder: string, holderPod: PodRef): boolean {
  */
 export function isSharedIdentity(
   holder: string,
-  { holderPod, holderProcess, takenBy }: HolderBindings,
+  { holderPod, holderProcess, takenBy }: KnownHolderPods,
 ): boolean {
   if (holderPod === null) return false;
   if (!isIdentityOfOnePod(holder, holderPod)) return true;
   const isCarriedOn = holderProcess === 'outlived' || (takenBy !== null && takenBy.name !== holderPod.name);
-  return isCarriedOn && mayBeResourceUid(holder, holderPod);
+  return isCarriedOn && identityMayBeResourceUid(holder, holderPod);
 }
 
 /**
  * Whether an identity means `pod`, although `holderPod` stored it. `pod` then has the same name, or was appointed. If both names occur in
  * the identity, it means the longer one: `db-1.db.svc` is not the pod `db`.
  */
-export function identityMeansPod(holder: string, pod: PodRef, holderPod: PodRef): boolean {
-  if (!hasPodName(holder, pod.name)) return false;
-  if (!hasPodName(holder, holderPod.name)) return true;
+export function identityRefersToPod(holder: string, pod: PodRef, holderPod: PodRef): boolean {
+  if (!identityContainsPodName(holder, pod.name)) return false;
+  if (!identityContainsPodName(holder, holderPod.name)) return true;
   return pod.namespace === holderPod.namespace && pod.name.includes(hostNameOf(holderPod.name));
 }
 
 /** Whether `pod` appointed the holder: it stored another pod's identity, and that pod has renewed since. */
-function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: HolderBindings): boolean {
+function hasAppointed(holder: string, pod: PodRef, { holderPod, takenBy }: KnownHolderPods): boolean {
   if (takenBy?.uid !== pod.uid || holderPod === null) return false;
-  return hasPodName(holder, holderPod.name) && !hasPodName(holder, pod.name);
+  return identityContainsPodName(holder, holderPod.name) && !identityContainsPodName(holder, pod.name);
 }
 
 /** The requester's ServiceAccount, or null for other users. */
@@ -126,7 +126,7 @@ export const garbageCollectorUser = 'system:serviceaccount:kube-system:generic-g
 /** The user of all controllers if kube-controller-manager runs without `--use-service-account-credentials`. */
 const controllerManager = 'system:kube-controller-manager';
 /** The API server, and the controllers that remove objects whose owner or namespace is gone. */
-export const systemDeleters: readonly string[] = [
+export const controlPlaneDeleterUsers: readonly string[] = [
   apiServerUser,
   garbageCollectorUser,
   'system:serviceaccount:kube-system:namespace-controller',
@@ -139,8 +139,8 @@ export function mayBeGarbageCollector({ username }: Requester): boolean {
 }
 
 /** Whether a deletion by `requester` is the system's housekeeping, which is never rejected. */
-export function isSystemDeleter(requester: Requester): boolean {
-  return systemDeleters.includes(requester.username);
+export function isControlPlaneDeleter(requester: Requester): boolean {
+  return controlPlaneDeleterUsers.includes(requester.username);
 }
 
 /**
@@ -148,11 +148,11 @@ export function isSystemDeleter(requester: Requester): boolean {
  * act as its members, so RBAC has decided this before a write arrives here.
  * SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/user-impersonation/
  */
-export const releasersGroup = 'lockwarden:releasers';
+export const forcedReleaseUserGroup = 'lockwarden:releasers';
 
-export function asReleaser(write: LockWrite): LockWrite {
+export function withReleasersGroup(write: LockWrite): LockWrite {
   const { requester } = write;
-  return { ...write, requester: { ...requester, groups: [...requester.groups, releasersGroup] } };
+  return { ...write, requester: { ...requester, groups: [...requester.groups, forcedReleaseUserGroup] } };
 }
 
 /** Whether violations by `requester` only warn: the API server itself, and whomever the policy exempts. */

@@ -1,7 +1,7 @@
 /** The names of all kinds of lock, for users, for patterns and for the rules of Kubernetes. */
-import { kindTraits, lockKinds, type LockKind } from './lock.ts';
+import { lockKindApiInfo, lockKinds, type LockKind } from './lock.ts';
 
-const all = lockKinds.map((kind) => kindTraits[kind]);
+const all = lockKinds.map((kind) => lockKindApiInfo[kind]);
 
 /** Alternatives for a regular expression, without parentheses. */
 export const lockKindPatterns = {
@@ -19,15 +19,15 @@ export const lockKindPatterns = {
 const shortForms = lockKinds.map((kind) => `${kind.toLowerCase()}/NAME`);
 
 /** How users name a lock, for the help and for errors. */
-export const shortLockForms = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
+export const lockArgumentFormsText = `${shortForms.slice(0, -1).join(', ')} or ${shortForms.at(-1)}`;
 
 /** The resources of some kinds, by API group. */
 export function resourcesByGroup(
   kinds: readonly LockKind[],
 ): readonly { readonly group: string; readonly resources: readonly string[] }[] {
-  const groups = Map.groupBy(kinds, (kind) => kindTraits[kind].group);
+  const groups = Map.groupBy(kinds, (kind) => lockKindApiInfo[kind].group);
   return [...groups].map(([group, own]) => ({
     group,
-    resources: own.map((kind) => kindTraits[kind].resource),
+    resources: own.map((kind) => lockKindApiInfo[kind].resource),
   }));
 }

@@ -34,9 +34,9 @@ interface KeepingForNodes extends Program {
   readonly account: string;
 }
 
-export type KnownProgram = TakingByPriority | ElectingNobody | KeepingForNodes;
+export type KnownRuleBreakingProgram = TakingByPriority | ElectingNobody | KeepingForNodes;
 
-export const knownPrograms = {
+export const knownRuleBreakingPrograms = {
   Istio: {
     habit: 'TakesByPriority',
     namespace: 'istio-system',
@@ -80,13 +80,15 @@ export const knownPrograms = {
       'https://github.com/longhorn/longhorn-manager/blob/master/controller/share_manager_controller.go',
     ],
   },
-} as const satisfies Readonly<Record<string, KnownProgram>>;
+} as const satisfies Readonly<Record<string, KnownRuleBreakingProgram>>;
 
-export function programsWithHabit<Habit extends KnownProgram['habit']>(
+export function knownProgramsWithBehavior<Habit extends KnownRuleBreakingProgram['habit']>(
   habit: Habit,
-): readonly Extract<KnownProgram, { habit: Habit }>[] {
-  const all: readonly KnownProgram[] = Object.values(knownPrograms);
-  return all.filter((each): each is Extract<KnownProgram, { habit: Habit }> => each.habit === habit);
+): readonly Extract<KnownRuleBreakingProgram, { habit: Habit }>[] {
+  const all: readonly KnownRuleBreakingProgram[] = Object.values(knownRuleBreakingPrograms);
+  return all.filter(
+    (each): each is Extract<KnownRuleBreakingProgram, { habit: Habit }> => each.habit === habit,
+  );
 }
 
 /** Whether `name` is one of `names`, in which a final `*` stands for any text. */

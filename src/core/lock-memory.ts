@@ -6,40 +6,40 @@
  * test/search tries every order of its events.
  */
 import * as writes from './admitted.ts';
-import type { EndAttribution, WriteEffect, PendingAttribution } from './decision.ts';
+import type { LeaseEndedBy, WriteEffectOnLockMemory, LeaseEndedByOrSuspected } from './decision.ts';
 import {
   isDeletionOfLease,
   isLeaseShortened,
-  isRightfulEnd,
-  laterEnding,
-  neverHeld,
-  type LeaseEnding,
+  isEndedByHolderOrSystem,
+  endedLeaseToRemember,
+  wasLockNeverHeld,
+  type DeletedOrReleasedLease,
 } from './ending.ts';
 import type { PodRef } from './facts.ts';
 import type { LockState } from './lock.ts';
-import { withRenewTime, type RenewTimes } from './renew-times.ts';
+import { withRenewTime, type RecentRenewTimesByHolder } from './renew-times.ts';
 import { versionPlus, type ResourceVersion } from './resource-version.ts';
 import * as facts from './shared-facts.ts';
-import type { HolderPodFact, LockFacts } from './shared-facts.ts';
-import { recordOf } from './stamps.ts';
+import type { HolderPodFact, SharedLockFacts } from './shared-facts.ts';
+import { lockRecordOf } from './stamps.ts';
 import {
   holderPodOf,
   isHolderPodFactOutdated,
   isSameRenewal,
-  podIfSeenWriting,
+  podIfSeenWritingLock,
   nextStoredLock,
-  type StateSource,
-  type StoredLock,
+  type LockStateSource,
+  type ObservedStoredLock,
 } from './stored.ts';
 import type { Interval, MonotonicMs } from './time.ts';
 
 export interface LockMemory {
   /** The object that is stored under the lock's name. If it is held, it shows the current lease. */
-  readonly stored: StoredLock | null;
+  readonly stored: ObservedStoredLock | null;
   /** The last lease, if the lock was deleted, released or shortened since. The next takeover or renewal clears it. */
-  readonly ending: LeaseEnding | null;
+  readonly ending: DeletedOrReleasedLease | null;
   /** The author of the deletion, while a finalizer keeps the object. */
-  readonly deleter: PendingAttribution | null;
+  readonly deleter: LeaseEndedByOrSuspected | null;
   /** The resource version of the last takeover or renewal; 0: none was seen. */
   readonly heldAt: ResourceVersion;
   /** Before this resource version, a holder may have taken and released the lock unseen. */
@@ -47,24 +47,24 @@ export interface LockMemory {
   /** Writes that were allowed here. They prove nothing until they are seen stored. */
   readonly admitted: readonly writes.AdmittedWrite[];
   /** The facts that this replica publishes: writes that it has judged, and then seen stored. */
-  readonly own: LockFacts;
+  readonly own: SharedLockFacts;
   /** All facts that this replica knows: `own`, merged with those of the other replicas. */
-  readonly known: LockFacts;
-  readonly renewTimes: RenewTimes;
+  readonly known: SharedLockFacts;
+  readonly renewTimes: RecentRenewTimesByHolder;
   /** When the replica last learnt something that must outlive the object. */
   readonly learntAt: MonotonicMs | null;
 }
 
 /** The memory of a lock that has never been seen. */
-export const emptyMemory: LockMemory = {
+export const emptyLockMemory: LockMemory = {
   stored: null,
   ending: null,
   deleter: null,
   heldAt: 0,
   unseenUntil: 0,
   admitted: writes.noAdmittedWrites,
-  own: facts.noFacts,
-  known: facts.noFacts,
+  own: facts.noSharedLockFacts,
+  known: facts.noSharedLockFacts,
   renewTimes: [],
   learntAt: null,
 };
@@ -76,30 +76,30 @@ interface ServerTime {
 
 type Moment = ServerTime & { readonly at: MonotonicMs };
 
-export type LockEvent =
+export type LockMemoryEvent =
   /** This replica has allowed a write. */
-  | { readonly kind: 'admitted'; readonly effect: WriteEffect; readonly at: MonotonicMs }
+  | { readonly kind: 'admitted'; readonly effect: WriteEffectOnLockMemory; readonly at: MonotonicMs }
   /** A watch, a list or a request shows a stored state of the lock. */
-  | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: StateSource } & Moment)
+  | ({ readonly kind: 'shown'; readonly state: LockState; readonly source: LockStateSource } & Moment)
   /** The object is gone. `state` is its last one, or null if only its absence was noticed. */
   | ({ readonly kind: 'gone'; readonly state: LockState | null } & Moment)
   /** A pod lookup has finished after its review was answered, and tells who deleted, released or shortened the lock in `state`. */
-  | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: EndAttribution } & ServerTime)
+  | ({ readonly kind: 'attributed'; readonly state: LockState; readonly by: LeaseEndedBy } & ServerTime)
   /** A pod was found for the holder in `stored`, by its name. */
-  | { readonly kind: 'found'; readonly stored: StoredLock; readonly pod: PodRef }
+  | { readonly kind: 'found'; readonly stored: ObservedStoredLock; readonly pod: PodRef }
   /** Facts have arrived from another replica, or from this one before its restart. */
-  | { readonly kind: 'shared'; readonly facts: LockFacts; readonly at: MonotonicMs }
+  | { readonly kind: 'shared'; readonly facts: SharedLockFacts; readonly at: MonotonicMs }
   /** The namespace was deleted, which has ended its processes. */
   | { readonly kind: 'namespace deleted' }
   /** etcd was restored from a backup, and its versions go on from `version`. */
   | { readonly kind: 'restored'; readonly version: ResourceVersion };
 
-type EventOf<Kind> = Extract<LockEvent, { kind: Kind }>;
+type EventOf<Kind> = Extract<LockMemoryEvent, { kind: Kind }>;
 
 /** LIMIT: other replicas only need the current holder's pod and the pods that it superseded. */
 const ownAssertionsMax = 4;
 
-export function next(memory: LockMemory, event: LockEvent): LockMemory {
+export function nextLockMemory(memory: LockMemory, event: LockMemoryEvent): LockMemory {
   switch (event.kind) {
     case 'admitted':
       return {
@@ -125,7 +125,7 @@ export function next(memory: LockMemory, event: LockEvent): LockMemory {
     case 'restored': {
       // Admitted writes are kept, because they may have been stored just now.
       const { admitted, known, learntAt } = memory;
-      return { ...emptyMemory, admitted, known: facts.factsUpToVersion(known, event.version), learntAt };
+      return { ...emptyLockMemory, admitted, known: facts.factsUpToVersion(known, event.version), learntAt };
     }
   }
 }
@@ -134,7 +134,7 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
   const { state, source, at } = event;
   const memory = withoutOtherObject(before, event);
   const { stored: previous, admitted } = memory;
-  const since = { min: writes.admittedAt(admitted, previous, state) ?? -Infinity, max: at };
+  const since = { min: writes.renewalAdmittedAt(admitted, previous, state) ?? -Infinity, max: at };
   const changed = withPromise(memory, nextStoredLock(previous, state, source, since), source);
   const told = changed.ending === memory.ending ? changed : published(changed, event.serverNow);
   if (admitted.length === 0) return told;
@@ -143,7 +143,7 @@ function shown(before: LockMemory, event: EventOf<'shown'>): LockMemory {
     changed.stored?.holder === null &&
     writes.isFreedByForcedRelease(admitted, previous, state);
   const settled = isFreed ? freed(told, event.serverNow) : withAuthors(told, previous, source);
-  return { ...settled, admitted: writes.stillStorableWrites(admitted, state, at) };
+  return { ...settled, admitted: writes.writesThatMayStillBeStored(admitted, state, at) };
 }
 
 /**
@@ -157,11 +157,11 @@ function withoutOtherObject(memory: LockMemory, event: EventOf<'shown'>): LockMe
   if (last.uid !== state.uid) return gone(memory, { ...event, kind: 'gone', state: null });
   // A list never shows an older version than was seen before, unless etcd was restored.
   const hasGoneBack = source === 'list' && state.version !== null && state.version < (last.version ?? 0);
-  return hasGoneBack ? next(memory, { kind: 'restored', version: state.version }) : memory;
+  return hasGoneBack ? nextLockMemory(memory, { kind: 'restored', version: state.version }) : memory;
 }
 
 /** Applies a stored state, which ends the previous lease, starts or renews a lease, or does neither. */
-function withPromise(memory: LockMemory, stored: StoredLock, source: StateSource): LockMemory {
+function withPromise(memory: LockMemory, stored: ObservedStoredLock, source: LockStateSource): LockMemory {
   const { stored: previous, admitted } = memory;
   const { state, holder, version } = stored;
   const deleter = state.terminating ? deleterOf(memory, stored) : null;
@@ -171,12 +171,14 @@ function withPromise(memory: LockMemory, stored: StoredLock, source: StateSource
       by: writes.whoEndedLease(admitted, previous.state, 'emptied'),
       isEmptying: true,
     };
-    return { ...memory, stored, deleter, ending: laterEnding(memory.ending, ending) };
+    return { ...memory, stored, deleter, ending: endedLeaseToRemember(memory.ending, ending) };
   }
   if (holder === null) {
     const isSeen = source === 'watch' || version === previous?.version;
     const mayHaveBeenHeld =
-      !isSeen && !neverHeld(recordOf(state)) && !writes.isAdmittedAsFree(admitted, previous, state);
+      !isSeen &&
+      !wasLockNeverHeld(lockRecordOf(state)) &&
+      !writes.isFreeLockFromAdmittedWrite(admitted, previous, state);
     return { ...memory, stored, deleter, unseenUntil: mayHaveBeenHeld ? version : memory.unseenUntil };
   }
   if (previous !== null && isSameRenewal(previous, stored)) return { ...memory, stored, deleter };
@@ -190,8 +192,8 @@ function withPromise(memory: LockMemory, stored: StoredLock, source: StateSource
  */
 function deleterOf(
   { stored: previous, deleter, admitted }: LockMemory,
-  stored: StoredLock,
-): PendingAttribution | null {
+  stored: ObservedStoredLock,
+): LeaseEndedByOrSuspected | null {
   if (previous === null) return null;
   const earlier = previous.state.terminating
     ? deleter
@@ -208,43 +210,52 @@ function gone(memory: LockMemory, { state, at, serverNow }: EventOf<'gone'>): Lo
   // The memory must outlive the object, so that a shared fact that arrives late is recognised as older than the last holder.
   const learntAt = memory.heldAt > 0 ? at : memory.learntAt;
   const ends = writes
-    .admittedEndsIn(memory.admitted)
+    .admittedLeaseEndingWrites(memory.admitted)
     .filter((write) => write.state.uid === promise?.state.uid);
   const admitted = memory.admitted.filter((write) => write.kind !== 'ended' || !ends.includes(write));
   const without = { ...memory, stored: null, deleter: null, admitted, learntAt };
   if (promise?.holder == null) return without;
   const isShown = previous?.state.uid === promise.state.uid && isSameRenewal(previous, promise);
   // If the watch has missed the deletion, it may also have missed a renewal or a release.
-  const last = state === null ? writes.lastEndedState(ends, promise.state) : previous?.state;
+  const last = state === null ? writes.newestLockStateBeforeEnding(ends, promise.state) : previous?.state;
   const ender = last && writes.whoEndedLease(ends, last, state === null ? undefined : 'deleted');
   const by = isShown ? (ender ?? memory.deleter) : null;
-  const ending = laterEnding(memory.ending, { promise, by, isEmptying: false });
+  const ending = endedLeaseToRemember(memory.ending, { promise, by, isEmptying: false });
   return published({ ...without, ending }, serverNow);
 }
 
 function attributed(memory: LockMemory, { state, by, serverNow }: EventOf<'attributed'>): LockMemory {
   const admitted = memory.admitted.map((write) =>
-    write.kind === 'ended' && write.attribution === 'suspected' && writes.isSameVersion(write.state, state)
+    write.kind === 'ended' &&
+    write.attribution === 'suspected' &&
+    writes.isSameLockVersion(write.state, state)
       ? { ...write, attribution: by }
       : write,
   );
   const { ending } = memory;
-  if (ending?.by !== 'suspected' || !writes.isSameVersion({ ...ending.promise.state, version: null }, state))
+  if (
+    ending?.by !== 'suspected' ||
+    !writes.isSameLockVersion({ ...ending.promise.state, version: null }, state)
+  )
     return { ...memory, admitted };
   return published({ ...memory, admitted, ending: { ...ending, by } }, serverNow);
 }
 
 /** Ties the holder to the pods of the admitted writes that turned `previous` into the stored state. */
-function withAuthors(memory: LockMemory, previous: StoredLock | null, source: StateSource): LockMemory {
+function withAuthors(
+  memory: LockMemory,
+  previous: ObservedStoredLock | null,
+  source: LockStateSource,
+): LockMemory {
   const { stored, admitted, known } = memory;
   // A renewal that is known to be stored gets no second author: another write of it is a retry or a fake.
   if (stored?.holder == null || (previous !== null && isSameRenewal(previous, stored))) return memory;
   const isNewHolder = previous?.holder !== stored.holder;
-  const knownPod = isNewHolder ? null : podIfSeenWriting(holderPodOf(previous, known.asserted, Infinity));
-  const claims = writes.admittedClaimsFor(admitted, previous, stored.state);
-  const isTaking = (write: writes.AdmittedClaim): boolean => write.renews !== true;
+  const knownPod = isNewHolder ? null : podIfSeenWritingLock(holderPodOf(previous, known.asserted, Infinity));
+  const claims = writes.admittedTakeoversAndRenewals(admitted, previous, stored.state);
+  const isTaking = (write: writes.AdmittedTakeoverOrRenewal): boolean => write.renews !== true;
   const exact = claims.filter((write) => isSameRenewal(write, stored));
-  const isNews = ({ pod, refreshes }: writes.AdmittedClaim): boolean =>
+  const isNews = ({ pod, refreshes }: writes.AdmittedTakeoverOrRenewal): boolean =>
     pod !== null &&
     (pod.uid !== knownPod?.uid || (refreshes === true && isHolderPodFactOutdated(stored, known.asserted)));
   const authors = exact.filter((write) => isTaking(write) || isNews(write));
@@ -261,7 +272,7 @@ function withAuthors(memory: LockMemory, previous: StoredLock | null, source: St
 
 function withAuthor(
   memory: LockMemory,
-  { state, holder, version }: StoredLock,
+  { state, holder, version }: ObservedStoredLock,
   pod: PodRef | null,
 ): LockMemory {
   if (holder === null) return memory;
@@ -270,7 +281,7 @@ function withAuthor(
     version,
     holder,
     pod,
-    ...facts.termMarksOf(recordOf(state)),
+    ...facts.acquireTimeAndTransitionsOf(lockRecordOf(state)),
   };
   const told = withOwn(memory, { asserted: [assertion], deleted: null });
   // A state without a resource version is ordered by a local counter, which means nothing to other replicas. So it is not published.
@@ -314,7 +325,7 @@ function corrected(memory: LockMemory): LockMemory {
   if (deleted === null) return memory;
   const hasLetGo =
     ending !== null &&
-    isRightfulEnd(ending.by) &&
+    isEndedByHolderOrSystem(ending.by) &&
     (ending.promise.version >= deleted.version || isDeletionOfLease(deleted, ending.promise.state));
   return heldAt > deleted.version || hasLetGo ? revoked(memory) : memory;
 }
@@ -328,7 +339,7 @@ function revoked(memory: LockMemory): LockMemory {
   return deleted === null ? memory : withOwn(memory, { asserted: [], deleted });
 }
 
-function withOwn(memory: LockMemory, told: LockFacts): LockMemory {
+function withOwn(memory: LockMemory, told: SharedLockFacts): LockMemory {
   const own = facts.mergeFacts(memory.own, told, ownAssertionsMax);
   return { ...memory, own, known: facts.mergeFacts(memory.known, told) };
 }

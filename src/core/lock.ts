@@ -21,7 +21,7 @@ interface KindTraits {
 }
 
 /** The kinds of object that clients elect on. Code compares a kind with `'Lease'` only for what no other kind has, such as a fence. */
-export const kindTraits = {
+export const lockKindApiInfo = {
   Lease: {
     group: 'coordination.k8s.io',
     version: 'v1',
@@ -48,13 +48,13 @@ export const kindTraits = {
   },
 } as const satisfies Record<string, KindTraits>;
 
-export type LockKind = keyof typeof kindTraits;
+export type LockKind = keyof typeof lockKindApiInfo;
 
-export const lockKinds = Object.keys(kindTraits) as readonly LockKind[];
+export const lockKinds = Object.keys(lockKindApiInfo) as readonly LockKind[];
 
 /** Whether a kind keeps its record in an annotation, and not in its `spec`. */
 export function hasRecordInAnnotation(kind: LockKind): boolean {
-  return kindTraits[kind].recordIn === 'annotation';
+  return lockKindApiInfo[kind].recordIn === 'annotation';
 }
 
 /** The kinds with the record in an annotation, and those with it in the `spec`. */
@@ -63,7 +63,7 @@ export const specLockKinds: readonly LockKind[] = lockKinds.filter((kind) => !ha
 
 /** The kind of lock that a resource such as `leases` has, or null. */
 export function kindOfResource(resource: string): LockKind | null {
-  return lockKinds.find((kind) => kindTraits[kind].resource === resource) ?? null;
+  return lockKinds.find((kind) => lockKindApiInfo[kind].resource === resource) ?? null;
 }
 
 /** Identifies a lock for as long as its object exists. */
@@ -78,7 +78,7 @@ export interface LockRef {
  * `raw` is the exact text (for equality). `at` is null if the text is not an unambiguous instant (such as a time without
  * an offset, as the Python client writes into annotations).
  */
-export interface RecordedTime {
+export interface ClientWrittenTime {
   readonly raw: string;
   readonly at: ServerMs | null;
 }
@@ -92,8 +92,8 @@ export interface LockRecord {
   readonly holder: string | null;
   /** The time within which the holder promises to renew, in milliseconds, greater than 0. */
   readonly leaseDurationMs: number | null;
-  readonly renewTime: RecordedTime | null;
-  readonly acquireTime: RecordedTime | null;
+  readonly renewTime: ClientWrittenTime | null;
+  readonly acquireTime: ClientWrittenTime | null;
   /** Changes of holder, as counted by the clients (many do not). */
   readonly transitions: number | null;
   /** The candidate to which a coordinated election wants the holder to yield. Only reports read it. */
@@ -101,14 +101,14 @@ export interface LockRecord {
 }
 
 /** The lease that client-go, the Java clients and `lockwarden release` leave in a released lock. A mutex usually keeps its own. */
-export const releasedLeaseMs = 1_000;
+export const releasedLeaseDurationMs = 1_000;
 
 /**
  * Whether a record has all five fields of an election. Several pods may renew one heartbeat on purpose, but heartbeats count no transitions.
  * The official Python client counts none either, so its elections cannot be told from heartbeats.
  * SOURCE: https://github.com/kubernetes/component-helpers/blob/master/apimachinery/lease/controller.go (newLease)
  */
-export function isElectionRecord(record: LockRecord | null): boolean {
+export function hasAllElectionFields(record: LockRecord | null): boolean {
   if (record === null) return false;
   const { holder, leaseDurationMs, renewTime, acquireTime, transitions } = record;
   return (
@@ -133,10 +133,10 @@ export function keepsAcquireTime(earlier: string | null, later: string | null): 
  * LIMIT: a lock is protected for at most a day after its renewal, so that every rejection ends eventually. The longest leases of real
  * programs last an hour (node maintenance), but a typo can create one of 68 years.
  */
-export const protectedLeaseMsMax = 86_400_000;
+export const protectedLeaseDurationMaxMs = 86_400_000;
 
 /** A record with nothing in it: nobody holds the lock. */
-export const emptyRecord: LockRecord = {
+export const emptyLockRecord: LockRecord = {
   holder: null,
   leaseDurationMs: null,
   renewTime: null,
@@ -148,13 +148,13 @@ export const emptyRecord: LockRecord = {
  * An object's record: `record`, `none` (a ConfigMap or Endpoints without the annotation) or `unreadable`, when
  * clients in different languages would read it differently or cannot read it at all. `why` is a short human-readable phrase.
  */
-export type RecordReading =
+export type LockRecordParseResult =
   | { readonly kind: 'record'; readonly record: LockRecord }
   | { readonly kind: 'none' }
   | { readonly kind: 'unreadable'; readonly why: string };
 
 /** The parts of a `metadata.managedFields` entry that serve as evidence. */
-export interface StampEntry {
+export interface ManagedFieldsStamp {
   /** Identity of the entry within the list: manager, operation, apiVersion and subresource, joined. */
   readonly key: string;
   readonly manager: string;
@@ -172,8 +172,8 @@ export interface StampEntry {
  * A lock's `metadata.managedFields`. `entries` holds at most `stampEntriesMax` of them; if there are more, the owners of renew time and
  * holder come first. `count` is the true length.
  */
-export interface Stamps {
-  readonly entries: readonly StampEntry[];
+export interface ManagedFieldsStamps {
+  readonly entries: readonly ManagedFieldsStamp[];
   readonly count: number;
 }
 
@@ -182,10 +182,10 @@ export interface Stamps {
  * honest list stays short, unless each leader applies under a manager of its own; the cost of a renewal grows with the list (measured: 1.0 s at 400 entries, 5.8 s at 1,000).
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/fieldmanager.go (DefaultMaxUpdateManagers)
  */
-export const stampEntriesMax = 64;
+export const managedFieldsEntriesMax = 64;
 
 /** Synthetic stamps with a single renewal at `at`. Empty if `at` is null. */
-export function stampsAt(at: ServerMs | null): Stamps {
+export function syntheticManagedFieldsAt(at: ServerMs | null): ManagedFieldsStamps {
   if (at === null) return { entries: [], count: 0 };
   return { entries: [{ key: '', manager: '', at, ownsRenewTime: true, ownsHolder: true }], count: 1 };
 }
@@ -196,8 +196,8 @@ export interface LockState {
   readonly uid: string;
   /** `metadata.resourceVersion`, which grows with every write to any object. Null if it is absent or not a number. */
   readonly version: ResourceVersion | null;
-  readonly reading: RecordReading;
-  readonly stamps: Stamps;
+  readonly reading: LockRecordParseResult;
+  readonly stamps: ManagedFieldsStamps;
   /** `metadata.creationTimestamp`, in whole seconds. Only the API server can write it. Null if it is absent. */
   readonly createdAt: ServerMs | null;
   /** `metadata.deletionTimestamp` is set. */

@@ -2,10 +2,10 @@
  * Builds the message for a violation: the lock, its holder, the age of the last renewal and the evidence for it, the time left to wait, the
  * rule and the policy. A rejection leaves out details until it is short.
  */
-import { mayBreakRules, type RuleContext } from './context.ts';
-import { isTimedLease, type EvidenceSource, type TimedExpiry } from './expiry.ts';
+import { requesterMayBreakRules, type RuleContext } from './context.ts';
+import { isLeaseWithDurationAndTime, type RenewalTimeSource, type HeldLeaseExpiry } from './expiry.ts';
 import { describeLock, type LockRef } from './lock.ts';
-import { reasons } from './reasons.ts';
+import { violationReasonDescriptions } from './reasons.ts';
 import type { RuleFinding } from './finding.ts';
 
 /** LIMIT: the API server does not truncate Status messages, but logs and Events do. Messages are cut to 1,024 characters. */
@@ -34,17 +34,19 @@ export function violationMessageFor(finding: RuleFinding, context: RuleContext):
   // Programs read the rule from the end of the message, so only the text before it is shortened.
   const text = sentence([...chosen, settings.note]);
   const textMax = messageMaxLength - rule.length;
-  return `${text.length <= textMax ? text : shortened(text, textMax - 3)}${rule}`;
+  return `${text.length <= textMax ? text : truncateText(text, textMax - 3)}${rule}`;
 }
 
 /** Whether the finding rejects the write. */
 function rejects({ reason, atMost = 'Deny' }: RuleFinding, context: RuleContext): boolean {
-  return atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !mayBreakRules(context);
+  return (
+    atMost === 'Deny' && context.settings.enforcement[reason] === 'Deny' && !requesterMayBreakRules(context)
+  );
 }
 
 /** The wordings of a finding, the fullest first. The last one is used if none fits. All have the detail, and the command that ends a lockout. */
 function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boolean): Iterable<Wording> {
-  const { clause, summary = reasons[finding.reason], detail } = finding;
+  const { clause, summary = violationReasonDescriptions[finding.reason], detail } = finding;
   const what = detail === '' ? summary : `${summary} (${detail})`;
   const { held, term, renewed, evidence, expires } = promiseOf(finding, context);
   const wayOut = isRejected ? lockoutAdvice(finding, context) : '';
@@ -68,7 +70,7 @@ function* wordingsOf(finding: RuleFinding, context: RuleContext, isRejected: boo
 }
 
 /** The command that releases a lock manually. */
-export function releaseCommand({ kind, namespace, name }: LockRef, { force = false } = {}): string {
+export function releaseCommandLine({ kind, namespace, name }: LockRef, { force = false } = {}): string {
   return `lockwarden release ${kind.toLowerCase()}/${name} -n ${namespace}${force ? ' --force' : ''} --reason TEXT`;
 }
 
@@ -78,19 +80,19 @@ const worthReleasingMs = 60_000;
 function releaseAdvice({ clause }: RuleFinding, context: RuleContext): string {
   const { write, expiry } = context;
   // The writer is running that command already, or its write has passed.
-  if ((write.releaseReason ?? '') !== '' || mayBreakRules(context)) return '';
+  if ((write.releaseReason ?? '') !== '' || requesterMayBreakRules(context)) return '';
   if (clause === 'U11' && write.requester.pod === null)
-    return `to free it by hand: ${releaseCommand(write.lock)}`;
-  if (clause !== 'U15' || !isTimedLease(expiry)) return '';
+    return `to free it by hand: ${releaseCommandLine(write.lock)}`;
+  if (clause !== 'U15' || !isLeaseWithDurationAndTime(expiry)) return '';
   const isLong = expiry.leaseDurationMs - expiry.ageMs.min >= worthReleasingMs;
-  return isLong ? `if its holder is dead: ${releaseCommand(write.lock)}` : '';
+  return isLong ? `if its holder is dead: ${releaseCommandLine(write.lock)}` : '';
 }
 
 /** The command that ends a lockout: the rejected writer wants a lock that nobody holds. A release does not help against a policy's rules (P1 to P5). */
 function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }: RuleContext): string {
   if (after?.holder == null) return '';
   if (reason === 'PrematureRecreation')
-    return `if it is dead: ${releaseCommand(write.lock, { force: true })}`;
+    return `if it is dead: ${releaseCommandLine(write.lock, { force: true })}`;
   const isLeaderless = expiry.verdict === 'free' || expiry.verdict === 'expired';
   return isLeaderless && clause.startsWith('P')
     ? 'if no candidate can lead: lockwarden suspend --reason TEXT'
@@ -98,13 +100,13 @@ function lockoutAdvice({ clause, reason }: RuleFinding, { write, expiry, after }
 }
 
 /** Text from a tenant, cut to a length that people read. */
-export function shortened(text: string, lengthMax = quotedMaxLength): string {
+export function truncateText(text: string, lengthMax = quotedMaxLength): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}...`;
 }
 
 /** Text from a lock, safe to put into a sentence: bounded, control characters escaped, in backticks. */
-export function quote(text: string): string {
-  const cut = shortened(text);
+export function quoteUntrustedText(text: string): string {
+  const cut = truncateText(text);
   return `\`${cut.replace(/[\p{C}`]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ''}}`)}\``;
 }
 
@@ -117,12 +119,13 @@ interface PromiseWords extends Record<'term' | 'renewed' | 'evidence' | 'expires
 function promiseOf({ clause }: RuleFinding, { expiry, predecessor }: RuleContext): PromiseWords {
   const isFormer = clause === 'C3' || clause === 'U3';
   const about = isFormer ? predecessor : expiry;
-  if (!isTimedLease(about)) return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
+  if (!isLeaseWithDurationAndTime(about))
+    return { held: () => '', term: '', renewed: '', evidence: '', expires: '' };
   const { holder, leaseDurationMs, ageMs, source } = about;
   return {
     held: (lengthMax) =>
-      `${isFormer ? 'last ' : ''}held by ${quote(lengthMax === undefined ? holder : abbreviated(holder, lengthMax))}`,
-    term: ` for ${seconds(leaseDurationMs)} at a time`,
+      `${isFormer ? 'last ' : ''}held by ${quoteUntrustedText(lengthMax === undefined ? holder : abbreviated(holder, lengthMax))}`,
+    term: ` for ${formatDurationInSeconds(leaseDurationMs)} at a time`,
     renewed: `last renewed ${describeAge(ageMs)} ago`,
     evidence: ` (${evidenceWords[source]})`,
     expires: about.verdict === 'live' ? `expires in at most ${waitOf(about)}` : '',
@@ -137,23 +140,23 @@ function abbreviated(holder: string, lengthMax: number): string {
   return `${name.slice(0, half)}...${name.slice(-half - 1)}`;
 }
 
-const evidenceWords: Readonly<Record<EvidenceSource, string>> = {
+const evidenceWords: Readonly<Record<RenewalTimeSource, string>> = {
   observed: 'as lockwarden observed',
   stamped: "by the API server's stamp",
   recorded: "by the holder's own record only",
 };
 
 function describeAge(ageMs: { readonly min: number; readonly max: number }): string {
-  if (ageMs.max === Infinity) return `at least ${seconds(ageMs.min)}`;
-  const [min, max] = [seconds(ageMs.min), seconds(ageMs.max)];
+  if (ageMs.max === Infinity) return `at least ${formatDurationInSeconds(ageMs.min)}`;
+  const [min, max] = [formatDurationInSeconds(ageMs.min), formatDurationInSeconds(ageMs.max)];
   return min === max ? min : `${min} to ${max}`;
 }
 
-function waitOf(expiry: TimedExpiry): string {
+function waitOf(expiry: HeldLeaseExpiry): string {
   return `${Math.max(1, Math.ceil((expiry.leaseDurationMs - expiry.ageMs.min) / 1000))} s`;
 }
 
 /** A duration in sentences, to a tenth of a second. */
-export function seconds(ms: number): string {
+export function formatDurationInSeconds(ms: number): string {
   return `${Math.round(ms / 100) / 10} s`;
 }

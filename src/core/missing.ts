@@ -2,22 +2,22 @@
  * Finds out whether a replica is about to learn something that could change a decision. The steps of a theft can follow each other faster
  * than a watch event or a shared fact travels. `judge/fact-waits.ts` does the waiting.
  */
-import { admittedEndsIn } from './admitted.ts';
+import { admittedLeaseEndingWrites } from './admitted.ts';
 import {
   ruleContextOf,
-  mayBreakRules,
+  requesterMayBreakRules,
   lengthensLease,
-  reusesDeletedHolder,
+  reusesHolderOfDeletedLock,
   type RuleContext,
 } from './context.ts';
 import type { Decision } from './decision.ts';
 import { isDeletionOfLease } from './ending.ts';
-import { mayBeLive } from './expiry.ts';
-import type { Facts } from './facts.ts';
-import { mayBeGarbageCollector, isSystemDeleter } from './identity.ts';
+import { leaseMayBeLive } from './expiry.ts';
+import type { DecisionFacts } from './facts.ts';
+import { mayBeGarbageCollector, isControlPlaneDeleter } from './identity.ts';
 import type { LockMemory } from './lock-memory.ts';
 import { hasRecordInAnnotation, type LockWrite } from './lock.ts';
-import { memoryCaughtUpTo } from './recall.ts';
+import { lockMemoryCaughtUpToRequest } from './recall.ts';
 import { laterVersion } from './resource-version.ts';
 import type { Settings } from './settings.ts';
 import { holderPodsOf } from './stored.ts';
@@ -28,11 +28,11 @@ import type { MonotonicMs } from './time.ts';
  * watch still shows, so either the watch is behind, or the creation will fail. `fact`: another replica must have reviewed the write that
  * stored the holder, or that deleted the lock.
  */
-export type MissingInput = 'event' | 'deletion' | 'fact';
+export type MissingDecisionInput = 'event' | 'deletion' | 'fact';
 
-export interface Case {
+export interface DecisionInputs {
   readonly write: LockWrite;
-  readonly facts: Facts;
+  readonly facts: DecisionFacts;
   readonly settings: Settings;
 }
 
@@ -45,13 +45,17 @@ const expectedMs = 3_000;
 const spreadMs = 250;
 
 /** What the replica should wait for before it decides on a write. Null if it can decide now. `at` is the time of the write's arrival. */
-export function missingInputFor(memory: LockMemory, given: Case, at: MonotonicMs): MissingInput | null {
+export function decisionInputToWaitFor(
+  memory: LockMemory,
+  given: DecisionInputs,
+  at: MonotonicMs,
+): MissingDecisionInput | null {
   const { write, facts, settings } = given;
   const context = ruleContextOf(write, facts, settings);
   if (isHarmless(context) || isOvertaken(memory, write) || isOutOfSight(memory, given)) return null;
   if (write.before === null && memory.stored !== null) return 'deletion';
   if (lacksEvent(memory, context, at)) return 'event';
-  const view = memoryCaughtUpTo(memory, write.before, at);
+  const view = lockMemoryCaughtUpToRequest(memory, write.before, at);
   return lacksAuthor(view, context, at) || lacksDeleter(view, context, at) ? 'fact' : null;
 }
 
@@ -59,10 +63,10 @@ export function missingInputFor(memory: LockMemory, given: Case, at: MonotonicMs
  * How long to delay the answer to a deletion by somebody other than the holder, so that the other replicas first hear of a new holder. A
  * replica that has heard of neither the holder nor the deletion would take the next creation for that of a new lock, and would not wait.
  */
-export function deletionDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
+export function deletionResponseDelayMs(memory: LockMemory, { effect }: Decision, at: MonotonicMs): number {
   if (effect?.kind !== 'ended' || effect.isEmptying === true) return 0;
   if (effect.attribution !== 'other' && effect.attribution !== 'suspected') return 0;
-  const shownAt = memoryCaughtUpTo(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
+  const shownAt = lockMemoryCaughtUpToRequest(memory, effect.state, at).stored?.term.shownAt ?? -Infinity;
   return Math.max(0, Math.min(shownAt, at) + spreadMs - at);
 }
 
@@ -74,9 +78,13 @@ function isHarmless(context: RuleContext): boolean {
   if (transition === 'renew' && before?.renewTime?.raw !== after?.renewTime?.raw && !lengthensLease(context))
     return true;
   if (relation === 'own' && transition !== 'takeover') return true;
-  if (transition === 'delete' && isSystemDeleter(write.requester) && !mayBeGarbageCollector(write.requester))
+  if (
+    transition === 'delete' &&
+    isControlPlaneDeleter(write.requester) &&
+    !mayBeGarbageCollector(write.requester)
+  )
     return true;
-  return mayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
+  return requesterMayBreakRules(context) || !Object.values(settings.enforcement).includes('Deny');
 }
 
 /** Whether the request's old object is already outdated. The API server will then send the review again with the current one. */
@@ -88,7 +96,7 @@ function isOvertaken({ stored, ending }: LockMemory, { before }: LockWrite): boo
  * Whether the watch should have shown the object seconds ago, so that waiting is useless. The age of a ConfigMap or Endpoints says nothing,
  * because it may have got its election record only now.
  */
-function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: Case): boolean {
+function isOutOfSight({ stored }: LockMemory, { write: { lock, before }, facts }: DecisionInputs): boolean {
   if (before === null || before.uid === stored?.state.uid) return false;
   const ageMs = (facts.serverNow?.min ?? -Infinity) - (before.createdAt ?? Infinity);
   return before.version === null || (!hasRecordInAnnotation(lock.kind) && ageMs > expectedMs);
@@ -110,13 +118,16 @@ function hasUnshownHolder({ known, admitted, heldAt, learntAt }: LockMemory, at:
   const knownUpTo = laterVersion(known.deleted?.version ?? 0, heldAt);
   const isTold = known.asserted.some(({ version, pod }) => version > knownUpTo && pod?.isFound !== true);
   if (isTold && isRecent(learntAt, at)) return true;
-  return admittedEndsIn(admitted).some((end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at));
+  return admittedLeaseEndingWrites(admitted).some(
+    (end) => (end.state.version ?? 0) > knownUpTo && isRecent(end.at, at),
+  );
 }
 
 /** Whether the replica still lacks the pod of a new holder. It also needs that pod to confirm that somebody else deleted the lock. */
 function lacksAuthor({ stored, ending, known }: LockMemory, context: RuleContext, at: MonotonicMs): boolean {
-  const isSuspected = context.facts.tombstone?.attribution === 'suspected' && mayBeLive(context.predecessor);
-  const held = mayBeLive(context.expiry) ? stored : isSuspected ? ending?.promise : null;
+  const isSuspected =
+    context.facts.tombstone?.attribution === 'suspected' && leaseMayBeLive(context.predecessor);
+  const held = leaseMayBeLive(context.expiry) ? stored : isSuspected ? ending?.promise : null;
   return held != null && isRecent(held.term.shownAt, at) && holderPodsOf(held, known.asserted).length === 0;
 }
 
@@ -125,9 +136,9 @@ function lacksDeleter(
   context: RuleContext,
   at: MonotonicMs,
 ): boolean {
-  if (ending?.by !== null || ending.isEmptying || !mayBeLive(context.predecessor)) return false;
+  if (ending?.by !== null || ending.isEmptying || !leaseMayBeLive(context.predecessor)) return false;
   // A holder that recreates its own lock only renews it, so it does not matter who deleted the lock.
-  if (reusesDeletedHolder(context) && context.predecessorRelation === 'own') return false;
+  if (reusesHolderOfDeletedLock(context) && context.predecessorRelation === 'own') return false;
   const { deleted } = known;
   const { state, version } = ending.promise;
   const isTold = deleted !== null && (deleted.version > version || isDeletionOfLease(deleted, state));

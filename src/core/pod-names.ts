@@ -28,7 +28,7 @@ export function hostNameOf(podName: string): string {
 }
 
 /** Whether an identity contains a pod's name with no letter or digit next to it: `web-1` is in `web-1.shop.svc`, but not in `web-10`. */
-export function hasPodName(holder: string, podName: string): boolean {
+export function identityContainsPodName(holder: string, podName: string): boolean {
   // `indexOf` always finds an empty string, so the loop below would never end.
   if (podName === '') return false;
   const name = hostNameOf(podName);
@@ -39,9 +39,9 @@ export function hasPodName(holder: string, podName: string): boolean {
 }
 
 /** Whether an identity contains the name of a node. A host name is often only the first label of that name. */
-export function hasNodeName(holder: string, node: string): boolean {
+export function identityContainsNodeName(holder: string, node: string): boolean {
   const [label = ''] = node.split('.');
-  return hasPodName(holder, /^\d+$/.test(label) ? node : label);
+  return identityContainsPodName(holder, /^\d+$/.test(label) ? node : label);
 }
 
 /**
@@ -49,9 +49,9 @@ export function hasNodeName(holder: string, node: string): boolean {
  * and a number for a StatefulSet. The alphabets are exact, so that `operator-webhook-…` does not match `operator`.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/util/rand/rand.go (String; SafeEncodeString of a decimal number)
  */
-export const randomSuffix = '[bcdfghjklmnpqrstvwxz2456789]{5}';
-export const hashAndRandomSuffix = `[4-9bcdf]{6,10}-${randomSuffix}`;
-export const ordinalSuffix = '[0-9]{1,4}';
+export const randomPodSuffixPattern = '[bcdfghjklmnpqrstvwxz2456789]{5}';
+export const deploymentPodSuffixPattern = `[4-9bcdf]{6,10}-${randomPodSuffixPattern}`;
+export const statefulSetOrdinalPattern = '[0-9]{1,4}';
 
 /** The owner of a pod, as the pod's name shows it. `Generated` stands for DaemonSets, Jobs and all others that use `generateName`. */
 export interface Workload {
@@ -60,11 +60,11 @@ export interface Workload {
 }
 
 const suffixes = [
-  ['Deployment', new RegExp(`-${hashAndRandomSuffix}$`)],
+  ['Deployment', new RegExp(`-${deploymentPodSuffixPattern}$`)],
   // Kubernetes cuts the hash after a long name, and adds the random characters without a dash.
-  ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomSuffix}(?<=^.{63})$`)],
-  ['Generated', new RegExp(`-${randomSuffix}$`)],
-  ['StatefulSet', new RegExp(`-${ordinalSuffix}$`)],
+  ['Deployment', new RegExp(`(?<=^.{47,57})-[4-9bcdf]{0,10}${randomPodSuffixPattern}(?<=^.{63})$`)],
+  ['Generated', new RegExp(`-${randomPodSuffixPattern}$`)],
+  ['StatefulSet', new RegExp(`-${statefulSetOrdinalPattern}$`)],
 ] as const;
 
 /** The workload that a pod's name suggests. Null if no workload gives such a name to its pods. */
@@ -82,7 +82,7 @@ interface NamedPod {
 }
 
 /** Whether two pods belong to one workload. */
-export function areReplicas(a: NamedPod, b: NamedPod): boolean {
+export function arePodsOfSameWorkload(a: NamedPod, b: NamedPod): boolean {
   const [ofA, ofB] = [workloadOf(a.name), workloadOf(b.name)];
   return a.namespace === b.namespace && ofA !== null && ofA.kind === ofB?.kind && ofA.name === ofB.name;
 }

@@ -3,9 +3,9 @@
  * configures them.
  */
 import type { Rule } from './finding.ts';
-import { quote, seconds } from './message.ts';
-import type { Condition } from './settings.ts';
-import { decisionViewOf, type DecisionView } from './view.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
+import type { CompiledPolicyCondition } from './settings.ts';
+import { lockWriteForCelOf, type LockWriteForCel } from './view.ts';
 
 /** Finds a lease that is taken or lengthened with a duration outside the policy's bounds (P1). */
 export const durationBoundsRule: Rule = ({ after, settings }) => {
@@ -17,8 +17,10 @@ export const durationBoundsRule: Rule = ({ after, settings }) => {
     reason: 'LeaseDurationOutOfBounds',
     detail,
   });
-  if (min !== null && durationMs < min) return finding(`${seconds(durationMs)} is less than ${seconds(min)}`);
-  if (max !== null && durationMs > max) return finding(`${seconds(durationMs)} is more than ${seconds(max)}`);
+  if (min !== null && durationMs < min)
+    return finding(`${formatDurationInSeconds(durationMs)} is less than ${formatDurationInSeconds(min)}`);
+  if (max !== null && durationMs > max)
+    return finding(`${formatDurationInSeconds(durationMs)} is more than ${formatDurationInSeconds(max)}`);
   return null;
 };
 
@@ -26,30 +28,36 @@ export const durationBoundsRule: Rule = ({ after, settings }) => {
 export const forbiddenCandidateRule: Rule = ({ write, settings }) => {
   const { usernames } = settings.candidates;
   if (usernames === null || usernames.includes(write.requester.username)) return null;
-  return { clause: 'P2', reason: 'CandidateNotAllowed', detail: `it is ${quote(write.requester.username)}` };
+  return {
+    clause: 'P2',
+    reason: 'CandidateNotAllowed',
+    detail: `it is ${quoteUntrustedText(write.requester.username)}`,
+  };
 };
 
 /** Finds a new holder identity that does not match the requester's pod (P3). */
-export const holderMismatchRule: Rule = (context) => {
+export const holderMustMatchPodRule: Rule = (context) => {
   const { write, after, settings } = context;
   const { holder: rule, holderCondition } = settings.candidates;
   const holder = after?.holder ?? '';
   const pod = write.requester.pod?.name ?? null;
   if (rule !== 'Any' && (pod === null || !matchesPod(rule, holder, pod))) {
     const detail =
-      pod === null ? 'the token is bound to no pod' : `the pod is ${quote(pod)}, the holder ${quote(holder)}`;
+      pod === null
+        ? 'the token is bound to no pod'
+        : `the pod is ${quoteUntrustedText(pod)}, the holder ${quoteUntrustedText(holder)}`;
     return { clause: 'P3', reason: 'HolderMismatch', detail };
   }
   return holderCondition === null
     ? null
-    : unmet(holderCondition, decisionViewOf(context), { clause: 'P3', reason: 'HolderMismatch' });
+    : unmet(holderCondition, lockWriteForCelOf(context), { clause: 'P3', reason: 'HolderMismatch' });
 };
 
 /** Finds the first of the policy's conditions that a write does not meet (P4). */
-export const conditionsRule: Rule = (context) => {
-  let view: DecisionView | undefined;
+export const policyConditionsRule: Rule = (context) => {
+  let view: LockWriteForCel | undefined;
   for (const condition of context.settings.conditions) {
-    view ??= decisionViewOf(context);
+    view ??= lockWriteForCelOf(context);
     const finding = unmet(condition, view, { clause: 'P4', reason: 'ConditionNotMet' });
     if (finding !== null) return finding;
   }
@@ -57,8 +65,8 @@ export const conditionsRule: Rule = (context) => {
 };
 
 function unmet(
-  condition: Condition,
-  view: DecisionView,
+  condition: CompiledPolicyCondition,
+  view: LockWriteForCel,
   as:
     | { readonly clause: 'P3'; readonly reason: 'HolderMismatch' }
     | { readonly clause: 'P4'; readonly reason: 'ConditionNotMet' },
@@ -69,7 +77,7 @@ function unmet(
   return {
     clause: as.clause,
     reason: 'CouldNotJudge',
-    detail: `the expression of ${quote(condition.name)} failed`,
+    detail: `the expression of ${quoteUntrustedText(condition.name)} failed`,
     policy: condition.policy,
   };
 }

@@ -4,12 +4,12 @@
  * its node is unreachable. A restarted container may be the holder again, and another pod may renew under a shared name.
  * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet_pods.go (convertToAPIContainerStatuses)
  */
-import type { LockState, RecordedTime } from './lock.ts';
-import { hasPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
-import { renewalStampedAt, recordOf } from './stamps.ts';
+import type { LockState, ClientWrittenTime } from './lock.ts';
+import { identityContainsPodName, hostInIdentity, uuidsIn } from './pod-names.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from './stamps.ts';
 
 /** The status of one container. Times are Unix milliseconds on the node's clock. */
-export interface ContainerReport {
+export interface ContainerRunStatus {
   readonly name: string;
   /** When the container's last finished run ended, according to the container runtime. Null if the runtime reported no end. */
   readonly endedAt: number | null;
@@ -20,7 +20,7 @@ export interface ContainerReport {
 }
 
 /** The state of a pod's processes, read from the Pod object. */
-export interface PodReport {
+export interface PodProcessStatus {
   readonly name: string;
   readonly uid: string;
   /** When the pod was created, by the API server's clock. */
@@ -35,7 +35,7 @@ export interface PodReport {
   /** The pod has succeeded by itself, and not because it was told to stop. */
   readonly hasCompleted?: boolean;
   /** The containers that may run an elector. Excludes those that end by design, such as finished init and debug containers. */
-  readonly containers: readonly ContainerReport[];
+  readonly containers: readonly ContainerRunStatus[];
   /** UUIDs in the pod's metadata and spec. An identity built from them stays the same after a container restart. */
   readonly uuids: readonly string[];
   /** The pod has a `RestartAllContainers` rule. The kubelet then removes the containers, and with them the runtime's report. */
@@ -45,7 +45,7 @@ export interface PodReport {
 }
 
 /** The holder, and when it acquired and renewed the lock at the latest, in Unix milliseconds. Null means unknown. */
-export interface HolderTimes {
+export interface HolderAcquireAndRenewTimes {
   readonly holder: string;
   readonly acquiredAt: number | null;
   readonly renewedAt: number | null;
@@ -66,7 +66,8 @@ export interface HolderTimes {
 export type ProcessEndProof = 'PodEnded' | 'ContainerEnded' | 'NeverStarted';
 
 /** Proof that the process has ended, or a human-readable reason why there is none. */
-export type ProcessEnd = { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
+export type ProcessEndVerdict =
+  { readonly proof: ProcessEndProof } | { readonly proof: null; readonly why: string };
 
 /**
  * LIMIT: container times have whole seconds, and clocks can jump. A run that ended within seconds of the acquire time may not be the run
@@ -82,17 +83,17 @@ const resolutionMs = 1_000;
  * times are moved forward by as much as the renew time is behind the API server's stamp. Without a stamp they are unknown.
  * Python's client writes times without a zone, so only the stamp tells when it renewed.
  */
-export function holderTimesOf(state: LockState): HolderTimes | null {
-  const record = recordOf(state);
+export function holderAcquireAndRenewTimesOf(state: LockState): HolderAcquireAndRenewTimes | null {
+  const record = lockRecordOf(state);
   if (record?.holder == null) return null;
-  const behindMs = clockBehindMs(state);
-  const atLatest = (time: RecordedTime | null): number | null =>
+  const behindMs = holderClockBehindMs(state);
+  const atLatest = (time: ClientWrittenTime | null): number | null =>
     time?.at == null || behindMs === null ? null : time.at + Math.max(0, behindMs);
   const { entries } = state.stamps;
   return {
     holder: record.holder,
     acquiredAt: atLatest(record.acquireTime),
-    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? renewalStampedAt(state)),
+    renewedAt: record.renewTime && (atLatest(record.renewTime) ?? serverTimeOfLastRenewal(state)),
     aheadMs: Math.max(0, -(behindMs ?? 0)),
     isAppointed:
       entries.some((each) => each.ownsRenewTime) &&
@@ -101,8 +102,8 @@ export function holderTimesOf(state: LockState): HolderTimes | null {
 }
 
 /** How far the renew time is behind the API server's stamp of it; negative if it is ahead. Null if either is missing. */
-export function clockBehindMs(state: LockState): number | null {
-  const [stampedAt, writtenAt] = [renewalStampedAt(state), recordOf(state)?.renewTime?.at ?? null];
+export function holderClockBehindMs(state: LockState): number | null {
+  const [stampedAt, writtenAt] = [serverTimeOfLastRenewal(state), lockRecordOf(state)?.renewTime?.at ?? null];
   return stampedAt === null || writtenAt === null ? null : stampedAt - writtenAt;
 }
 
@@ -110,19 +111,26 @@ export function clockBehindMs(state: LockState): number | null {
  * Whether a report is about the holder's pod: the one that took the lock, or the next pod of a StatefulSet, which has the same name and
  * goes on with plain renewals.
  */
-export function isHolderPod(report: PodReport, taker: KnownPod, { holder, renewedAt }: HolderTimes): boolean {
+export function isHolderPod(
+  report: PodProcessStatus,
+  taker: KnownPod,
+  { holder, renewedAt }: HolderAcquireAndRenewTimes,
+): boolean {
   if (report.uid === taker.uid) return true;
   const hasRenewed = report.createdAt !== null && renewedAt !== null && report.createdAt <= renewedAt;
-  return hasRenewed && report.name === taker.name && identityOutlastsPod(holder, taker.name);
+  return hasRenewed && report.name === taker.name && identitySurvivesPodRecreation(holder, taker.name);
 }
 
 /** Whether the next pod of the same name has this identity too. */
-export function identityOutlastsPod(holder: string, podName: string): boolean {
-  return hasPodName(holder, podName) && uuidsIn(holder).length === 0;
+export function identitySurvivesPodRecreation(holder: string, podName: string): boolean {
+  return identityContainsPodName(holder, podName) && uuidsIn(holder).length === 0;
 }
 
 /** Whether the process of `pod` that holds the lock is proven to have ended. */
-export function processEnd(pod: PodReport, tenancy: HolderTimes): ProcessEnd {
+export function proveHolderProcessEnded(
+  pod: PodProcessStatus,
+  tenancy: HolderAcquireAndRenewTimes,
+): ProcessEndVerdict {
   const isShared = tenancy.isExclusive !== true && mayBeSharedIdentity(pod, tenancy);
   return isShared ? unproven(sharedName) : endInPod(pod, tenancy);
 }
@@ -131,9 +139,9 @@ export function processEnd(pod: PodReport, tenancy: HolderTimes): ProcessEnd {
  * Whether the pod took the lock, never renewed it, and completed as planned. It may be the step of a pipeline that takes a lock for the
  * later steps. Those may release the lock, but its holder does not count as dead.
  */
-export function hasLeftLockHeld(
-  { hasCompleted = false }: PodReport,
-  { acquiredAt, renewedAt }: HolderTimes,
+export function podCompletedLeavingLockHeld(
+  { hasCompleted = false }: PodProcessStatus,
+  { acquiredAt, renewedAt }: HolderAcquireAndRenewTimes,
 ): boolean {
   return (
     hasCompleted && (acquiredAt === null || renewedAt === null || renewedAt <= acquiredAt + resolutionMs)
@@ -141,11 +149,11 @@ export function hasLeftLockHeld(
 }
 
 /** Whether the holder has ended, given that it ran in this pod. */
-function endInPod(pod: PodReport, tenancy: HolderTimes): ProcessEnd {
+function endInPod(pod: PodProcessStatus, tenancy: HolderAcquireAndRenewTimes): ProcessEndVerdict {
   if (pod.isDeleted && !pod.isScheduled) return { proof: 'NeverStarted' };
   const electors = electorsOf(pod, tenancy);
   if (electors.length === 0) return unproven('the pod tells of no container');
-  const isRenewedSince = (each: ContainerReport): boolean => hasEndedBefore(each, tenancy);
+  const isRenewedSince = (each: ContainerRunStatus): boolean => hasEndedBefore(each, tenancy);
   const isOver = pod.isLast && electors.every((each) => each.isOver);
   // A container that ended before the last renewal cannot have made that renewal. If the whole pod is over, one of the other containers was
   // the elector. If the pod still runs, the container may have restarted and renewed.
@@ -154,14 +162,15 @@ function endInPod(pod: PodReport, tenancy: HolderTimes): ProcessEnd {
   return isOver ? { proof: 'PodEnded' } : containerEnd(pod, electors, tenancy);
 }
 
-function hasEndedBefore({ endedAt }: ContainerReport, { renewedAt }: HolderTimes): boolean {
+function hasEndedBefore({ endedAt }: ContainerRunStatus, { renewedAt }: HolderAcquireAndRenewTimes): boolean {
   return endedAt !== null && renewedAt !== null && endedAt + resolutionMs < renewedAt;
 }
 
 const sharedName = 'its identity does not belong to one pod, so another pod may renew under it';
 
 /** What is known about a pod without reading it from the API server. */
-type KnownPod = Pick<PodReport, 'name' | 'uid'> & Partial<Pick<PodReport, 'uuids' | 'hostNames'>>;
+type KnownPod = Pick<PodProcessStatus, 'name' | 'uid'> &
+  Partial<Pick<PodProcessStatus, 'uuids' | 'hostNames'>>;
 
 /**
  * Whether other pods may hold the lock under this identity, such as the name of a component or a node. lockwarden does not see who renews.
@@ -170,11 +179,12 @@ type KnownPod = Pick<PodReport, 'name' | 'uid'> & Partial<Pick<PodReport, 'uuids
  */
 export function mayBeSharedIdentity(
   { name, uid, uuids = [], hostNames = null }: KnownPod,
-  { holder, isAppointed = false }: Pick<HolderTimes, 'holder' | 'isAppointed'>,
+  { holder, isAppointed = false }: Pick<HolderAcquireAndRenewTimes, 'holder' | 'isAppointed'>,
 ): boolean {
-  if (hasPodName(holder, name)) return false;
+  if (identityContainsPodName(holder, name)) return false;
   const host = hostInIdentity(holder);
-  const isElsewhere = host !== null && hostNames?.some((each) => hasPodName(host, each)) === false;
+  const isElsewhere =
+    host !== null && hostNames?.some((each) => identityContainsPodName(host, each)) === false;
   return isAppointed || isElsewhere || !uuidsIn(holder).some((each) => each === uid || !uuids.includes(each));
 }
 
@@ -184,17 +194,17 @@ export function isIdentityOfOneProcess({ uid, uuids = [] }: KnownPod, holder: st
 }
 
 function electorsOf(
-  { containers }: PodReport,
-  { container = null }: HolderTimes,
-): readonly ContainerReport[] {
+  { containers }: PodProcessStatus,
+  { container = null }: HolderAcquireAndRenewTimes,
+): readonly ContainerRunStatus[] {
   return containers.filter(({ name }) => container === null || name === container);
 }
 
 function containerEnd(
-  pod: PodReport,
-  electors: readonly ContainerReport[],
-  tenancy: HolderTimes,
-): ProcessEnd {
+  pod: PodProcessStatus,
+  electors: readonly ContainerRunStatus[],
+  tenancy: HolderAcquireAndRenewTimes,
+): ProcessEndVerdict {
   const { holder, acquiredAt, renewedAt } = tenancy;
   const running = electors.find(({ endedAt }) => endedAt === null);
   if (running !== undefined) return unproven(`container ${running.name} has not ended`);
@@ -208,7 +218,7 @@ function containerEnd(
   if (other !== undefined)
     return unproven(`container ${other.name} may have taken the lock after it was started again`);
   // Some clients do not update the acquire time.
-  const mayHaveRenewed = ({ runningSince }: ContainerReport): boolean =>
+  const mayHaveRenewed = ({ runningSince }: ContainerRunStatus): boolean =>
     runningSince !== null && runningSince <= (renewedAt ?? Infinity);
   return electors.some(mayHaveRenewed)
     ? unproven('a container that runs may have renewed the lock')
@@ -220,19 +230,22 @@ function containerEnd(
  * after a boot. Such a time would make an earlier run of the container look as if it had ended after the present one took the lock.
  */
 function isPostdated(
-  { endedAt }: ContainerReport,
-  { reportedAt = null }: PodReport,
-  { aheadMs = 0 }: HolderTimes,
+  { endedAt }: ContainerRunStatus,
+  { reportedAt = null }: PodProcessStatus,
+  { aheadMs = 0 }: HolderAcquireAndRenewTimes,
 ): boolean {
   return endedAt !== null && reportedAt !== null && endedAt > reportedAt + aheadMs + resolutionMs;
 }
 
-function unproven(why: string): ProcessEnd {
+function unproven(why: string): ProcessEndVerdict {
   return { proof: null, why };
 }
 
 /** Why `processEnd` would find no proof if the holder crashed now. Null if nothing that is known speaks against one. */
-export function whyNoProofOfEnd(pod: KnownPod | PodReport, tenancy: HolderTimes): string | null {
+export function whyHolderCrashIsUnprovable(
+  pod: KnownPod | PodProcessStatus,
+  tenancy: HolderAcquireAndRenewTimes,
+): string | null {
   const { holder, acquiredAt, container = null } = tenancy;
   if (mayBeSharedIdentity(pod, tenancy)) return sharedName;
   if ('containers' in pod) {
@@ -251,11 +264,14 @@ export function whyNoProofOfEnd(pod: KnownPod | PodReport, tenancy: HolderTimes)
  * deleted before its processes were reported as ended, as in a forced deletion. Its token is rejected, but it may keep working for a while.
  * `outlived`: the process that took the lock has ended, but somebody has renewed the lock since.
  */
-export type ProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
+export type HolderProcessState = 'running' | 'ended' | 'abandoned' | 'outlived' | 'unknown';
 
-export function processState(report: PodReport | null, tenancy: HolderTimes): ProcessState {
+export function holderProcessStateOf(
+  report: PodProcessStatus | null,
+  tenancy: HolderAcquireAndRenewTimes,
+): HolderProcessState {
   if (report === null) return 'unknown';
-  if (processEnd(report, tenancy).proof !== null) return 'ended';
+  if (proveHolderProcessEnded(report, tenancy).proof !== null) return 'ended';
   // The process in this pod has ended, but one in another pod may hold the lock under the same name.
   if (endInPod(report, tenancy).proof !== null) return 'unknown';
   const hasTakerEnded = endInPod(report, { ...tenancy, renewedAt: tenancy.acquiredAt }).proof !== null;

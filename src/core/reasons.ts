@@ -3,12 +3,12 @@
  */
 
 /** CamelCase code of a rule, stable across versions. It appears in denials, logs and metrics. */
-export type Reason = keyof typeof reasons;
+export type ViolationReason = keyof typeof violationReasonDescriptions;
 
 /** What a violation causes: reject the write, let it pass with a warning to the client, or only record it. */
-export const enforcements = ['Deny', 'Warn', 'Audit'] as const;
+export const enforcementActions = ['Deny', 'Warn', 'Audit'] as const;
 
-export type Enforcement = (typeof enforcements)[number];
+export type Enforcement = (typeof enforcementActions)[number];
 
 export const enforcementSeverity: Readonly<Record<Enforcement, number>> = { Deny: 2, Warn: 1, Audit: 0 };
 
@@ -17,7 +17,7 @@ export function milderEnforcement(a: Enforcement, b: Enforcement): Enforcement {
 }
 
 /** Every reason with one line of meaning. */
-export const reasons = {
+export const violationReasonDescriptions = {
   PrematureTakeover: "another identity takes the lock before the holder's lease has expired",
   PrematureRecreation: 'a live lock was deleted, and another identity takes it before its lease has expired',
   HandedOn: 'a pod that keeps the lock for others gives it to the next before the lease has expired',
@@ -45,10 +45,10 @@ export const reasons = {
   CouldNotJudge: 'lockwarden could not check the write',
 } as const;
 
-export const allReasons = Object.keys(reasons) as readonly Reason[];
+export const allViolationReasons = Object.keys(violationReasonDescriptions) as readonly ViolationReason[];
 
 /** The `Compatible` profile, which is the default. Rules that a policy must configure first are set to `Deny`. */
-export const compatibleProfile: Readonly<Record<Reason, Enforcement>> = {
+export const compatibleEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
   PrematureTakeover: 'Deny',
   PrematureRecreation: 'Deny',
   StaleRenewTime: 'Deny',
@@ -80,8 +80,8 @@ export const compatibleProfile: Readonly<Record<Reason, Enforcement>> = {
  * The `Strict` profile, for locks of client-go and clients that write as it does: it also rejects what client-go never
  * writes.
  */
-export const strictProfile: Readonly<Record<Reason, Enforcement>> = {
-  ...compatibleProfile,
+export const strictEnforcementProfile: Readonly<Record<ViolationReason, Enforcement>> = {
+  ...compatibleEnforcementProfile,
   DeadHolderTakeover: 'Deny',
   RenewTimeSkewed: 'Deny',
   RenewTimeBackward: 'Deny',

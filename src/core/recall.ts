@@ -2,20 +2,30 @@
  * Reads the facts for a decision from a lock's memory. The watch may be behind the request, so a copy of the memory first catches up with
  * what the request shows. The copy is not kept: the API server may show an old object, and anybody who reaches the port can fake a review.
  */
-import { admittedAt, admittedEndsIn, isSameVersion, lastEndedState } from './admitted.ts';
-import { isLeaseShortened, isRightfulEnd, knownEnding, type KnownLeaseEnding } from './ending.ts';
-import type { HolderBindings, Facts, RenewalObservation, Tombstone } from './facts.ts';
+import {
+  renewalAdmittedAt,
+  admittedLeaseEndingWrites,
+  isSameLockVersion,
+  newestLockStateBeforeEnding,
+} from './admitted.ts';
+import {
+  isLeaseShortened,
+  isEndedByHolderOrSystem,
+  mergeEndedLeaseWithSharedFact,
+  type EndedLeaseWithSharedFacts,
+} from './ending.ts';
+import type { KnownHolderPods, DecisionFacts, RenewalObservation, LeaseTombstone } from './facts.ts';
 import { requesterPodOf } from './identity.ts';
-import { next, type LockMemory } from './lock-memory.ts';
+import { nextLockMemory, type LockMemory } from './lock-memory.ts';
 import type { LockState, LockWrite } from './lock.ts';
 import { lastIdentityOfPod } from './shared-facts.ts';
-import { recordOf } from './stamps.ts';
+import { lockRecordOf } from './stamps.ts';
 import {
   holderPodsOf,
   holderPodOf,
   isHolderPodFactOutdated,
-  lastPod,
-  observationOf,
+  lastKnownWriterPod,
+  renewalObservationOf,
   holderAndRenewTimeOf,
   isSameRenewal,
   podThatTookLock,
@@ -26,16 +36,16 @@ import type { Interval, MonotonicMs } from './time.ts';
 const shownWithinMs = 2_000;
 
 /** Collects the facts for a write that arrives at `at`. `voidBefore` is the last step of a clock (`ServerClock.steppedAt`). */
-export function factsFor(
+export function decisionFactsFromLockMemory(
   memory: LockMemory,
   write: LockWrite,
   at: MonotonicMs,
   serverNow: Interval | null,
   voidBefore: MonotonicMs | null,
-): Facts {
+): DecisionFacts {
   const { before } = write;
-  const taker = recordOf(write.after)?.holder;
-  const view = memoryCaughtUpTo(memory, before, at);
+  const taker = lockRecordOf(write.after)?.holder;
+  const view = lockMemoryCaughtUpToRequest(memory, before, at);
   const ending = guardingEnding(view, at, serverNow);
   const tombstone = ending && tombstoneOf(view, ending, at, voidBefore);
   const isUnsure = tombstone !== null && isWatchBehind(memory, before, serverNow);
@@ -49,25 +59,32 @@ export function factsFor(
 }
 
 /** The memory as it will be once the watch has reached `before`, the object of a request. */
-export function memoryCaughtUpTo(memory: LockMemory, before: LockState | null, at: MonotonicMs): LockMemory {
+export function lockMemoryCaughtUpToRequest(
+  memory: LockMemory,
+  before: LockState | null,
+  at: MonotonicMs,
+): LockMemory {
   const show = (view: LockMemory, state: LockState): LockMemory =>
     state.version === view.stored?.version && state.uid === view.stored.state.uid
       ? view
-      : next(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
+      : nextLockMemory(view, { kind: 'shown', state, source: 'request', at, serverNow: null });
   // A review may be fake. So a deletion of an object that the watch has not shown yet counts only if it would free the lock, and never
   // against a candidate.
-  const ends = admittedEndsIn(memory.admitted)
-    .filter(({ state, attribution }) => state.uid === memory.stored?.state.uid || isRightfulEnd(attribution))
+  const ends = admittedLeaseEndingWrites(memory.admitted)
+    .filter(
+      ({ state, attribution }) =>
+        state.uid === memory.stored?.state.uid || isEndedByHolderOrSystem(attribution),
+    )
     .filter(({ state }) => (state.version ?? 0) < (before?.version ?? Infinity));
-  const ended = lastEndedState(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
-  const isShown = ended === null || (memory.stored !== null && isSameVersion(ended, memory.stored.state));
+  const ended = newestLockStateBeforeEnding(ends, (memory.stored ?? memory.ending?.promise)?.state ?? null);
+  const isShown = ended === null || (memory.stored !== null && isSameLockVersion(ended, memory.stored.state));
   const view = isShown ? memory : show(memory, ended);
   if (before !== null) return show(view, before);
   // A request to create the lock does not prove that the name is free: it is reviewed before the API server finds out.
   const { stored, heldAt, known } = view;
   const isTold = known.deleted?.uid === stored?.state.uid && (known.deleted?.version ?? 0) >= heldAt;
   const mayBeGone = stored !== null && (ended !== null || isTold || stored.state.terminating);
-  return mayBeGone ? next(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
+  return mayBeGone ? nextLockMemory(view, { kind: 'gone', state: null, at, serverNow: null }) : view;
 }
 
 /** The earlier lease that still protects the lock's name, although the object no longer shows it. */
@@ -75,10 +92,10 @@ function guardingEnding(
   memory: LockMemory,
   at: MonotonicMs,
   serverNow: Interval | null,
-): KnownLeaseEnding | null {
+): EndedLeaseWithSharedFacts | null {
   const { stored, heldAt, known } = memory;
   const fact = known.deleted !== null && known.deleted.version >= heldAt ? known.deleted : null;
-  const ending = knownEnding(memory.ending, fact, at);
+  const ending = mergeEndedLeaseWithSharedFact(memory.ending, fact, at);
   if (ending === null) return null;
   const { promise, spentBy } = ending;
   if (spentBy !== null && serverNow !== null && serverNow.min >= spentBy) return null;
@@ -95,16 +112,16 @@ function guardingEnding(
 
 function tombstoneOf(
   { stored, unseenUntil, known }: LockMemory,
-  { promise, by, holderPod }: KnownLeaseEnding,
+  { promise, by, holderPod }: EndedLeaseWithSharedFacts,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
-): Tombstone | null {
-  if (isRightfulEnd(by)) return null;
+): LeaseTombstone | null {
+  if (isEndedByHolderOrSystem(by)) return null;
   // An unseen holder is assumed only on a recreated object, because a released lock has a holder's times anyway.
   const mayBeOver = unseenUntil > promise.version && stored?.state.uid !== promise.state.uid;
   return {
     state: promise.state,
-    observation: observationOf(promise, at, voidBefore),
+    observation: renewalObservationOf(promise, at, voidBefore),
     attribution: by,
     holderPod: holderPodOf(promise, known.asserted) ?? holderPod,
     ...(mayBeOver && { mayBeOver }),
@@ -128,13 +145,13 @@ function isWatchBehind(
 function bindingsFor(
   { stored, known }: LockMemory,
   write: LockWrite,
-  ending: KnownLeaseEnding | null,
-): HolderBindings {
+  ending: EndedLeaseWithSharedFacts | null,
+): KnownHolderPods {
   const { asserted } = known;
   const uid = requesterPodOf(write.requester)?.uid ?? null;
   const held = write.before !== null && stored?.holder != null ? stored : null;
   const authors = held === null ? [] : holderPodsOf(held, asserted);
-  const holderPod = lastPod(authors);
+  const holderPod = lastKnownWriterPod(authors);
   // If the holder's pod is unknown, the requester's earlier identity proves nothing. The same pod may have taken the lock under a new
   // identity, in a write that another replica reviewed.
   const isAuthorKnown =
@@ -160,9 +177,9 @@ function observationFor(
 ): RenewalObservation | null {
   const isSameObject = stored?.state.uid === before.uid;
   if (isSameObject && isSameRenewal(stored, holderAndRenewTimeOf(before)))
-    return observationOf(stored, at, voidBefore);
-  const min = admittedAt(admitted, stored, before);
-  if (min !== null) return observationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
+    return renewalObservationOf(stored, at, voidBefore);
+  const min = renewalAdmittedAt(admitted, stored, before);
+  if (min !== null) return renewalObservationOf({ since: { min, max: at }, stampedAt: null }, at, voidBefore);
   if (!isSameObject || (before.version ?? 0) <= stored.version) return null;
-  return { ...observationOf(stored, at, voidBefore), isOfEarlierPair: true };
+  return { ...renewalObservationOf(stored, at, voidBefore), isOfEarlierPair: true };
 }

@@ -3,26 +3,29 @@
  * every lock has them.
  */
 import type { LockState } from './lock.ts';
-import { recordOf } from './stamps.ts';
+import { lockRecordOf } from './stamps.ts';
 
 /** Times are Unix milliseconds. The oldest holder and the oldest time come first. */
-export type RenewTimes = readonly { readonly holder: string; readonly times: readonly number[] }[];
+export type RecentRenewTimesByHolder = readonly {
+  readonly holder: string;
+  readonly times: readonly number[];
+}[];
 
 /** LIMIT: half a minute of client-go's renewals. With an older renew time, the new lease has already expired (S1). */
 const timesMax = 16;
 /** LIMIT: a replay matters for two leases, and a lock rarely changes hands more often in that time. */
 const holdersMax = 4;
 
-export function withRenewTime(known: RenewTimes, state: LockState): RenewTimes {
-  const record = recordOf(state);
+export function withRenewTime(known: RecentRenewTimesByHolder, state: LockState): RecentRenewTimesByHolder {
+  const record = lockRecordOf(state);
   const time = record?.renewTime?.at ?? null;
   if (record?.holder == null || time === null) return known;
   const own = known.find(({ holder }) => holder === record.holder) ?? { holder: record.holder, times: [] };
   const others = known.filter((each) => each !== own).slice(1 - holdersMax);
-  return others.concat({ holder: own.holder, times: withLatestTime(own.times, time) });
+  return others.concat({ holder: own.holder, times: appendRecentRenewTime(own.times, time) });
 }
 
-export function withLatestTime(times: readonly number[], time: number): readonly number[] {
+export function appendRecentRenewTime(times: readonly number[], time: number): readonly number[] {
   const earlier = times.includes(time) ? times.filter((each) => each !== time) : times;
   return earlier.slice(1 - timesMax).toSpliced(timesMax, 0, time);
 }

@@ -4,36 +4,44 @@
  */
 import { clockSkewRule, staleRenewTimeRule } from './clock-rules.ts';
 import {
-  awaitsProcessLookup,
-  mayBreakRules,
+  needsHolderProcessLookup,
+  requesterMayBreakRules,
   isReleaseCommand,
   lengthensLease,
-  reusesDeletedHolder,
+  reusesHolderOfDeletedLock,
   type RuleContext,
 } from './context.ts';
-import type { RuleClause } from './decision.ts';
-import { expiryOf, mayBeLive } from './expiry.ts';
+import type { SpecClauseId } from './decision.ts';
+import { expiryOf, leaseMayBeLive } from './expiry.ts';
 import type { RuleFinding, Rule } from './finding.ts';
 import {
   apiServerUser,
-  isSystemDeleter,
-  hasAnotherIdentity,
+  isControlPlaneDeleter,
+  requesterUsedAnotherIdentity,
   isIdentityOfOnePod,
   isSharedIdentity,
 } from './identity.ts';
-import { describeLock, keepsAcquireTime, releasedLeaseMs } from './lock.ts';
-import { quote, seconds } from './message.ts';
-import { hasPodName } from './pod-names.ts';
+import { describeLock, keepsAcquireTime, releasedLeaseDurationMs } from './lock.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from './message.ts';
+import { identityContainsPodName } from './pod-names.ts';
 import {
-  conditionsRule,
+  policyConditionsRule,
   forbiddenCandidateRule,
-  holderMismatchRule,
+  holderMustMatchPodRule,
   durationBoundsRule,
 } from './policy-rules.ts';
-import { secondPodRule } from './second-pod.ts';
-import { isHandoverByKeeper, isKeptForNode, passesIfHolderEnded } from './succession.ts';
-import { findFalsifiedStamps, findPlantedEntries, restoresEntries } from './tampering.ts';
-import type { Transition } from './transition.ts';
+import { onePodPerIdentityRule } from './second-pod.ts';
+import {
+  isHandoverByManagingPod,
+  isLeaseManagedForNode,
+  isTakeoverAllowedIfHolderDead,
+} from './succession.ts';
+import {
+  findForgedManagedFieldsTimes,
+  findPlantedManagedFields,
+  restoresManagedFieldsFromBackup,
+} from './tampering.ts';
+import type { LockWriteKind } from './transition.ts';
 
 const prematureTakeover: Rule = (context) => {
   const { expiry, before } = context;
@@ -54,8 +62,8 @@ const prematureTakeover: Rule = (context) => {
 
 function takeoverOfLiveLock(context: RuleContext): RuleFinding {
   const atMost = context.settings.enforcement.PrematureTakeover;
-  if (isHandoverByKeeper(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
-  if (context.facts.bindings.holderProcess === 'ended' && passesIfHolderEnded(context))
+  if (isHandoverByManagingPod(context)) return { clause: 'U20', reason: 'HandedOn', detail: '', atMost };
+  if (context.facts.bindings.holderProcess === 'ended' && isTakeoverAllowedIfHolderDead(context))
     return { clause: 'U21', reason: 'DeadHolderTakeover', detail: '', atMost };
   const summary = 'another identity takes the lock too early';
   return { clause: 'U15', reason: 'PrematureTakeover', summary, detail: '' };
@@ -75,13 +83,13 @@ const endings = {
 
 const prematureRecreation: Rule = (context) => {
   const { predecessor, predecessorRelation, facts, write } = context;
-  if (!mayBeLive(predecessor)) return null;
-  if (facts.bindings.holderProcess === 'ended' || awaitsProcessLookup(context)) return null;
+  if (!leaseMayBeLive(predecessor)) return null;
+  if (facts.bindings.holderProcess === 'ended' || needsHolderProcessLookup(context)) return null;
   const clause = write.operation === 'CREATE' ? 'C3' : 'U3';
   const words = facts.tombstone?.state.uid === write.before?.uid ? endings.released : endings.deleted;
   const early = { clause, reason: 'PrematureRecreation', summary: words.summary } as const;
   const mayBeOver = facts.tombstone?.mayBeOver === true;
-  if (reusesDeletedHolder(context)) {
+  if (reusesHolderOfDeletedLock(context)) {
     if (predecessor.verdict === 'doubt' || mayBeOver || predecessorRelation !== 'foreign') return null;
     return { ...early, detail: "in its holder's name, by another pod than its holder's" };
   }
@@ -119,7 +127,7 @@ const besideAnotherKind: Rule = ({ facts, write, after, now, settings }) => {
   for (const { kind, state, observation } of facts.namesakes ?? []) {
     const other = expiryOf(state, observation, now, settings.toleranceMs);
     if (other.verdict !== 'live' || other.holder === after?.holder) continue;
-    const held = `${describeLock({ ...write.lock, kind })} is held by ${quote(other.holder)}`;
+    const held = `${describeLock({ ...write.lock, kind })} is held by ${quoteUntrustedText(other.holder)}`;
     const advice = 'stop the old version first, or upgrade through one that takes both locks';
     return { clause: 'C4', reason: 'LockOfAnotherKind', detail: `${held}: ${advice}` };
   }
@@ -133,7 +141,7 @@ const strippedTiming: Rule = (context) => {
       clause: 'U7',
       reason: 'StrippedTiming',
       detail: '',
-      atMost: isKeptForNode(context) ? 'Warn' : 'Deny',
+      atMost: isLeaseManagedForNode(context) ? 'Warn' : 'Deny',
     };
   if (verdict === 'doubt')
     return { clause: 'U7', reason: 'UncertainExpiry', detail: 'its timing is removed' };
@@ -169,7 +177,7 @@ const foreignRelease: Rule = (context) => {
   // An exempt control plane component may also release its own lock. Such locks have no known holder pod.
   const { username, pod } = write.requester;
   const isPerson = pod === null && (holderPod !== null || !username.startsWith('system:'));
-  if (mayBreakRules(context) && isPerson && holderProcess !== 'ended')
+  if (requesterMayBreakRules(context) && isPerson && holderProcess !== 'ended')
     return { clause, reason: 'ForeignRelease', detail: '' };
   if (isLateRelease(context))
     return {
@@ -197,11 +205,11 @@ const foreignRelease: Rule = (context) => {
  */
 function isLateRelease({ transition, write, before, after, facts: { bindings } }: RuleContext): boolean {
   const holder = before?.holder ?? '';
-  if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseMs) return false;
+  if (transition !== 'release' || after?.leaseDurationMs !== releasedLeaseDurationMs) return false;
   if (bindings.holderPod !== null && isIdentityOfOnePod(holder, bindings.holderPod)) return false;
   // The identity names the requester's pod, so somebody has made that pod the holder again since.
-  if (hasPodName(holder, write.requester.pod?.name ?? '')) return false;
-  return hasAnotherIdentity(holder, write.requester, bindings);
+  if (identityContainsPodName(holder, write.requester.pod?.name ?? '')) return false;
+  return requesterUsedAnotherIdentity(holder, write.requester, bindings);
 }
 
 /** Whether the requester once held the lock under its node's name, and the present holder has another name. Pods of a node share that name, so this only warns. */
@@ -209,7 +217,9 @@ function wentByItsNode({ write, before, facts: { bindings } }: RuleContext): boo
   const node = write.requester.pod?.node ?? '';
   const isAlive = bindings.holderProcess !== 'ended';
   return (
-    isAlive && hasPodName(bindings.requesterAsserted ?? '', node) && !hasPodName(before?.holder ?? '', node)
+    isAlive &&
+    identityContainsPodName(bindings.requesterAsserted ?? '', node) &&
+    !identityContainsPodName(before?.holder ?? '', node)
   );
 }
 
@@ -219,7 +229,7 @@ const foreignRenewal: Rule = (context) => {
   const { requesterSuperseded, holderPod } = facts.bindings;
   const holder = before?.holder ?? '';
   if (relation === 'foreign') {
-    if (hasAnotherIdentity(holder, write.requester, facts.bindings))
+    if (requesterUsedAnotherIdentity(holder, write.requester, facts.bindings))
       return { clause: 'U8', reason: 'ForeignRenewal', detail: '' };
     if (lengthensLease(context))
       return { clause: 'U8', reason: 'ForeignRenewal', detail: 'it would also lengthen the lease' };
@@ -239,7 +249,9 @@ const foreignRenewal: Rule = (context) => {
  */
 const wrongRenewer: Rule = (context) => {
   const foreign = foreignRenewal(context);
-  return foreign !== null && foreign.atMost === undefined ? foreign : (secondPodRule(context) ?? foreign);
+  return foreign !== null && foreign.atMost === undefined
+    ? foreign
+    : (onePodPerIdentityRule(context) ?? foreign);
 };
 
 const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
@@ -251,7 +263,9 @@ const liveLockDeleted: Rule = ({ expiry, relation, write, settings }) => {
 };
 
 const planted: Rule = (context) =>
-  restoresEntries(context) ? null : findPlantedEntries(context.write, mayAddEntry(context));
+  restoresManagedFieldsFromBackup(context)
+    ? null
+    : findPlantedManagedFields(context.write, mayAddEntry(context));
 
 /**
  * Whether the requester may add its own entry to a full managedFields list. Holders and their successors need one, or the lock would be
@@ -264,18 +278,22 @@ function mayAddEntry({ transition, relation }: RuleContext): boolean {
 
 const falsified: Rule = (context) => {
   const { write, expiry, relation, transition, facts, settings } = context;
-  if (!mayBeLive(expiry) || restoresEntries(context)) return null;
+  if (!leaseMayBeLive(expiry) || restoresManagedFieldsFromBackup(context)) return null;
   // The holder's write may reach an API server whose clock is behind by any amount, before a replica has noticed that. A requester that
   // passes for the holder gains nothing by an older stamp, because it may release the lock.
   const mayBeHolder = relation === 'own' || (relation === 'unknown' && transition !== 'unchanged');
-  return findFalsifiedStamps(write, settings.toleranceMs, mayBeHolder ? -Infinity : facts.serverNow?.min);
+  return findForgedManagedFieldsTimes(
+    write,
+    settings.toleranceMs,
+    mayBeHolder ? -Infinity : facts.serverNow?.min,
+  );
 };
 
 const backward: Rule = ({ before, after }) => {
   const then = before?.renewTime?.at ?? null;
   const now = after?.renewTime?.at ?? null;
   if (then === null || now === null || now >= then) return null;
-  return { clause: 'W2', reason: 'RenewTimeBackward', detail: `by ${seconds(then - now)}` };
+  return { clause: 'W2', reason: 'RenewTimeBackward', detail: `by ${formatDurationInSeconds(then - now)}` };
 };
 
 const oddTransitions: Rule = ({ write, before, after, transition }) => {
@@ -304,18 +322,18 @@ const anyUpdate: readonly Rule[] = [planted, falsified];
 const taking: readonly Rule[] = [
   durationBoundsRule,
   forbiddenCandidateRule,
-  holderMismatchRule,
-  conditionsRule,
+  holderMustMatchPodRule,
+  policyConditionsRule,
 ];
 
-const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
+const rulesOf: Readonly<Record<LockWriteKind, readonly Rule[]>> = {
   'create-free': [
     planted,
     unreadableRecreation,
     releaseOfKeptName,
     unreadableRecord,
     besideAnotherKind,
-    conditionsRule,
+    policyConditionsRule,
   ],
   'create-held': [
     planted,
@@ -345,10 +363,16 @@ const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
     acquireTimeChanged,
     newDurationOutOfBounds,
   ],
-  shorten: [...anyUpdate, foreignRelease, secondPodRule, conditionsRule],
-  'strip-timing': [...anyUpdate, strippedTiming, conditionsRule],
-  'strip-record': [...anyUpdate, strippedRecord, unreadableRecreation, unreadableRecord, conditionsRule],
-  release: [...anyUpdate, foreignRelease, releaseOfKeptName, secondPodRule, conditionsRule],
+  shorten: [...anyUpdate, foreignRelease, onePodPerIdentityRule, policyConditionsRule],
+  'strip-timing': [...anyUpdate, strippedTiming, policyConditionsRule],
+  'strip-record': [
+    ...anyUpdate,
+    strippedRecord,
+    unreadableRecreation,
+    unreadableRecord,
+    policyConditionsRule,
+  ],
+  release: [...anyUpdate, foreignRelease, releaseOfKeptName, onePodPerIdentityRule, policyConditionsRule],
   takeover: [
     ...anyUpdate,
     prematureTakeover,
@@ -358,11 +382,11 @@ const rulesOf: Readonly<Record<Transition, readonly Rule[]>> = {
     oddTransitions,
     ...taking,
   ],
-  delete: [liveLockDeleted, conditionsRule],
+  delete: [liveLockDeleted, policyConditionsRule],
 };
 
 /** The clauses about the times and the count of an election. */
-const aboutElections: readonly RuleClause[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
+const aboutElections: readonly SpecClauseId[] = ['U12', 'S2', 'W1', 'W2', 'W3', 'W4'];
 
 /**
  * Whether a finding about an election's times or count is irrelevant. A record without a duration is a register or a marker, and its fields
@@ -374,7 +398,7 @@ function isMoot({ clause }: RuleFinding, { before, after }: RuleContext): boolea
 
 /** Runs the rules of the write's transition in order. System deletions skip them, or deleting a namespace could hang forever. */
 export function applyRules(context: RuleContext): readonly RuleFinding[] {
-  if (context.transition === 'delete' && isSystemDeleter(context.write.requester)) return [];
+  if (context.transition === 'delete' && isControlPlaneDeleter(context.write.requester)) return [];
   const found: RuleFinding[] = [];
   for (const rule of rulesOf[context.transition]) {
     const finding = rule(context);

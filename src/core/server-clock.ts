@@ -9,7 +9,7 @@
 import {
   enclosingInterval,
   intersect,
-  stampResolutionMs,
+  serverTimestampResolutionMs,
   type Interval,
   type MonotonicMs,
   type ServerMs,
@@ -20,7 +20,7 @@ const samplesMax = 8;
 /** LIMIT: API servers of one cluster share an etcd, whose leases already require clocks within seconds of each other. */
 const skewMaxMs = 5000;
 
-export interface ServerClock {
+export interface ApiServerClockEstimate {
   /** Offsets (server minus monotonic, in milliseconds), oldest first. */
   readonly samples: readonly Interval[];
   /** The offset that the samples give. */
@@ -32,21 +32,21 @@ export interface ServerClock {
 }
 
 /** Bounds on the API server's time. `isSpread`: they span clocks that differ, so the stamp of one server cannot narrow them. */
-export type ServerNow = Interval & { readonly isSpread?: true };
+export type ApiServerTimeBounds = Interval & { readonly isSpread?: true };
 
-export const unknownClock: ServerClock = { samples: [], offset: null, steppedAt: null };
+export const unknownApiServerClock: ApiServerClockEstimate = { samples: [], offset: null, steppedAt: null };
 
 /** Adds a sample from a response's `Date` header, which has whole seconds. */
-export function sampleDate(
-  clock: ServerClock,
+export function withDateHeaderSample(
+  clock: ApiServerClockEstimate,
   sentAt: MonotonicMs,
   receivedAt: MonotonicMs,
   date: ServerMs,
-): ServerClock {
+): ApiServerClockEstimate {
   // Samples from API servers with different clocks would look like clock steps, and discard the observations that can still prove a lease
   // to be live.
   if (clock.spread) return clock;
-  const sample = { min: date - receivedAt, max: date + stampResolutionMs - sentAt };
+  const sample = { min: date - receivedAt, max: date + serverTimestampResolutionMs - sentAt };
   if (clock.offset !== null && apart(clock.offset, sample) > skewMaxMs)
     return { samples: [sample], offset: sample, steppedAt: receivedAt };
   const samples = [...clock.samples.slice(1 - samplesMax), sample];
@@ -54,7 +54,7 @@ export function sampleDate(
 }
 
 /** Bounds on the API server's time at `at`, in Unix milliseconds, or null before the first two-sided sample. */
-export function serverTimeAt(clock: ServerClock, at: MonotonicMs): ServerNow | null {
+export function serverTimeAt(clock: ApiServerClockEstimate, at: MonotonicMs): ApiServerTimeBounds | null {
   if (clock.spread) return { min: at + clock.spread.min, max: at + clock.spread.max, isSpread: true };
   const { offset } = clock;
   return offset === null ? null : { min: at + offset.min, max: at + offset.max };

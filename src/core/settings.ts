@@ -3,31 +3,31 @@
  * without any policy `builtInDefaults` holds.
  */
 import {
-  allReasons,
-  compatibleProfile,
+  allViolationReasons,
+  compatibleEnforcementProfile,
   milderEnforcement,
   type Enforcement,
-  type Reason,
+  type ViolationReason,
 } from './reasons.ts';
-import type { DecisionView } from './view.ts';
+import type { LockWriteForCel } from './view.ts';
 
 /** A policy expression that a write must satisfy, compiled to a pure function. `holds` returns null if the evaluation fails. */
-export interface Condition {
+export interface CompiledPolicyCondition {
   readonly name: string;
   /** The policy that has the expression. */
   readonly policy?: string;
   /** The text for a denial, as a lower-case phrase. */
   readonly message: string;
-  readonly holds: (view: DecisionView) => boolean | null;
+  readonly holds: (view: LockWriteForCel) => boolean | null;
 }
 
 /** The requesters that may take a lock. */
-export interface Candidates {
+export interface AllowedCandidates {
   /** User names of ServiceAccounts (`system:serviceaccount:<namespace>:<name>`); null: anybody. */
   readonly usernames: readonly string[] | null;
   /** How the holder must agree with the name of the requester's pod. */
   readonly holder: 'Any' | 'PodName' | 'PodNamePrefix';
-  readonly holderCondition: Condition | null;
+  readonly holderCondition: CompiledPolicyCondition | null;
 }
 
 /**
@@ -45,14 +45,14 @@ type UncheckedSetting =
   | 'note';
 
 /** The values of the ClusterLockPolicies that a LockPolicy has replaced under a floor. A write is checked against them too. */
-export interface FloorCheck {
+export interface PolicyFloorSettings {
   readonly values: Required<Omit<Settings, UncheckedSetting | 'origins'>> & Pick<Settings, 'origins'>;
   /** For each rule, the strictest enforcement that this check may cause. */
   readonly atMost: Settings['enforcement'];
 }
 
 /** The milder values that a policy has replaced. If a rejected write would pass with them, that policy is responsible. */
-export interface TightenedByPolicy {
+export interface SettingsBeforeStricterPolicy {
   readonly policy: string;
   readonly values: Partial<Pick<Settings, 'toleranceMs' | 'exempt'>>;
 }
@@ -62,11 +62,11 @@ export interface Settings {
   /** The name of the most specific policy, or `built-in defaults`. */
   readonly policy: string;
   /** The policy that is responsible for a rule, if that is not `policy`. */
-  readonly origins?: Readonly<Partial<Record<Reason, string>>>;
-  readonly floors?: readonly FloorCheck[];
-  readonly tightened?: readonly TightenedByPolicy[];
+  readonly origins?: Readonly<Partial<Record<ViolationReason, string>>>;
+  readonly floors?: readonly PolicyFloorSettings[];
+  readonly tightened?: readonly SettingsBeforeStricterPolicy[];
   /** The rules that never reject the holder's own renewals, and only warn of them. */
-  readonly sparesHolder?: readonly Reason[];
+  readonly sparesHolder?: readonly ViolationReason[];
   /**
    * Only one pod may renew under an identity (P5). That holds if renewals are inspected, and a policy itself sets `DuplicateIdentity` to
    * `Deny`.
@@ -74,7 +74,7 @@ export interface Settings {
   readonly onePodPerIdentity?: true;
   /** How much before its end a lease may be taken without being rejected, in milliseconds, at least 0. */
   readonly toleranceMs: number;
-  readonly enforcement: Readonly<Record<Reason, Enforcement>>;
+  readonly enforcement: Readonly<Record<ViolationReason, Enforcement>>;
   /**
    * What happens when a live lock is deleted. `Tombstone`: the deletion passes, but no other candidate may recreate the lock until its
    * lease has expired. `Deny`: it is rejected.
@@ -84,34 +84,37 @@ export interface Settings {
   readonly exempt: { readonly usernames: readonly string[]; readonly groups: readonly string[] };
   /** Bounds on the duration of a lease that is taken or lengthened, in milliseconds; null: none. */
   readonly leaseDurationMs: { readonly min: number | null; readonly max: number | null };
-  readonly candidates: Candidates;
+  readonly candidates: AllowedCandidates;
   /** Extra conditions for writes other than renewals. */
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly CompiledPolicyCondition[];
   /** Text added to each violation message. May be empty. */
   readonly note: string;
 }
 
 /** The policy that somebody must change to let a violation of a rule pass. */
-export function responsiblePolicyFor({ origins, policy }: Settings, reason: Reason): string {
+export function responsiblePolicyFor({ origins, policy }: Settings, reason: ViolationReason): string {
   return origins?.[reason] ?? policy;
 }
 
 /** The settings with some values replaced, also in the checks against floors. */
-export function overriddenSettings(settings: Settings, values: Partial<FloorCheck['values']>): Settings {
+export function overriddenSettings(
+  settings: Settings,
+  values: Partial<PolicyFloorSettings['values']>,
+): Settings {
   const floors = settings.floors?.map((floor) => ({ ...floor, values: { ...floor.values, ...values } }));
   return { ...settings, ...values, ...(floors && { floors }) };
 }
 
 /** The settings of a floor's check, with the enforcement that results for it. */
-function settingsOfFloor(settings: Settings, { values, atMost }: FloorCheck): Settings {
+function settingsOfFloor(settings: Settings, { values, atMost }: PolicyFloorSettings): Settings {
   const enforcement = { ...settings.enforcement };
-  for (const reason of allReasons)
+  for (const reason of allViolationReasons)
     enforcement[reason] = milderEnforcement(enforcement[reason], atMost[reason]);
   return { ...settings, ...values, enforcement, floors: [] };
 }
 
 /** The settings themselves, preceded by those of the floors. A write must satisfy each of them. */
-export function withFloors(settings: Settings): readonly Settings[] {
+export function floorAndOwnSettings(settings: Settings): readonly Settings[] {
   return [...(settings.floors ?? []).map((floor) => settingsOfFloor(settings, floor)), settings];
 }
 
@@ -123,7 +126,7 @@ export function withFloors(settings: Settings): readonly Settings[] {
 export const builtInDefaults: Settings = {
   policy: 'built-in defaults',
   toleranceMs: 1000,
-  enforcement: compatibleProfile,
+  enforcement: compatibleEnforcementProfile,
   deletion: 'Tombstone',
   exempt: { usernames: [], groups: [] },
   leaseDurationMs: { min: null, max: null },

@@ -6,26 +6,26 @@
  * they are ordered by the API server's own resource versions, never by a time that a client wrote. Conclusions depend on the whole set, not
  * on the order of arrival.
  */
-import type { EndAttribution, PendingAttribution } from './decision.ts';
+import type { LeaseEndedBy, LeaseEndedByOrSuspected } from './decision.ts';
 import type { PodRef } from './facts.ts';
 import {
-  protectedLeaseMsMax,
+  protectedLeaseDurationMaxMs,
   keepsAcquireTime,
-  stampsAt,
+  syntheticManagedFieldsAt,
   type LockRecord,
   type LockState,
-  type RecordedTime,
+  type ClientWrittenTime,
 } from './lock.ts';
-import { hasPodName } from './pod-names.ts';
+import { identityContainsPodName } from './pod-names.ts';
 import { compareVersions, type ResourceVersion } from './resource-version.ts';
-import { recordOf, startOfLease } from './stamps.ts';
+import { lockRecordOf, startOfLease } from './stamps.ts';
 import { serverMs, type Interval, type ServerMs } from './time.ts';
 
 /** LIMIT: the pods of one election (rarely over five) and their recent predecessors. */
 export const holderPodFactsMax = 16;
 
 /** The optional fields that clients update on a change of holder. Different values mean a different term. */
-export interface TermMarks {
+export interface AcquireTimeAndTransitions {
   /** The acquire time, exactly as the client wrote it. */
   readonly acquireTime: string | null;
   readonly transitions: number | null;
@@ -35,7 +35,7 @@ export interface TermMarks {
  * A shared fact that links a holder identity to a pod: the pod took the lock as `holder`, or renewed it after another pod had. If no
  * replica saw such a write, the pod was looked up by its name (`isFound`).
  */
-export interface HolderPodFact extends TermMarks {
+export interface HolderPodFact extends AcquireTimeAndTransitions {
   /** The uid of the lock's object. */
   readonly uid: string;
   /** The resource version at which it was seen stored. */
@@ -46,46 +46,46 @@ export interface HolderPodFact extends TermMarks {
 }
 
 /** The shared fact that a lock was deleted, released or shortened while its lease may have been live. */
-export interface DeletionFact {
+export interface LockDeletionFact {
   readonly uid: string;
   /** The resource version of the deletion itself. */
   readonly version: ResourceVersion;
-  readonly attribution: EndAttribution;
+  readonly attribution: LeaseEndedBy;
   readonly holderPod: PodRef | null;
   /** This field and the next three are the lock's last lease and the API server's stamp of it. */
   readonly holder: string;
   readonly leaseDurationMs: number;
-  readonly renewTime: RecordedTime;
+  readonly renewTime: ClientWrittenTime;
   readonly stampedAt: ServerMs | null;
   /** When the lease has expired at the latest, on the API server's clock. */
   readonly spentBy: ServerMs;
 }
 
 /** The shared facts about one lock. `asserted` is sorted by version, oldest first. */
-export interface LockFacts {
+export interface SharedLockFacts {
   readonly asserted: readonly HolderPodFact[];
   /** The latest deletion. */
-  readonly deleted: DeletionFact | null;
+  readonly deleted: LockDeletionFact | null;
 }
 
-export const noFacts: LockFacts = { asserted: [], deleted: null };
+export const noSharedLockFacts: SharedLockFacts = { asserted: [], deleted: null };
 
 /** The possible authors of a deletion, from the most to the least suspicious. */
-const bySuspicion: readonly PendingAttribution[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
+const bySuspicion: readonly LeaseEndedByOrSuspected[] = ['other', 'suspected', 'unknown', 'system', 'holder'];
 
 /** Any of several attempts to delete an object may be the one that succeeded, so the least suspicious one counts. */
-export function leastSuspicious<T extends PendingAttribution>(a: T, b: T): T {
+export function leastSuspiciousDeleter<T extends LeaseEndedByOrSuspected>(a: T, b: T): T {
   return bySuspicion.indexOf(a) > bySuspicion.indexOf(b) ? a : b;
 }
 
 /** Marks a deletion as harmless, so that it leaves no tombstone. Null if it is already harmless. */
-export function asHarmlessDeletion(deleted: DeletionFact): DeletionFact | null {
-  const attribution = leastSuspicious<EndAttribution>(deleted.attribution, 'system');
+export function asHarmlessDeletion(deleted: LockDeletionFact): LockDeletionFact | null {
+  const attribution = leastSuspiciousDeleter<LeaseEndedBy>(deleted.attribution, 'system');
   return attribution === deleted.attribution ? null : { ...deleted, attribution };
 }
 
 /** Merges two sets of facts and keeps the latest `max` about holders' pods. Returns `a` itself if `b` adds nothing. */
-export function mergeFacts(a: LockFacts, b: LockFacts, max = holderPodFactsMax): LockFacts {
+export function mergeFacts(a: SharedLockFacts, b: SharedLockFacts, max = holderPodFactsMax): SharedLockFacts {
   if (b.asserted.length === 0 && b.deleted === null) return a;
   const known = new Set(a.asserted.map(identityOf));
   const added = b.asserted.filter((each) => !known.has(identityOf(each)));
@@ -96,13 +96,16 @@ export function mergeFacts(a: LockFacts, b: LockFacts, max = holderPodFactsMax):
 }
 
 /** The facts that remain valid after etcd was restored from a backup with the latest version `version`. */
-export function factsUpToVersion({ asserted, deleted }: LockFacts, version: ResourceVersion): LockFacts {
+export function factsUpToVersion(
+  { asserted, deleted }: SharedLockFacts,
+  version: ResourceVersion,
+): SharedLockFacts {
   const isLeft = (fact: { readonly version: ResourceVersion }): boolean => fact.version <= version;
   return { asserted: asserted.filter(isLeft), deleted: deleted !== null && isLeft(deleted) ? deleted : null };
 }
 
 /** The range of a lock's versions that `holderPodFactsOfTerm` searches. */
-export interface VersionSpan extends TermMarks {
+export interface HolderTermVersionRange extends AcquireTimeAndTransitions {
   readonly uid: string;
   readonly holder: string;
   /** The holder took the lock after this resource version. */
@@ -118,7 +121,7 @@ export interface VersionSpan extends TermMarks {
  */
 export function holderPodFactsOfTerm(
   asserted: readonly HolderPodFact[],
-  span: VersionSpan,
+  span: HolderTermVersionRange,
 ): readonly HolderPodFact[] {
   const within = asserted.filter(
     ({ uid, version }) => uid === span.uid && version > span.after && version <= span.upTo,
@@ -132,7 +135,9 @@ export function holderPodFactsOfTerm(
   // Then only a pod that the identity names counts.
   const hasTwin = (each: HolderPodFact): boolean =>
     term.some((other) => other !== each && other.version === each.version);
-  const likely = term.filter((each) => !hasTwin(each) || hasPodName(each.holder, each.pod?.name ?? ''));
+  const likely = term.filter(
+    (each) => !hasTwin(each) || identityContainsPodName(each.holder, each.pod?.name ?? ''),
+  );
   const isSettled = term.every(
     ({ version }) => likely.filter((each) => each.version === version).length === 1,
   );
@@ -153,16 +158,16 @@ export function lastIdentityOfPod(asserted: readonly HolderPodFact[], podUid: st
  */
 export function deletionFactOf(
   state: LockState,
-  attribution: EndAttribution,
+  attribution: LeaseEndedBy,
   holderPod: PodRef | null,
   serverNow: Interval | null,
-): DeletionFact | null {
-  const record = recordOf(state);
+): LockDeletionFact | null {
+  const record = lockRecordOf(state);
   if (record?.holder == null || state.version === null || serverNow === null) return null;
   const { holder } = record;
   const { time: renewTime, stamp: stampedAt } = startOfLease(state);
   if (record.leaseDurationMs === null || renewTime === null) return null;
-  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseMsMax);
+  const leaseDurationMs = Math.min(record.leaseDurationMs, protectedLeaseDurationMaxMs);
   return {
     uid: state.uid,
     version: state.version,
@@ -177,30 +182,30 @@ export function deletionFactOf(
 }
 
 /** Rebuilds enough of a deleted lock's last state to judge its expiry by the stamps. */
-export function deletedState({
+export function lockStateFromDeletionFact({
   uid,
   version,
   holder,
   leaseDurationMs,
   renewTime,
   stampedAt,
-}: DeletionFact): LockState {
+}: LockDeletionFact): LockState {
   const record: LockRecord = { holder, leaseDurationMs, renewTime, acquireTime: null, transitions: null };
   return {
     uid,
     version,
     reading: { kind: 'record', record },
-    stamps: stampsAt(stampedAt),
+    stamps: syntheticManagedFieldsAt(stampedAt),
     createdAt: null,
     terminating: false,
   };
 }
 
-export function termMarksOf(record: LockRecord | null): TermMarks {
+export function acquireTimeAndTransitionsOf(record: LockRecord | null): AcquireTimeAndTransitions {
   return { acquireTime: record?.acquireTime?.raw ?? null, transitions: record?.transitions ?? null };
 }
 
-function continues(each: HolderPodFact, span: VersionSpan): boolean {
+function continues(each: HolderPodFact, span: HolderTermVersionRange): boolean {
   if (each.version >= span.seenFrom) return true;
   return (
     agree(each.acquireTime, span.acquireTime, keepsAcquireTime) && agree(each.transitions, span.transitions)
@@ -216,10 +221,10 @@ function agree<T>(
   return earlier === null || later === null || isSame(earlier, later);
 }
 
-function laterDeletion(a: DeletionFact | null, b: DeletionFact | null): DeletionFact | null {
+function laterDeletion(a: LockDeletionFact | null, b: LockDeletionFact | null): LockDeletionFact | null {
   if (a === null || b === null) return a ?? b;
   if (a.version !== b.version) return a.version > b.version ? a : b;
-  const attribution = leastSuspicious(a.attribution, b.attribution);
+  const attribution = leastSuspiciousDeleter(a.attribution, b.attribution);
   const holderPod = laterPod(a.holderPod, b.holderPod);
   const spentBy = serverMs(Math.max(a.spentBy, b.spentBy));
   const isNew = attribution !== a.attribution || holderPod !== a.holderPod || spentBy !== a.spentBy;

@@ -10,7 +10,7 @@ const units = [
 ] as const;
 
 /** A span of time in its two largest units: `8s`, `4m 10s`, `29d 4h`. Below a second, and for negative ones, `0s`. */
-export function span(ms: number): string {
+export function formatTimeSpan(ms: number): string {
   const first = units.findIndex(([, unitMs]) => ms >= unitMs);
   if (first < 0) return '0s';
   const parts: string[] = [];

@@ -6,19 +6,25 @@
  * every other manager. So the only owner of a changed field is the entry that the API server has just written.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfieldsupdater.go
  */
-import type { LockRecord, LockState, RecordedTime, StampEntry, Stamps } from './lock.ts';
-import { stampResolutionMs, type ServerMs } from './time.ts';
+import type {
+  LockRecord,
+  LockState,
+  ClientWrittenTime,
+  ManagedFieldsStamp,
+  ManagedFieldsStamps,
+} from './lock.ts';
+import { serverTimestampResolutionMs, type ServerMs } from './time.ts';
 
 /**
  * When the present renew time was stored, at the latest: the earliest timed entry that owns it. Null for an untracked lock.
  * This is only an upper bound, because the same manager may have written another field later. Entries without a time do occur: a forced
  * apply of identical values leaves one.
  */
-export function renewStamp(stamps: Stamps): ServerMs | null {
+export function renewTimeManagedFieldsTime(stamps: ManagedFieldsStamps): ServerMs | null {
   return earliestStamp(stamps, 'ownsRenewTime');
 }
 
-function earliestStamp(stamps: Stamps, field: 'ownsRenewTime' | 'ownsHolder'): ServerMs | null {
+function earliestStamp(stamps: ManagedFieldsStamps, field: 'ownsRenewTime' | 'ownsHolder'): ServerMs | null {
   let earliest: ServerMs | null = null;
   for (const entry of stamps.entries) {
     if (!entry[field] || entry.at === null) continue;
@@ -31,8 +37,8 @@ function earliestStamp(stamps: Stamps, field: 'ownsRenewTime' | 'ownsHolder'): S
  * The API server's stamp of a lock's last renewal. An object restored from a backup may have stamps older than itself; its creation time
  * counts then.
  */
-export function renewalStampedAt({ stamps, createdAt }: LockState): ServerMs | null {
-  return notBeforeCreation(renewStamp(stamps), createdAt);
+export function serverTimeOfLastRenewal({ stamps, createdAt }: LockState): ServerMs | null {
+  return notBeforeCreation(renewTimeManagedFieldsTime(stamps), createdAt);
 }
 
 /**
@@ -40,17 +46,17 @@ export function renewalStampedAt({ stamps, createdAt }: LockState): ServerMs | n
  * predecessor's in place. Then it is the acquire time.
  */
 export function startOfLease(state: LockState): {
-  readonly time: RecordedTime | null;
+  readonly time: ClientWrittenTime | null;
   readonly stamp: ServerMs | null;
 } {
-  const { renewTime = null, acquireTime = null } = recordOf(state) ?? {};
-  const renewed = { time: renewTime, stamp: renewalStampedAt(state) };
+  const { renewTime = null, acquireTime = null } = lockRecordOf(state) ?? {};
+  const renewed = { time: renewTime, stamp: serverTimeOfLastRenewal(state) };
   if (renewTime !== null && (acquireTime?.at ?? -Infinity) <= (renewTime.at ?? Infinity)) return renewed;
   const stamp = notBeforeCreation(earliestStamp(state.stamps, 'ownsHolder'), state.createdAt);
   const isTakenSince =
     stamp !== null &&
     stamp > (renewed.stamp ?? Infinity) &&
-    Math.abs((acquireTime?.at ?? Infinity) - stamp) <= 2 * stampResolutionMs;
+    Math.abs((acquireTime?.at ?? Infinity) - stamp) <= 2 * serverTimestampResolutionMs;
   return renewTime === null || isTakenSince ? { time: acquireTime, stamp } : renewed;
 }
 
@@ -59,16 +65,17 @@ export function startOfLease(state: LockState): {
  * no renewal.
  */
 export function isRenewTimeSetBack(before: LockState, after: LockState): boolean {
-  const [then, now] = [recordOf(before), recordOf(after)];
+  const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
   if (then?.leaseDurationMs == null || then.holder !== now?.holder || before.uid !== after.uid) return false;
   if ((now.renewTime?.at ?? Infinity) >= (then.renewTime?.at ?? -Infinity)) return false;
-  const silentMs = (renewalStampedAt(after) ?? -Infinity) - (renewalStampedAt(before) ?? Infinity);
-  return silentMs > then.leaseDurationMs && isByAnotherManager(before, after);
+  const silentMs =
+    (serverTimeOfLastRenewal(after) ?? -Infinity) - (serverTimeOfLastRenewal(before) ?? Infinity);
+  return silentMs > then.leaseDurationMs && isByAnotherFieldManager(before, after);
 }
 
 function notBeforeCreation(stamp: ServerMs | null, createdAt: ServerMs | null): ServerMs | null {
   // On a normal create, the stamp may be one second earlier than the creation timestamp.
-  const isRestored = stamp !== null && createdAt !== null && stamp < createdAt - stampResolutionMs;
+  const isRestored = stamp !== null && createdAt !== null && stamp < createdAt - serverTimestampResolutionMs;
   return isRestored ? createdAt : stamp;
 }
 
@@ -76,10 +83,13 @@ function notBeforeCreation(stamp: ServerMs | null, createdAt: ServerMs | null): 
  * The entry that the API server stamped for the write from `before` to `after`: the only owner of a field that the write changed. Null if
  * the write changed neither renew time nor holder, if it only removed them, or if the lock is untracked.
  */
-export function entryStampedByWrite(before: LockState | null, after: LockState): StampEntry | null {
-  const now = recordOf(after);
+export function managedFieldsEntryOfWrite(
+  before: LockState | null,
+  after: LockState,
+): ManagedFieldsStamp | null {
+  const now = lockRecordOf(after);
   if (now === null) return null;
-  const then = recordOf(before);
+  const then = lockRecordOf(before);
   if (now.renewTime !== null && now.renewTime.raw !== then?.renewTime?.raw) {
     return soleOwner(after.stamps, 'ownsRenewTime');
   }
@@ -88,8 +98,8 @@ export function entryStampedByWrite(before: LockState | null, after: LockState):
 }
 
 /** Whether the stamps show a renewal as the last write: no other manager has written in that second or later. */
-export function endsWithRenewal({ stamps }: LockState): boolean {
-  const renewedAt = renewStamp(stamps);
+export function isLastWriteARenewal({ stamps }: LockState): boolean {
+  const renewedAt = renewTimeManagedFieldsTime(stamps);
   return (
     renewedAt !== null &&
     stamps.entries.every(({ ownsRenewTime, at }) => ownsRenewTime || (at ?? 0) < renewedAt)
@@ -97,22 +107,26 @@ export function endsWithRenewal({ stamps }: LockState): boolean {
 }
 
 /** Whether a write comes from another field manager than the ones that stored and renewed the holder in `before`. */
-export function isByAnotherManager(before: LockState | null, after: LockState | null): boolean {
+export function isByAnotherFieldManager(before: LockState | null, after: LockState | null): boolean {
   const earlier = before?.stamps.entries ?? [];
   const holders = earlier.filter((each) => each.ownsRenewTime || each.ownsHolder);
   const stamped = (after?.stamps.entries ?? []).filter(
     ({ key, at }) => !earlier.some((each) => each.key === key && each.at === at),
   );
-  const isOfHolder = ({ manager }: StampEntry): boolean => holders.some((each) => each.manager === manager);
+  const isOfHolder = ({ manager }: ManagedFieldsStamp): boolean =>
+    holders.some((each) => each.manager === manager);
   return holders.length > 0 && stamped.length > 0 && !stamped.some(isOfHolder);
 }
 
 /** The record of a state, or null if it is missing or unreadable. */
-export function recordOf(state: LockState | null): LockRecord | null {
+export function lockRecordOf(state: LockState | null): LockRecord | null {
   return state?.reading.kind === 'record' ? state.reading.record : null;
 }
 
-function soleOwner(stamps: Stamps, field: 'ownsRenewTime' | 'ownsHolder'): StampEntry | null {
+function soleOwner(
+  stamps: ManagedFieldsStamps,
+  field: 'ownsRenewTime' | 'ownsHolder',
+): ManagedFieldsStamp | null {
   const owners = stamps.entries.filter((entry) => entry[field]);
   return owners.length === 1 ? (owners[0] ?? null) : null;
 }

@@ -2,9 +2,19 @@
 import type { RenewalObservation, PodRef } from './facts.ts';
 import { keepsAcquireTime, type LockState } from './lock.ts';
 import { laterVersion, versionPlus, type ResourceVersion } from './resource-version.ts';
-import { termMarksOf, holderPodFactsOfTerm, type HolderPodFact, type TermMarks } from './shared-facts.ts';
-import { isRenewTimeSetBack, renewalStampedAt, recordOf, entryStampedByWrite } from './stamps.ts';
-import { stampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
+import {
+  acquireTimeAndTransitionsOf,
+  holderPodFactsOfTerm,
+  type HolderPodFact,
+  type AcquireTimeAndTransitions,
+} from './shared-facts.ts';
+import {
+  isRenewTimeSetBack,
+  serverTimeOfLastRenewal,
+  lockRecordOf,
+  managedFieldsEntryOfWrite,
+} from './stamps.ts';
+import { serverTimestampResolutionMs, type Interval, type MonotonicMs, type ServerMs } from './time.ts';
 
 /** A holder and a renew time, which together identify one renewal. The age of a lease is measured from when this pair was stored. */
 export interface HolderAndRenewTime {
@@ -13,7 +23,7 @@ export interface HolderAndRenewTime {
 }
 
 /** When the holder's term began. If the state came from a list, a change of holder may have been missed. */
-export interface StoredTerm extends TermMarks {
+export interface ObservedLeadershipTerm extends AcquireTimeAndTransitions {
   /** The term began after this resource version. */
   readonly after: ResourceVersion;
   /** The first version at which the holder was seen. */
@@ -24,28 +34,28 @@ export interface StoredTerm extends TermMarks {
   readonly shownAt: number;
 }
 
-export interface StoredLock extends HolderAndRenewTime {
+export interface ObservedStoredLock extends HolderAndRenewTime {
   readonly state: LockState;
   /** The resource version. If the state has none, a local counter that preserves the order. */
   readonly version: ResourceVersion;
   /** When the pair was stored: not before `since.min` (-Infinity: unknown), not after `since.max`. */
   readonly since: Interval;
   readonly stampedAt: ServerMs | null;
-  readonly term: StoredTerm;
+  readonly term: ObservedLeadershipTerm;
   /** The resource version of the last write that came after the lease had expired; 0: the watch has shown none. */
   readonly resumedAt: ResourceVersion;
 }
 
 /** A watch shows every change. A list, and the old object of a request, may leave some out. */
-export type StateSource = 'watch' | 'list' | 'request';
+export type LockStateSource = 'watch' | 'list' | 'request';
 
 /** The remembered state that follows `before`. A known renewal keeps its times, and a new one was stored within `since`. */
 export function nextStoredLock(
-  before: StoredLock | null,
+  before: ObservedStoredLock | null,
   state: LockState,
-  source: StateSource,
+  source: LockStateSource,
   since: Interval,
-): StoredLock {
+): ObservedStoredLock {
   const previous = before?.state.uid === state.uid ? before : null;
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   const isSame = previous?.holder === holder && previous.renewTime === renewTime;
@@ -61,11 +71,11 @@ export function nextStoredLock(
       renewTime,
       version,
       since: earlier,
-      stampedAt: renewalStampedAt(previous.state),
+      stampedAt: serverTimeOfLastRenewal(previous.state),
     };
   }
   const stampedAt =
-    source === 'watch' ? (entryStampedByWrite(previous?.state ?? null, state)?.at ?? null) : null;
+    source === 'watch' ? (managedFieldsEntryOfWrite(previous?.state ?? null, state)?.at ?? null) : null;
   const term = termFrom(previous, state, version, source, since.max);
   const resumedAt = hasRunOut(previous, stampedAt) ? version : (previous?.resumedAt ?? 0);
   return { state, holder, renewTime, version, since, stampedAt, term, resumedAt };
@@ -75,23 +85,25 @@ export function nextStoredLock(
  * Whether the previous lease had expired by `at`. Only the API server's stamps count, so that all replicas agree. They have whole seconds,
  * so a gap that is one second short counts too.
  */
-function hasRunOut(previous: StoredLock | null, at: ServerMs | null): boolean {
+function hasRunOut(previous: ObservedStoredLock | null, at: ServerMs | null): boolean {
   if (previous === null || at === null) return false;
-  const silentMs = at - (renewalStampedAt(previous.state) ?? Infinity);
-  return silentMs + stampResolutionMs >= (recordOf(previous.state)?.leaseDurationMs ?? Infinity);
+  const silentMs = at - (serverTimeOfLastRenewal(previous.state) ?? Infinity);
+  return (
+    silentMs + serverTimestampResolutionMs >= (lockRecordOf(previous.state)?.leaseDurationMs ?? Infinity)
+  );
 }
 
 function termFrom(
-  previous: StoredLock | null,
+  previous: ObservedStoredLock | null,
   state: LockState,
   version: ResourceVersion,
-  source: StateSource,
+  source: LockStateSource,
   at: number,
-): StoredTerm {
-  const record = recordOf(state);
+): ObservedLeadershipTerm {
+  const record = lockRecordOf(state);
   const earlier = previous?.holder === (record?.holder ?? null) ? previous.term : null;
   if (earlier !== null && source !== 'list') return earlier;
-  const { acquireTime, transitions } = termMarksOf(record);
+  const { acquireTime, transitions } = acquireTimeAndTransitionsOf(record);
   // A list shows the same holder. If the acquire time or the transition count differs, it may have lost the lock and got it again.
   const goesOn = earlier?.transitions === transitions && keepsAcquireTime(earlier.acquireTime, acquireTime);
   const { heldFrom, shownAt } = goesOn ? earlier : { heldFrom: version, shownAt: at };
@@ -100,7 +112,7 @@ function termFrom(
 }
 
 export function holderAndRenewTimeOf(state: LockState | null): HolderAndRenewTime {
-  const record = recordOf(state);
+  const record = lockRecordOf(state);
   return { holder: record?.holder ?? null, renewTime: record?.renewTime?.raw ?? null };
 }
 
@@ -112,7 +124,7 @@ export function isSameRenewal(a: HolderAndRenewTime, b: HolderAndRenewTime): boo
  * The pods that took or renewed the lock for its holder, oldest first; null for a token that is bound to no pod. Empty if they are unknown.
  */
 export function holderPodsOf(
-  { state, holder, version, term }: StoredLock,
+  { state, holder, version, term }: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
   upTo = version,
 ): readonly (PodRef | null)[] {
@@ -122,11 +134,11 @@ export function holderPodsOf(
 
 /** The pod that last took or renewed the lock for its holder. Null if it is not known. */
 export function holderPodOf(
-  stored: StoredLock,
+  stored: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
   upTo = stored.version,
 ): PodRef | null {
-  return lastPod(holderPodsOf(stored, asserted, upTo));
+  return lastKnownWriterPod(holderPodsOf(stored, asserted, upTo));
 }
 
 /**
@@ -134,12 +146,14 @@ export function holderPodOf(
  * transition count has changed.
  */
 export function isHolderPodFactOutdated(
-  { state, version, resumedAt }: StoredLock,
+  { state, version, resumedAt }: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
 ): boolean {
-  const last = asserted.findLast((each) => each.version <= version && podIfSeenWriting(each.pod) !== null);
+  const last = asserted.findLast(
+    (each) => each.version <= version && podIfSeenWritingLock(each.pod) !== null,
+  );
   if (last === undefined) return false;
-  const { acquireTime, transitions } = termMarksOf(recordOf(state));
+  const { acquireTime, transitions } = acquireTimeAndTransitionsOf(lockRecordOf(state));
   const isSameTurn = last.transitions === transitions && keepsAcquireTime(last.acquireTime, acquireTime);
   return last.version < resumedAt || !isSameTurn;
 }
@@ -148,26 +162,26 @@ export function isHolderPodFactOutdated(
  * The pod that took the lock for its holder. The first known write counts as that takeover, unless the holder was seen stored before it.
  */
 export function podThatTookLock(
-  { state, holder, version, term }: StoredLock,
+  { state, holder, version, term }: ObservedStoredLock,
   asserted: readonly HolderPodFact[],
 ): PodRef | null {
   if (holder === null) return null;
   const [first] = holderPodFactsOfTerm(asserted, { ...term, uid: state.uid, holder, upTo: version });
-  return first !== undefined && first.version <= term.heldFrom ? podIfSeenWriting(first.pod) : null;
+  return first !== undefined && first.version <= term.heldFrom ? podIfSeenWritingLock(first.pod) : null;
 }
 
 /** The pod, if a replica saw it write. Null if it was only looked up by its name. */
-export function podIfSeenWriting(pod: PodRef | null): PodRef | null {
+export function podIfSeenWritingLock(pod: PodRef | null): PodRef | null {
   return pod?.isFound === true ? null : pod;
 }
 
-export function lastPod(authors: readonly (PodRef | null)[]): PodRef | null {
+export function lastKnownWriterPod(authors: readonly (PodRef | null)[]): PodRef | null {
   return authors.findLast((each) => each !== null) ?? null;
 }
 
 /** The time from when a renewal was stored until `at`. `voidBefore` is the last step of a clock (`ServerClock.steppedAt`). */
-export function observationOf(
-  { since, stampedAt }: Pick<StoredLock, 'since' | 'stampedAt'>,
+export function renewalObservationOf(
+  { since, stampedAt }: Pick<ObservedStoredLock, 'since' | 'stampedAt'>,
   at: MonotonicMs,
   voidBefore: MonotonicMs | null,
 ): RenewalObservation {

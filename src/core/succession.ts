@@ -6,15 +6,22 @@
 import type { RuleContext } from './context.ts';
 import type { PodRef } from './facts.ts';
 import { isIdentityOfOnePod, requesterPodOf } from './identity.ts';
-import { matchesAnyName, knownPrograms, programsWithHabit } from './known-programs.ts';
-import { areReplicas, hasNodeName, hasPodName, hostInIdentity, uuidsIn, workloadOf } from './pod-names.ts';
+import { matchesAnyName, knownRuleBreakingPrograms, knownProgramsWithBehavior } from './known-programs.ts';
+import {
+  arePodsOfSameWorkload,
+  identityContainsNodeName,
+  identityContainsPodName,
+  hostInIdentity,
+  uuidsIn,
+  workloadOf,
+} from './pod-names.ts';
 
-export const longhornAccount = knownPrograms.Longhorn.account;
+export const longhornServiceAccountName = knownRuleBreakingPrograms.Longhorn.account;
 
-const keepersForNodes = programsWithHabit('KeepsForNodes');
+const keepersForNodes = knownProgramsWithBehavior('KeepsForNodes');
 
 /** Whether a known program writes a Lease that it keeps for a node. Anybody can create its ServiceAccount elsewhere, so it counts only in the Lease's namespace. */
-export function isKeptForNode({ write, before, facts, settings }: RuleContext): boolean {
+export function isLeaseManagedForNode({ write, before, facts, settings }: RuleContext): boolean {
   const { lock, requester } = write;
   if (settings.enforcement.HandedOn === 'Deny' || lock.kind !== 'Lease') return false;
   const program = keepersForNodes.find(
@@ -24,16 +31,18 @@ export function isKeptForNode({ write, before, facts, settings }: RuleContext): 
   // An election that the table of known programs does not list is recognised by its holder, which names a host or a pod, or by its
   // candidates, which are replicas of one workload.
   const [holder, pod, { holderPod }] = [before?.holder ?? '', requesterPodOf(requester), facts.bindings];
-  if (hostInIdentity(holder) !== null || hasPodName(holder, holderPod?.name ?? '')) return false;
-  return pod === null || holderPod === null || pod.uid === holderPod.uid || !areReplicas(pod, holderPod);
+  if (hostInIdentity(holder) !== null || identityContainsPodName(holder, holderPod?.name ?? '')) return false;
+  return (
+    pod === null || holderPod === null || pod.uid === holderPod.uid || !arePodsOfSameWorkload(pod, holderPod)
+  );
 }
 
 /** Whether the requester's pod keeps the lock for others, and replaces the holder that it stored itself. */
-export function isHandoverByKeeper(context: RuleContext): boolean {
+export function isHandoverByManagingPod(context: RuleContext): boolean {
   const { write, before, after, facts, settings } = context;
   if (settings.enforcement.HandedOn === 'Deny') return false;
-  if (isKeptForNode(context)) return true;
-  if (facts.bindings.holderProcess === 'outlived' && mayBeSuccessorOfKeeper(context)) return true;
+  if (isLeaseManagedForNode(context)) return true;
+  if (facts.bindings.holderProcess === 'outlived' && mayBeSuccessorOfManagingPod(context)) return true;
   const pod = requesterPodOf(write.requester);
   if (pod === null || pod.uid !== facts.bindings.takenBy?.uid) return false;
   return !mayBeItself(before?.holder ?? '', after?.holder ?? '', pod, write.requester.pod?.node ?? '');
@@ -50,33 +59,36 @@ const address = /\d[-.]\d{1,3}[-.]\d{1,3}[-.]\d|:[0-9a-f]{0,4}:/;
  * Candidates of an election do not look like that. The pods of a Deployment share one configuration, so a new pod goes on under an old pod's
  * identity only if that identity names a machine. Such identities are left out.
  */
-export function mayBeSuccessorOfKeeper({ write, before, after, facts, settings }: RuleContext): boolean {
+export function mayBeSuccessorOfManagingPod({ write, before, after, facts, settings }: RuleContext): boolean {
   const [pod, { takenBy, holderPod }] = [requesterPodOf(write.requester), facts.bindings];
   if (settings.enforcement.HandedOn === 'Deny' || facts.tombstone !== null) return false;
   if (pod === null || takenBy === null || pod.uid === takenBy.uid) return false;
-  if (workloadOf(pod.name)?.kind !== 'Deployment' || !areReplicas(pod, takenBy)) return false;
+  if (workloadOf(pod.name)?.kind !== 'Deployment' || !arePodsOfSameWorkload(pod, takenBy)) return false;
   const [holder, next, node] = [before?.holder ?? '', after?.holder ?? '', write.requester.pod?.node ?? ''];
   if (isIdentityOfOnePod(holder, takenBy) || isIdentityOfOnePod(holder, holderPod ?? takenBy)) return false;
-  return !hasNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node);
+  return (
+    !identityContainsNodeName(next, node) && !address.test(next) && !mayBeItself(holder, next, pod, node)
+  );
 }
 
 /** Whether the pod that replaces `holder` by `next` may be an ordinary candidate whose process has restarted under a new identity. */
 function mayBeItself(holder: string, next: string, pod: PodRef, node: string): boolean {
-  if (hasPodName(holder, pod.name) || hasPodName(next, pod.name)) return true;
+  if (identityContainsPodName(holder, pod.name) || identityContainsPodName(next, pod.name)) return true;
   // On the host's network, a process goes by the name of its node.
-  if (uuidsIn(holder).length === 0) return hasPodName(holder, node) && hasPodName(next, node);
+  if (uuidsIn(holder).length === 0)
+    return identityContainsPodName(holder, node) && identityContainsPodName(next, node);
   // A process that starts again makes a new UUID, but keeps its host name.
   const [host, nextHost] = [hostInIdentity(holder), hostInIdentity(next)];
   return host === null || nextHost === null || host === nextHost || host === node;
 }
 
 /** Whether a takeover would pass if the process in the holder's pod had ended. That process must be the holder itself. */
-export function passesIfHolderEnded({ before, facts, settings }: RuleContext): boolean {
+export function isTakeoverAllowedIfHolderDead({ before, facts, settings }: RuleContext): boolean {
   const { holderPod, takenBy } = facts.bindings;
   if (settings.enforcement.DeadHolderTakeover === 'Deny') return false;
   if (holderPod === null || before?.holder == null) return false;
   // A decision can look up only one process, so the tombstone and the lock must name the same pod.
   if (facts.tombstone !== null && facts.tombstone.holderPod?.uid !== holderPod.uid) return false;
-  if (hasPodName(before.holder, holderPod.name)) return true;
+  if (identityContainsPodName(before.holder, holderPod.name)) return true;
   return isIdentityOfOnePod(before.holder, holderPod) && takenBy?.uid === holderPod.uid;
 }

@@ -43,9 +43,9 @@ export function intersect(a: Interval, b: Interval): Interval | null {
 }
 
 /** LIMIT: `managedFields[].time` is a metav1.Time, which is stored in whole seconds, rounded down. */
-export const stampResolutionMs = 1000;
+export const serverTimestampResolutionMs = 1000;
 
 /** The one-second interval that a stamp or a `Date` header stands for. Both are rounded down. */
-export function secondIntervalOf(stamp: number): Interval {
-  return { min: stamp, max: stamp + stampResolutionMs };
+export function oneSecondIntervalFrom(stamp: number): Interval {
+  return { min: stamp, max: stamp + serverTimestampResolutionMs };
 }

@@ -1,11 +1,11 @@
 /**
  * Names what a write does to a lock's record. The names are the rows of the truth table in docs/semantics.md.
  */
-import { emptyRecord, type LockRecord, type LockWrite } from './lock.ts';
-import { recordOf } from './stamps.ts';
+import { emptyLockRecord, type LockRecord, type LockWrite } from './lock.ts';
+import { lockRecordOf } from './stamps.ts';
 
 /** What a write does to the record. */
-export type Transition =
+export type LockWriteKind =
   | 'create-free'
   | 'create-held'
   | 'unchanged'
@@ -20,15 +20,18 @@ export type Transition =
   | 'delete';
 
 /** Classifies a write. Never throws: a missing `before` or `after` counts as an object without a record. */
-export function transitionOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): Transition {
+export function lockWriteKindOf(write: Pick<LockWrite, 'operation' | 'before' | 'after'>): LockWriteKind {
   if (write.operation === 'DELETE') return 'delete';
   if (write.operation === 'CREATE')
-    return recordOf(write.after)?.holder == null ? 'create-free' : 'create-held';
+    return lockRecordOf(write.after)?.holder == null ? 'create-free' : 'create-held';
   if (losesRecord(write)) return 'strip-record';
-  return recordTransition(recordOf(write.before) ?? emptyRecord, recordOf(write.after) ?? emptyRecord);
+  return recordTransition(
+    lockRecordOf(write.before) ?? emptyLockRecord,
+    lockRecordOf(write.after) ?? emptyLockRecord,
+  );
 }
 
-function recordTransition(before: LockRecord, after: LockRecord): Transition {
+function recordTransition(before: LockRecord, after: LockRecord): LockWriteKind {
   if (before.holder === null) return after.holder === null ? 'unheld' : 'acquire';
   if (after.holder === null) return 'release';
   if (after.holder !== before.holder) return 'takeover';

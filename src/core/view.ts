@@ -2,13 +2,13 @@
  * A write as the expressions of policies see it: plain values without null, so that no expression fails for an absent
  * field. Text that is absent is empty, a number that is absent 0.
  */
-import { isTimedLease, type Expiry } from './expiry.ts';
+import { isLeaseWithDurationAndTime, type Expiry } from './expiry.ts';
 import { serviceAccountOf } from './identity.ts';
 import type { LockKind, LockRecord, LockWrite } from './lock.ts';
-import type { Transition } from './transition.ts';
+import type { LockWriteKind } from './transition.ts';
 
 /** The election record before or after a write. Durations are in seconds. */
-export interface RecordView {
+export interface LockRecordForCel {
   readonly held: boolean;
   readonly holder: string;
   readonly leaseDurationSeconds: number;
@@ -16,12 +16,12 @@ export interface RecordView {
 }
 
 /** The write, its transition, and the state of the lease before it. */
-export interface DecisionView {
+export interface LockWriteForCel {
   readonly operation: LockWrite['operation'];
-  readonly transition: Transition;
+  readonly transition: LockWriteKind;
   readonly lock: { readonly kind: LockKind; readonly namespace: string; readonly name: string };
-  readonly before: RecordView;
-  readonly after: RecordView;
+  readonly before: LockRecordForCel;
+  readonly after: LockRecordForCel;
   /** `elapsedSeconds` is a lower bound on the time since the last renewal. `remainingSeconds` is an upper bound on the time left. */
   readonly lease: {
     readonly state: Expiry['verdict'];
@@ -37,9 +37,9 @@ export interface DecisionView {
   };
 }
 
-export interface ExpressionInput {
+export interface CelVariablesSource {
   readonly write: LockWrite;
-  readonly transition: Transition;
+  readonly transition: LockWriteKind;
   readonly before: LockRecord | null;
   readonly after: LockRecord | null;
   readonly expiry: Expiry;
@@ -50,7 +50,13 @@ const groupsMax = 64;
 /** LIMIT: four times the longest pod name. Expressions see no more, so a writer cannot make them fail with a long identity. */
 const holderLengthMax = 1_024;
 
-export function decisionViewOf({ write, transition, before, after, expiry }: ExpressionInput): DecisionView {
+export function lockWriteForCelOf({
+  write,
+  transition,
+  before,
+  after,
+  expiry,
+}: CelVariablesSource): LockWriteForCel {
   const { requester, lock, operation } = write;
   const account = serviceAccountOf(requester);
   return {
@@ -69,7 +75,7 @@ export function decisionViewOf({ write, transition, before, after, expiry }: Exp
   };
 }
 
-function recordView(record: LockRecord | null): RecordView {
+function recordView(record: LockRecord | null): LockRecordForCel {
   return {
     held: record?.holder != null,
     holder: record?.holder?.slice(0, holderLengthMax) ?? '',
@@ -78,8 +84,9 @@ function recordView(record: LockRecord | null): RecordView {
   };
 }
 
-function leaseView(expiry: Expiry): DecisionView['lease'] {
-  if (!isTimedLease(expiry)) return { state: expiry.verdict, elapsedSeconds: 0, remainingSeconds: 0 };
+function leaseView(expiry: Expiry): LockWriteForCel['lease'] {
+  if (!isLeaseWithDurationAndTime(expiry))
+    return { state: expiry.verdict, elapsedSeconds: 0, remainingSeconds: 0 };
   const elapsedMs = Math.max(0, expiry.ageMs.min);
   return {
     state: expiry.verdict,

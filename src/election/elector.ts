@@ -14,35 +14,35 @@ import { systemClock, type Clock } from '../runtime/clock.ts';
 import { messageOf } from '../runtime/errors.ts';
 import type { Logger } from '../runtime/ports.ts';
 import { LeaseConflict, type Patience } from './lease-lock.ts';
-import { isEndOfTerm, liveTerm } from './live-term.ts';
-import { step } from './machine.ts';
+import { isErrorFromLeadershipEnd, createLeadershipTermHandle } from './live-term.ts';
+import { stepElection } from './machine.ts';
 import {
-  durationsIn,
-  processLog,
-  keepAliveSleep,
-  unknownOptions,
+  explicitElectionDurations,
+  processWarningLogger,
+  sleepKeepingProcessAlive,
+  findUnknownElectorOptions,
   type ElectionEnd,
   type ElectorOptions,
 } from './options.ts';
 import type { StoredLease } from './record.ts';
 import {
-  certainForMs,
+  guaranteedLeadershipLeftMs,
   heldWithoutRenewalMs,
-  initialState,
-  replacedSinceMs,
-  type Effect,
-  type Event,
-  type Instant,
+  initialElectionState,
+  replacedLeaderRenewalAgeMs,
+  type StateMachineEffect,
+  type StateMachineEvent,
+  type MonotonicAndWallTime,
 } from './state.ts';
 import { NotLeading, type ElectedTerm } from './term.ts';
 import {
-  checkUsage,
+  requireValidUsage,
   checkTiming,
-  checkWrittenDuration,
-  timingWarningOf,
-  rulesOf,
-  timingDefault,
-  type Rules,
+  checkLeaseDurationSeconds,
+  riskyTimingWarning,
+  deriveStateMachineConfig,
+  defaultElectionTiming,
+  type StateMachineConfig,
 } from './timing.ts';
 
 export {
@@ -61,7 +61,11 @@ export { ElectionHealth } from './health.ts';
 export type { ElectionEnd, ElectionEvent, ElectionMetrics, ElectorOptions } from './options.ts';
 
 /** An event before its time and random number are added. */
-type UntimedEvent = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
+type UntimedEvent = StateMachineEvent extends infer E
+  ? E extends StateMachineEvent
+    ? Omit<E, 'at' | 'random'>
+    : never
+  : never;
 /** The result of a successful request. */
 type Answered =
   | { readonly type: 'read'; readonly stored: StoredLease | null }
@@ -72,13 +76,13 @@ export class Elector {
   /** The election's name, for metrics and health checks. */
   readonly name: string;
   readonly #options: ElectorOptions;
-  readonly #rules: Rules;
+  readonly #rules: StateMachineConfig;
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #finished = Promise.withResolvers<undefined>();
-  readonly #queue: Event[] = [];
+  readonly #queue: StateMachineEvent[] = [];
   readonly #callbacks = new Set<Promise<void>>();
-  #state = initialState;
+  #state = initialElectionState;
   #isRunning = false;
   #isHandling = false;
   #isEnding = false;
@@ -92,24 +96,24 @@ export class Elector {
 
   /** @throws LockwardenError `UsageInvalid` */
   constructor(options: ElectorOptions) {
-    const timing = { ...timingDefault, ...durationsIn(options) };
+    const timing = { ...defaultElectionTiming, ...explicitElectionDurations(options) };
     checkTiming(timing);
     // Checked at run time too, for JavaScript callers.
-    checkUsage(typeof options.onStartedLeading === 'function', 'onStartedLeading must be a function');
-    checkUsage(typeof options.onStoppedLeading === 'function', 'onStoppedLeading must be a function');
-    checkUsage((options.lock as unknown) != null, 'the elector needs a lock');
+    requireValidUsage(typeof options.onStartedLeading === 'function', 'onStartedLeading must be a function');
+    requireValidUsage(typeof options.onStoppedLeading === 'function', 'onStoppedLeading must be a function');
+    requireValidUsage((options.lock as unknown) != null, 'the elector needs a lock');
     const { identity } = options.lock;
-    checkUsage((identity as string | undefined) !== undefined, 'the lock has no identity');
-    checkUsage(identity !== '', 'the identity of the lock must not be empty');
-    checkWrittenDuration(timing);
+    requireValidUsage((identity as string | undefined) !== undefined, 'the lock has no identity');
+    requireValidUsage(identity !== '', 'the identity of the lock must not be empty');
+    checkLeaseDurationSeconds(timing);
     this.#options = options;
-    this.#rules = rulesOf(timing, { identity, releases: options.releaseOnStop ?? true });
-    this.#log = options.log ?? processLog;
+    this.#rules = deriveStateMachineConfig(timing, { identity, releases: options.releaseOnStop ?? true });
+    this.#log = options.log ?? processWarningLogger;
     this.#clock = options.clock ?? systemClock();
     this.name = options.name ?? options.lock.name;
-    const risk = timingWarningOf(timing);
+    const risk = riskyTimingWarning(timing);
     if (risk !== null) this.#log.warn({ ...this.#lock, risk }, 'election timing is risky');
-    for (const fields of unknownOptions(options))
+    for (const fields of findUnknownElectorOptions(options))
       this.#log.warn({ ...this.#lock, ...fields }, 'unknown election option is ignored');
     this.#port(() => this.#options.metrics?.leaderOff(this.name));
   }
@@ -133,7 +137,7 @@ export class Elector {
   check(toleranceMs: number): Error | null {
     const now = this.#now();
     const leaseMs = this.#rules.leaseDurationSeconds * 1000;
-    if ((replacedSinceMs(this.#state, now) ?? 0) >= leaseMs)
+    if ((replacedLeaderRenewalAgeMs(this.#state, now) ?? 0) >= leaseMs)
       return new Error(
         `the leader of the election \`${this.name}\` was replaced, but its work has not stopped`,
       );
@@ -152,7 +156,7 @@ export class Elector {
    * @throws LockwardenError `UsageInvalid` when it has run before
    */
   async run(signal: AbortSignal): Promise<ElectionEnd> {
-    checkUsage(!this.#isRunning, 'an elector runs once; make another to stand again');
+    requireValidUsage(!this.#isRunning, 'an elector runs once; make another to stand again');
     this.#isRunning = true;
     const onAbort = (): void => this.#stop('stopped');
     signal.addEventListener('abort', onAbort, { once: true });
@@ -174,14 +178,14 @@ export class Elector {
     return { lock: `${namespace}/${name}`, identity };
   }
 
-  #now(): Instant {
+  #now(): MonotonicAndWallTime {
     // In this order, a pause between the two reads makes leadership look shorter, never longer.
     const monotonicMs = this.#clock.monotonicMs();
     return { monotonicMs, wallMs: this.#clock.wallMs() };
   }
 
   #certainMs(): number {
-    return certainForMs(this.#rules, this.#state, this.#now());
+    return guaranteedLeadershipLeftMs(this.#rules, this.#state, this.#now());
   }
 
   #stop(why: ElectionEnd): void {
@@ -198,7 +202,7 @@ export class Elector {
       if (this.#isHandling) return;
       this.#isHandling = true;
       for (let event = this.#queue.shift(); event !== undefined; event = this.#queue.shift()) {
-        const { state, effects } = step(this.#rules, this.#state, event);
+        const { state, effects } = stepElection(this.#rules, this.#state, event);
         this.#state = state;
         for (const effect of effects) this.#perform(effect);
       }
@@ -226,7 +230,7 @@ export class Elector {
     void (this.#isEnding ? Promise.resolve() : this.#windUp()).then(() => this.#finished.reject(error));
   }
 
-  #perform(effect: Effect): void {
+  #perform(effect: StateMachineEffect): void {
     const { lock, metrics, onNewLeader } = this.#options;
     switch (effect.type) {
       case 'read':
@@ -295,7 +299,7 @@ export class Elector {
     if (afterMs === null) return;
     const wake = new AbortController();
     this.#wake = wake;
-    const { sleep = keepAliveSleep } = this.#options;
+    const { sleep = sleepKeepingProcessAlive } = this.#options;
     void sleep(afterMs, wake.signal).then(
       () => {
         if (!wake.signal.aborted) this.#happen({ type: 'woke' });
@@ -311,7 +315,7 @@ export class Elector {
     const controller = new AbortController();
     const { signal } = controller;
     signal.addEventListener('abort', () => this.#wakeWaiters());
-    const term = liveTerm(
+    const term = createLeadershipTermHandle(
       { signal, fence, token },
       {
         name: this.name,
@@ -353,7 +357,7 @@ export class Elector {
       .then(
         () => undefined,
         (error: unknown) => {
-          if (signal !== undefined && isEndOfTerm(error, signal)) return;
+          if (signal !== undefined && isErrorFromLeadershipEnd(error, signal)) return;
           this.#tell(error);
           this.#stop('failed');
         },

@@ -1,7 +1,7 @@
 /** Health of an election that may not have begun, in the manner of client-go's HealthzAdaptor. */
 
 /** Anything with a health check, such as an Elector. */
-export interface Checkable {
+export interface HealthCheckable {
   check(toleranceMs: number): Error | null;
 }
 
@@ -9,14 +9,14 @@ export interface Checkable {
 export class ElectionHealth {
   readonly name = 'leaderElection';
   readonly #toleranceMs: number;
-  #elector: Checkable | null = null;
+  #elector: HealthCheckable | null = null;
 
   /** `toleranceMs`: how much longer than its lease a leader may go without a renewal. */
   constructor(toleranceMs: number) {
     this.#toleranceMs = toleranceMs;
   }
 
-  watch(elector: Checkable): void {
+  watch(elector: HealthCheckable): void {
     this.#elector = elector;
   }
 

@@ -10,7 +10,7 @@ export interface LeaderTask {
 }
 
 /** Write options that allow a write only while leadership is certain, and limit its timeout to the time left. */
-export function writeLimitsOf(term: Term): {
+export function leaderOnlyWriteOptions(term: Term): {
   readonly signal: AbortSignal;
   readonly writeTimeoutMs: () => number;
 } {

@@ -1,10 +1,10 @@
 /** Events on the Lease of an election, which `kubectl describe lease` shows. */
 import { hostname } from 'node:os';
-import type { ApiConfig } from '../api-server/client.ts';
-import type { EventsEvent } from '../api-server/objects.ts';
+import type { KubeConnectionConfig } from '../api-server/client.ts';
+import type { EventsApiEvent } from '../api-server/objects.ts';
 import { collectionPath } from '../api-server/paths.ts';
 import { events } from '../api-server/resources.ts';
-import { microTime } from '../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../core/locks/recorded-time.ts';
 import { responseBodyOf, leaseClientOf, type LeaseClient } from './lease-lock.ts';
 import type { ElectionEvent } from './options.ts';
 
@@ -17,15 +17,17 @@ const timeoutMs = 5_000;
  * Returns a function for an elector's `recordEvent`.
  * It needs the permission to create `events` of `events.k8s.io` in the namespace of the Lease.
  */
-export function leaseEvents(api: ApiConfig | LeaseClient): (event: ElectionEvent) => Promise<void> {
+export function leaseEvents(
+  api: KubeConnectionConfig | LeaseClient,
+): (event: ElectionEvent) => Promise<void> {
   const { client } = leaseClientOf(api, 'leader-election');
   return async ({ type, reason, message, regarding }) => {
     const { namespace, name } = regarding;
-    const body: EventsEvent = {
+    const body: EventsApiEvent = {
       apiVersion: events.apiVersion,
       kind: 'Event',
       metadata: { namespace, generateName: `${name}-` },
-      eventTime: microTime(Date.now()),
+      eventTime: formatMicroTime(Date.now()),
       reportingController: 'leader-election',
       reportingInstance: hostname().slice(0, instanceLengthMax),
       action: 'Elect',

@@ -4,15 +4,21 @@
  * The lock is stateless, so a failed write is never mistaken for the stored state. Each update is based on the Lease that was read. It
  * keeps unknown fields (`strategy`, `preferredHolder`, future ones) and includes the resource version, so it is a compare-and-swap.
  */
-import { createKubeClient, type ApiConfig, type KubeRequest } from '../api-server/client.ts';
-import { errorOfStatus, KubeError } from '../api-server/errors.ts';
+import { createKubeClient, type KubeConnectionConfig, type KubeRequest } from '../api-server/client.ts';
+import { kubeErrorFromStatus, KubeError } from '../api-server/errors.ts';
 import { collectionPath, objectPath } from '../api-server/paths.ts';
 import { leases } from '../api-server/resources.ts';
 import { messageOf } from '../runtime/errors.ts';
-import { asText, at, isObject, type JsonObject } from '../core/locks/json.ts';
-import { podDefaults } from './pod.ts';
-import { recordOf, specOf, type LeaseObject, type LeaseRecord, type StoredLease } from './record.ts';
-import { checkUsage } from './timing.ts';
+import { asText, jsonValueAt, isObject, type JsonObject } from '../core/locks/json.ts';
+import { inPodNamespaceAndIdentity } from './pod.ts';
+import {
+  leaseRecordFromSpec,
+  leaseSpecFromRecord,
+  type LeaseObject,
+  type LeaseRecord,
+  type StoredLease,
+} from './record.ts';
+import { requireValidUsage } from './timing.ts';
 
 /** The timeout and abort signal of a request. */
 export interface Patience {
@@ -53,7 +59,7 @@ export interface LeaseLockOptions {
    * How to reach the API server. A KubeConfig of client-node gets connections of its own, so that no other traffic of
    * the process can starve renewals. A client is used as it is, and stays open.
    */
-  readonly api: ApiConfig | LeaseClient;
+  readonly api: KubeConnectionConfig | LeaseClient;
   readonly namespace: string;
   readonly name: string;
   /** This candidate's identity, which must be unique for each process. */
@@ -73,11 +79,11 @@ export type LeaseLockInPod = Omit<LeaseLockOptions, 'namespace' | 'identity'> & 
  * @throws LockwardenError `UsageInvalid` when namespace, name or identity is missing
  */
 export function leaseLock(options: LeaseLockInPod): ElectionLock {
-  const pod = podDefaults();
+  const pod = inPodNamespaceAndIdentity();
   const { api, name, labels = {}, userAgent = 'leader-election' } = options;
   const { namespace = pod.namespace ?? '', identity = pod.identity ?? '' } = options;
-  checkUsage(namespace !== '' && name !== '', 'the lock needs the namespace and the name of a Lease');
-  checkUsage(
+  requireValidUsage(namespace !== '' && name !== '', 'the lock needs the namespace and the name of a Lease');
+  requireValidUsage(
     identity !== '',
     'the lock needs an `identity`, another one for each process; only in a pod there is a default',
   );
@@ -109,14 +115,19 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
     },
     create: (record, patience) => {
       const metadata = labelled({ namespace, name });
-      const body = { apiVersion: leases.apiVersion, kind: 'Lease', metadata, spec: specOf(record) };
+      const body = {
+        apiVersion: leases.apiVersion,
+        kind: 'Lease',
+        metadata,
+        spec: leaseSpecFromRecord(record),
+      };
       return send({ method: 'POST', path: collection, body, ...patience });
     },
     replace: ({ object }, record, patience) => {
       const metadata = labelled(object.metadata ?? {});
       // Without a resource version, the API server would overwrite the Lease unconditionally.
       if ((metadata.resourceVersion ?? '') === '') throw notALease();
-      const body = { ...object, metadata, spec: { ...object.spec, ...specOf(record) } };
+      const body = { ...object, metadata, spec: { ...object.spec, ...leaseSpecFromRecord(record) } };
       return send({ method: 'PUT', path, body, ...patience });
     },
     close,
@@ -125,7 +136,7 @@ export function leaseLock(options: LeaseLockInPod): ElectionLock {
 
 /** The client for a lock. A kubeconfig gets connections of its own, which `close` ends. A client is used as it is. */
 export function leaseClientOf(
-  api: ApiConfig | LeaseClient,
+  api: KubeConnectionConfig | LeaseClient,
   userAgent: string,
 ): { readonly client: LeaseClient; readonly close: () => void } {
   if ('request' in api) return { client: api, close: () => undefined };
@@ -142,9 +153,9 @@ export function leaseClientOf(
  */
 export async function responseBodyOf(client: LeaseClient, request: KubeRequest): Promise<unknown> {
   const { body } = await client.request(request);
-  const code = at(body, 'code');
-  if (at(body, 'kind') === 'Status' && typeof code === 'number' && code >= 400)
-    throw errorOfStatus(code, body);
+  const code = jsonValueAt(body, 'code');
+  if (jsonValueAt(body, 'kind') === 'Status' && typeof code === 'number' && code >= 400)
+    throw kubeErrorFromStatus(code, body);
   return body;
 }
 
@@ -166,7 +177,7 @@ const statusByKind: Partial<Record<KubeError['kind'], number>> = {
 function storedIn(body: unknown): StoredLease {
   const object: LeaseObject = isObject(body) ? body : {};
   if (asText(object.metadata?.resourceVersion) === '') throw notALease();
-  return { record: recordOf(object.spec), object };
+  return { record: leaseRecordFromSpec(object.spec), object };
 }
 
 function notALease(): KubeError {

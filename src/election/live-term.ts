@@ -1,10 +1,10 @@
 /** Builds the handle of a term from the state of its elector. */
 import { NotLeading, type ElectedTerm, type LiveTerm } from './term.ts';
-import { checkUsage, type Rules } from './timing.ts';
+import { requireValidUsage, type StateMachineConfig } from './timing.ts';
 
 interface Election {
   readonly name: string;
-  readonly rules: Rules;
+  readonly rules: StateMachineConfig;
   /** For how long leadership is certain from now. */
   readonly certainMs: () => number;
   /** Asks for a renewal now, instead of waiting for the timer. */
@@ -13,7 +13,7 @@ interface Election {
   readonly nextStep: () => Promise<unknown>;
 }
 
-export function liveTerm(
+export function createLeadershipTermHandle(
   fields: Pick<ElectedTerm, 'signal' | 'fence' | 'token'>,
   { name, rules, certainMs, doubt, nextStep }: Election,
 ): LiveTerm {
@@ -32,7 +32,7 @@ export function liveTerm(
     },
     // The default is capped, because a very short lease is never certain for a whole request timeout.
     whenCertain: async (needMs = Math.min(rules.requestTimeoutMs, rules.certainMs / 2)) => {
-      checkUsage(
+      requireValidUsage(
         needMs < rules.certainMs,
         `whenCertain(${needMs}) would wait for ever: a renewal makes leadership certain for less than ${rules.certainMs} ms`,
       );
@@ -45,7 +45,7 @@ export function liveTerm(
 }
 
 /** Whether work has thrown `error` only because its term has ended. Node's timers and streams wrap the signal's reason; other libraries drop it. */
-export function isEndOfTerm(error: unknown, signal: AbortSignal): boolean {
+export function isErrorFromLeadershipEnd(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted || !(error instanceof Error)) return false;
   return error instanceof NotLeading || error.name === 'AbortError' || error.cause === signal.reason;
 }

@@ -5,39 +5,47 @@
  * in a table, and simulate thousands of elections in a second.
  */
 import type { MonotonicMs } from '../core/time.ts';
-import { microTime } from '../core/locks/recorded-time.ts';
-import { isSameRecord, type LeaseRecord, type StoredLease } from './record.ts';
+import { formatMicroTime } from '../core/locks/recorded-time.ts';
+import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from './record.ts';
 import {
-  certainForMs,
-  isObservedLeaseLive,
-  hasTermExpired,
-  sinceAtMostMs,
-  type Effect,
-  type Event,
-  type Instant,
-  type Phase,
-  type Request,
-  type State,
-  type TermState,
+  guaranteedLeadershipLeftMs,
+  isObservedLeaseUnexpired,
+  hasLeadershipExpired,
+  elapsedUpperBoundMs,
+  type StateMachineEffect,
+  type StateMachineEvent,
+  type MonotonicAndWallTime,
+  type ElectionPhase,
+  type InFlightLeaseRequest,
+  type ElectionState,
+  type LeadershipTermState,
 } from './state.ts';
-import { jitterFactor, type Rules } from './timing.ts';
+import { jitterFactor, type StateMachineConfig } from './timing.ts';
 
-export interface StateChange {
-  readonly state: State;
-  readonly effects: readonly Effect[];
+export interface NextStateAndEffects {
+  readonly state: ElectionState;
+  readonly effects: readonly StateMachineEffect[];
 }
 
 /** One step of the election. It accepts any event in any state. */
-export function step(rules: Rules, before: State, event: Event): StateChange {
-  const lost = hasTermExpired(rules, before, event.at);
-  const first: StateChange = lost ? lose(before) : { state: before, effects: [] };
+export function stepElection(
+  rules: StateMachineConfig,
+  before: ElectionState,
+  event: StateMachineEvent,
+): NextStateAndEffects {
+  const lost = hasLeadershipExpired(rules, before, event.at);
+  const first: NextStateAndEffects = lost ? lose(before) : { state: before, effects: [] };
   const then = handleEvent(rules, first.state, event);
   const { state, effects: reports } = report(then.state);
-  const wake: Effect = { type: 'wake', afterMs: wakeAfterMs(rules, state, event.at) };
+  const wake: StateMachineEffect = { type: 'wake', afterMs: wakeAfterMs(rules, state, event.at) };
   return { state, effects: [...first.effects, ...reports, ...then.effects, wake] };
 }
 
-function handleEvent(rules: Rules, state: State, event: Event): StateChange {
+function handleEvent(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  event: StateMachineEvent,
+): NextStateAndEffects {
   switch (event.type) {
     case 'started':
       return attempt(rules, state, event.at);
@@ -59,7 +67,11 @@ function handleEvent(rules: Rules, state: State, event: Event): StateChange {
   }
 }
 
-function woken(rules: Rules, state: State, event: Event): StateChange {
+function woken(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  event: StateMachineEvent,
+): NextStateAndEffects {
   const { request, phase } = state;
   const now = event.at.monotonicMs;
   if (phase.name === 'releasing' && now >= phase.until) return finish(state);
@@ -72,7 +84,7 @@ function woken(rules: Rules, state: State, event: Event): StateChange {
   return tries && now >= state.tryAt ? attempt(rules, state, event.at) : { state, effects: [] };
 }
 
-function stop(state: State): StateChange {
+function stop(state: ElectionState): NextStateAndEffects {
   const { phase } = state;
   if (phase.name === 'acquiring') return end(state, 'stopped');
   if (phase.name !== 'leading' || phase.closing) return { state, effects: [] };
@@ -83,36 +95,53 @@ function stop(state: State): StateChange {
   };
 }
 
-function renewEarly(rules: Rules, state: State, at: Instant): StateChange {
+function renewEarly(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  at: MonotonicAndWallTime,
+): NextStateAndEffects {
   const { phase, request } = state;
   const mayAct = phase.name === 'leading' && !phase.closing;
   // An early renewal is not repeated until a renewal succeeds in time, so that a wall clock that keeps jumping causes
   // no flood of requests.
-  if (!mayAct || phase.hurried || request !== null || certainForMs(rules, state, at) > 0) {
+  if (!mayAct || phase.hurried || request !== null || guaranteedLeadershipLeftMs(rules, state, at) > 0) {
     return { state, effects: [] };
   }
   return attempt(rules, { ...state, phase: { ...phase, hurried: true } }, at);
 }
 
-function conclude(rules: Rules, state: State, at: Instant): StateChange {
+function conclude(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  at: MonotonicAndWallTime,
+): NextStateAndEffects {
   const { phase } = state;
   if (phase.name !== 'ended' && !(phase.name === 'leading' && phase.closing)) return { state, effects: [] };
   if (!rules.releases || !state.mayHold) return finish(state);
   const until = (at.monotonicMs + rules.renewDeadlineMs) as MonotonicMs;
-  const cancel: readonly Effect[] = state.request === null ? [] : [{ type: 'cancel' }];
+  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   const { state: next, effects } = sendRead(rules, { ...state, phase: { name: 'releasing', until } }, at, at);
   return { state: next, effects: [...cancel, ...effects] };
 }
 
 /** One attempt to acquire or renew. Writes directly if the last seen Lease is ours and live; otherwise reads first. */
-function attempt(rules: Rules, state: State, at: Instant): StateChange {
+function attempt(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  at: MonotonicAndWallTime,
+): NextStateAndEffects {
   const { observed } = state;
-  if (observed?.stored.record.holder !== rules.identity || !isObservedLeaseLive(state, at))
+  if (observed?.stored.record.holder !== rules.identity || !isObservedLeaseUnexpired(state, at))
     return sendRead(rules, state, at, at);
   return replace(rules, state, { stored: observed.stored, at, triedAt: at, fast: true });
 }
 
-function sendRead(rules: Rules, state: State, at: Instant, triedAt: Instant): StateChange {
+function sendRead(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  at: MonotonicAndWallTime,
+  triedAt: MonotonicAndWallTime,
+): NextStateAndEffects {
   const request = { kind: 'read', sent: at, triedAt, fast: false } as const;
   const { next, id, timeoutMs } = send(rules, state, request);
   return { state: next, effects: [{ type: 'read', id, timeoutMs }] };
@@ -120,25 +149,34 @@ function sendRead(rules: Rules, state: State, at: Instant, triedAt: Instant): St
 
 interface Replacement {
   readonly stored: StoredLease;
-  readonly at: Instant;
-  readonly triedAt: Instant;
+  readonly at: MonotonicAndWallTime;
+  readonly triedAt: MonotonicAndWallTime;
   readonly fast: boolean;
 }
 
 /** Renews the Lease if it is ours, and otherwise takes it. */
-function replace(rules: Rules, state: State, { stored, at, triedAt, fast }: Replacement): StateChange {
+function replace(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  { stored, at, triedAt, fast }: Replacement,
+): NextStateAndEffects {
   const { acquireTime, transitions } = stored.record;
   const isOurs = stored.record.holder === rules.identity;
   const kept = isOurs ? { acquireTime, transitions } : { transitions: transitions + 1 };
   const record = { ...claim(rules, at), ...kept };
   const request = { kind: 'replace', sent: at, triedAt, fast } as const;
   const { next, id, timeoutMs } = send(rules, { ...state, mayHold: true }, request);
-  const slow: readonly Effect[] = isOurs && !fast ? [{ type: 'slowpath' }] : [];
+  const slow: readonly StateMachineEffect[] = isOurs && !fast ? [{ type: 'slowpath' }] : [];
   return { state: next, effects: [...slow, { type: 'replace', id, timeoutMs, record, stored }] };
 }
 
 /** Creates a missing Lease. A known `leaseTransitions` is continued, because the leader's work receives it as `term.fence`. */
-function create(rules: Rules, state: State, at: Instant, triedAt: Instant): StateChange {
+function create(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  at: MonotonicAndWallTime,
+  triedAt: MonotonicAndWallTime,
+): NextStateAndEffects {
   const last = state.observed?.stored.record;
   const isOurs = last?.holder === rules.identity;
   const kept =
@@ -153,17 +191,17 @@ function create(rules: Rules, state: State, at: Instant, triedAt: Instant): Stat
   return { state: next, effects: [{ type: 'create', id, timeoutMs, record }] };
 }
 
-function claim(rules: Rules, { wallMs }: Instant): LeaseRecord {
-  const now = microTime(wallMs);
+function claim(rules: StateMachineConfig, { wallMs }: MonotonicAndWallTime): LeaseRecord {
+  const now = formatMicroTime(wallMs);
   const { identity: holder, leaseDurationSeconds: durationSeconds } = rules;
   return { holder, durationSeconds, acquireTime: now, renewTime: now, transitions: 0 };
 }
 
 function send(
-  rules: Rules,
-  state: State,
-  request: Omit<Request, 'id' | 'until'>,
-): { readonly next: State; readonly id: number; readonly timeoutMs: number } {
+  rules: StateMachineConfig,
+  state: ElectionState,
+  request: Omit<InFlightLeaseRequest, 'id' | 'until'>,
+): { readonly next: ElectionState; readonly id: number; readonly timeoutMs: number } {
   const now = request.sent.monotonicMs;
   const { phase } = state;
   const leftMs =
@@ -178,9 +216,14 @@ function send(
   return { next: { ...state, lastId: id, request: { ...request, id, until } }, id, timeoutMs };
 }
 
-type Answer = Extract<Event, { readonly id: number }>;
+type Answer = Extract<StateMachineEvent, { readonly id: number }>;
 
-function answer(rules: Rules, before: State, request: Request, event: Answer): StateChange {
+function answer(
+  rules: StateMachineConfig,
+  before: ElectionState,
+  request: InFlightLeaseRequest,
+  event: Answer,
+): NextStateAndEffects {
   const state = { ...before, request: null };
   if (event.type === 'failed') return failed(rules, before, request, event);
   if (event.type === 'written') return written(rules, state, request, event);
@@ -190,11 +233,11 @@ function answer(rules: Rules, before: State, request: Request, event: Answer): S
   return found(rules, seen, request, event, event.stored);
 }
 
-function observe(state: State, stored: StoredLease, now: MonotonicMs): State {
+function observe(state: ElectionState, stored: StoredLease, now: MonotonicMs): ElectionState {
   const { observed } = state;
   const isUnchanged =
     observed !== null &&
-    isSameRecord(observed.stored.record, stored.record) &&
+    isSameLeaseRecord(observed.stored.record, stored.record) &&
     !mayHaveReturned(observed, stored, now);
   return { ...state, observed: { stored, sinceMs: isUnchanged ? observed.sinceMs : now, seenMs: now } };
 }
@@ -205,7 +248,7 @@ function observe(state: State, stored: StoredLease, now: MonotonicMs): State {
  * the wait, as long as the candidate keeps reading.
  */
 function mayHaveReturned(
-  observed: NonNullable<State['observed']>,
+  observed: NonNullable<ElectionState['observed']>,
   stored: StoredLease,
   now: MonotonicMs,
 ): boolean {
@@ -217,11 +260,22 @@ function versionOf({ object }: StoredLease): string {
   return object.metadata?.resourceVersion ?? '';
 }
 
-function missing(rules: Rules, state: State, request: Request, at: Instant): StateChange {
+function missing(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  request: InFlightLeaseRequest,
+  at: MonotonicAndWallTime,
+): NextStateAndEffects {
   return state.phase.name === 'releasing' ? finish(state) : create(rules, state, at, request.triedAt);
 }
 
-function found(rules: Rules, state: State, request: Request, event: Event, stored: StoredLease): StateChange {
+function found(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  request: InFlightLeaseRequest,
+  event: StateMachineEvent,
+  stored: StoredLease,
+): NextStateAndEffects {
   const { holder, transitions } = stored.record;
   const isOurs = holder === rules.identity;
   const { phase } = state;
@@ -229,25 +283,25 @@ function found(rules: Rules, state: State, request: Request, event: Event, store
     // INVARIANT: a term is uninterrupted. Once somebody else has held the lease, another term must begin.
     if (!isOurs || transitions !== phase.term.fence)
       return loseToAnother({ ...state, mayHold: isOurs }, phase.term);
-  } else if (!isOurs && holder !== '' && isObservedLeaseLive(state, request.triedAt)) {
+  } else if (!isOurs && holder !== '' && isObservedLeaseUnexpired(state, request.triedAt)) {
     return scheduleRetry(rules, { ...state, mayHold: false }, event);
   }
   return replace(rules, state, { stored, at: event.at, triedAt: request.triedAt, fast: false });
 }
 
 function written(
-  rules: Rules,
-  state: State,
-  request: Request,
+  rules: StateMachineConfig,
+  state: ElectionState,
+  request: InFlightLeaseRequest,
   event: Answer & { type: 'written' },
-): StateChange {
+): NextStateAndEffects {
   const { stored } = event;
   const { sent } = request;
   const seen = { ...state, observed: { stored, sinceMs: sent.monotonicMs, seenMs: sent.monotonicMs } };
   if (state.phase.name === 'releasing') return finish({ ...seen, mayHold: false });
   const { holder, transitions } = stored.record;
   // Check both clocks: after a suspend, a success response may arrive for a lease that has expired since.
-  const isLate = sinceAtMostMs(sent, event.at) >= rules.certainMs;
+  const isLate = elapsedUpperBoundMs(sent, event.at) >= rules.certainMs;
   if (state.phase.name === 'leading') {
     if (holder !== rules.identity || transitions !== state.phase.term.fence)
       return loseToAnother(seen, state.phase.term);
@@ -257,8 +311,8 @@ function written(
   }
   // Do not lead yet. If the Lease is ours, the next attempt renews it, and leads if that answer comes in time.
   if (isLate || holder !== rules.identity) return scheduleRetry(rules, seen, event);
-  const term: TermState = { renewed: sent, fence: transitions };
-  const phase: Phase = { name: 'leading', term, closing: false, hurried: false };
+  const term: LeadershipTermState = { renewed: sent, fence: transitions };
+  const phase: ElectionPhase = { name: 'leading', term, closing: false, hurried: false };
   const { state: next, effects } = scheduleRetry(rules, { ...seen, phase }, event);
   return {
     state: next,
@@ -267,11 +321,11 @@ function written(
 }
 
 function failed(
-  rules: Rules,
-  before: State,
-  request: Request,
-  event: { readonly at: Instant; readonly random: number; readonly conflict: boolean },
-): StateChange {
+  rules: StateMachineConfig,
+  before: ElectionState,
+  request: InFlightLeaseRequest,
+  event: { readonly at: MonotonicAndWallTime; readonly random: number; readonly conflict: boolean },
+): NextStateAndEffects {
   const state = { ...before, request: null };
   const { name } = state.phase;
   if (name === 'releasing') {
@@ -286,7 +340,12 @@ function failed(
 }
 
 /** Releases only if the Lease just read is still ours. Before 0.38, client-go uses its last observation, and may release another's lease. */
-function sendRelease(rules: Rules, state: State, stored: StoredLease, at: Instant): StateChange {
+function sendRelease(
+  rules: StateMachineConfig,
+  state: ElectionState,
+  stored: StoredLease,
+  at: MonotonicAndWallTime,
+): NextStateAndEffects {
   if (stored.record.holder !== rules.identity) return finish(state);
   const { transitions } = stored.record;
   const record = { ...claim(rules, at), holder: '', durationSeconds: 1, transitions };
@@ -297,10 +356,10 @@ function sendRelease(rules: Rules, state: State, stored: StoredLease, at: Instan
 
 /** Schedules the next attempt after the retry period. */
 function scheduleRetry(
-  rules: Rules,
-  state: State,
-  event: { readonly at: Instant; readonly random: number },
-): StateChange {
+  rules: StateMachineConfig,
+  state: ElectionState,
+  event: { readonly at: MonotonicAndWallTime; readonly random: number },
+): NextStateAndEffects {
   const { retryPeriodMs } = rules;
   const spreadMs = state.phase.name === 'acquiring' ? retryPeriodMs * jitterFactor * event.random : 0;
   return {
@@ -309,27 +368,27 @@ function scheduleRetry(
   };
 }
 
-function lose(state: State): StateChange {
+function lose(state: ElectionState): NextStateAndEffects {
   const isClosing = state.phase.name === 'leading' && state.phase.closing;
   const { state: next, effects } = end(state, 'lost');
   return { state: next, effects: isClosing ? effects.filter(({ type }) => type !== 'end') : effects };
 }
 
-function loseToAnother(before: State, replaced: TermState): StateChange {
+function loseToAnother(before: ElectionState, replaced: LeadershipTermState): NextStateAndEffects {
   const { state, effects } = lose(before);
   return { state: { ...state, phase: { name: 'ended', replaced } }, effects };
 }
 
-function end(state: State, why: 'stopped' | 'lost'): StateChange {
-  const cancel: readonly Effect[] = state.request === null ? [] : [{ type: 'cancel' }];
+function end(state: ElectionState, why: 'stopped' | 'lost'): NextStateAndEffects {
+  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'ended' }, request: null },
     effects: [...cancel, { type: 'end', why }],
   };
 }
 
-function finish(state: State): StateChange {
-  const cancel: readonly Effect[] = state.request === null ? [] : [{ type: 'cancel' }];
+function finish(state: ElectionState): NextStateAndEffects {
+  const cancel: readonly StateMachineEffect[] = state.request === null ? [] : [{ type: 'cancel' }];
   return {
     state: { ...state, phase: { name: 'done' }, request: null },
     effects: [...cancel, { type: 'finish' }],
@@ -337,16 +396,16 @@ function finish(state: State): StateChange {
 }
 
 /** Reports a new leader only between attempts, as client-go does. Holders seen in the middle of an attempt are not reported. */
-function report(state: State): StateChange {
+function report(state: ElectionState): NextStateAndEffects {
   const leader = state.observed?.stored.record.holder ?? '';
   if (state.request !== null || leader === state.reported) return { state, effects: [] };
   return { state: { ...state, reported: leader }, effects: [{ type: 'leader', identity: leader }] };
 }
 
 function wakeAfterMs(
-  rules: Rules,
-  { phase, request, tryAt }: State,
-  { monotonicMs: now }: Instant,
+  rules: StateMachineConfig,
+  { phase, request, tryAt }: ElectionState,
+  { monotonicMs: now }: MonotonicAndWallTime,
 ): number | null {
   const next = request?.until ?? tryAt;
   switch (phase.name) {

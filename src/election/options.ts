@@ -70,7 +70,7 @@ export interface ElectorOptions extends Partial<Timing> {
   readonly random?: () => number;
 }
 
-export const optionNames = Object.keys({
+export const electorOptionNames = Object.keys({
   lock: true,
   onStartedLeading: true,
   onStoppedLeading: true,
@@ -90,16 +90,16 @@ export const optionNames = Object.keys({
 } satisfies Record<keyof ElectorOptions, true>);
 
 /** Finds misspelt options. JavaScript has no compiler to find them, and their defaults would apply silently. */
-export function unknownOptions(
+export function findUnknownElectorOptions(
   options: ElectorOptions,
 ): readonly { readonly option: string; readonly didYouMean: string | undefined }[] {
   return Object.keys(options)
-    .filter((option) => !optionNames.includes(option))
-    .map((option) => ({ option, didYouMean: nearestName(option, optionNames) ?? undefined }));
+    .filter((option) => !electorOptionNames.includes(option))
+    .map((option) => ({ option, didYouMean: nearestName(option, electorOptionNames) ?? undefined }));
 }
 
 /** Emits warnings and errors as process warnings, and drops info messages. */
-export const processLog: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
+export const processWarningLogger: Logger = { info: () => undefined, warn: emitWarning, error: emitWarning };
 
 /** The stack trace goes into `detail`, which Node prints verbatim. It would be unreadable in JSON. */
 function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message: string): void {
@@ -111,7 +111,7 @@ function emitWarning({ stack, ...fields }: { readonly stack?: unknown }, message
 const sleepMaxMs = 2 ** 31 - 1;
 
 /** Sleeps on a timer that keeps the process alive, so that a program does not exit while it waits for the election. */
-export const keepAliveSleep: Sleep = async (ms, signal) => {
+export const sleepKeepingProcessAlive: Sleep = async (ms, signal) => {
   try {
     await delay(Math.min(ms, sleepMaxMs), undefined, { signal });
   } catch (error) {
@@ -120,7 +120,7 @@ export const keepAliveSleep: Sleep = async (ms, signal) => {
 };
 
 /** The durations that are set. An explicit `undefined` must not override a default. */
-export function durationsIn({
+export function explicitElectionDurations({
   leaseDurationMs,
   renewDeadlineMs,
   retryPeriodMs,

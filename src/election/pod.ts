@@ -8,7 +8,7 @@ import { join } from 'node:path';
 const accountFolder = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 /** The namespace of this pod, and an identity that no other process has. Outside a pod, there are no defaults. */
-export function podDefaults(folder = accountFolder): {
+export function inPodNamespaceAndIdentity(folder = accountFolder): {
   readonly namespace?: string;
   readonly identity?: string;
 } {

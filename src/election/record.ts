@@ -46,7 +46,7 @@ export interface StoredLease {
 }
 
 /** Reads a `spec`. It may come from the caller's own client, so a field of the wrong type counts as absent. */
-export function recordOf(spec?: Partial<Record<keyof LeaseSpec, unknown>>): LeaseRecord {
+export function leaseRecordFromSpec(spec?: Partial<Record<keyof LeaseSpec, unknown>>): LeaseRecord {
   return {
     holder: asText(spec?.holderIdentity),
     durationSeconds: asCount(spec?.leaseDurationSeconds),
@@ -61,7 +61,7 @@ function asCount(found: unknown): number {
 }
 
 /** Converts a record to `spec` fields. Empty times are left out, because the API server rejects them. */
-export function specOf(record: LeaseRecord): LeaseSpec {
+export function leaseSpecFromRecord(record: LeaseRecord): LeaseSpec {
   return {
     holderIdentity: record.holder,
     leaseDurationSeconds: record.durationSeconds,
@@ -77,7 +77,7 @@ export function specOf(record: LeaseRecord): LeaseSpec {
  * Resource versions are not compared, because repeated label edits would keep a lease alive forever.
  * Times are compared exactly, not in whole seconds as in client-go, so two renewals within one second differ.
  */
-export function isSameRecord(a: LeaseRecord, b: LeaseRecord): boolean {
+export function isSameLeaseRecord(a: LeaseRecord, b: LeaseRecord): boolean {
   return (
     a.holder === b.holder &&
     a.durationSeconds === b.durationSeconds &&

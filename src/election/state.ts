@@ -9,16 +9,16 @@
  */
 import type { MonotonicMs } from '../core/time.ts';
 import type { LeaseRecord, StoredLease } from './record.ts';
-import type { Rules } from './timing.ts';
+import type { StateMachineConfig } from './timing.ts';
 
 /** The monotonic clock and the wall clock, read together in this order. */
-export interface Instant {
+export interface MonotonicAndWallTime {
   readonly monotonicMs: MonotonicMs;
   readonly wallMs: number;
 }
 
 /** An input to the state machine. `random` is uniform in [0, 1). */
-export type Event = { readonly at: Instant; readonly random: number } & (
+export type StateMachineEvent = { readonly at: MonotonicAndWallTime; readonly random: number } & (
   | { readonly type: 'started' }
   /** The timer of a `wake` effect fired, possibly early. */
   | { readonly type: 'woke' }
@@ -37,7 +37,7 @@ export type Event = { readonly at: Instant; readonly random: number } & (
 );
 
 /** An action for the elector. Effects are performed in order. */
-export type Effect =
+export type StateMachineEffect =
   | { readonly type: 'read'; readonly id: number; readonly timeoutMs: number }
   | {
       readonly type: 'create';
@@ -68,40 +68,40 @@ export type Effect =
   | { readonly type: 'finish' };
 
 /** One term of leadership. */
-export interface TermState {
+export interface LeadershipTermState {
   /** INVARIANT: this is when the latest successful renewal was sent, never when it was answered. */
-  readonly renewed: Instant;
+  readonly renewed: MonotonicAndWallTime;
   readonly fence: number;
 }
 
-export type Phase =
+export type ElectionPhase =
   | { readonly name: 'acquiring' }
   /** `closing`: stopping, but still renewing until the work ends. `hurried`: a `doubted` event already caused an early renewal. */
   | {
       readonly name: 'leading';
-      readonly term: TermState;
+      readonly term: LeadershipTermState;
       readonly closing: boolean;
       readonly hurried: boolean;
     }
   /** The candidacy or term has ended. The work may still be shutting down. `replaced`: the term, if another candidate has ended it. */
-  | { readonly name: 'ended'; readonly replaced?: TermState }
+  | { readonly name: 'ended'; readonly replaced?: LeadershipTermState }
   | { readonly name: 'releasing'; readonly until: MonotonicMs }
   | { readonly name: 'done' };
 
 /** A request under way. */
-export interface Request {
+export interface InFlightLeaseRequest {
   readonly id: number;
   readonly kind: 'read' | 'create' | 'replace';
-  readonly sent: Instant;
+  readonly sent: MonotonicAndWallTime;
   /** The start of the attempt that this request belongs to. */
-  readonly triedAt: Instant;
+  readonly triedAt: MonotonicAndWallTime;
   readonly until: MonotonicMs;
   /** Whether this is a renewal that did not read the Lease first. */
   readonly fast: boolean;
 }
 
-export interface State {
-  readonly phase: Phase;
+export interface ElectionState {
+  readonly phase: ElectionPhase;
   /** The Lease as it was last seen. */
   readonly observed: {
     readonly stored: StoredLease;
@@ -112,7 +112,7 @@ export interface State {
   } | null;
   /** The identity in the last `leader` effect. */
   readonly reported: string;
-  readonly request: Request | null;
+  readonly request: InFlightLeaseRequest | null;
   /** When the next attempt to acquire or renew is due, if none is under way. */
   readonly tryAt: MonotonicMs;
   /** Whether a write that makes us the holder may have been stored. */
@@ -120,7 +120,7 @@ export interface State {
   readonly lastId: number;
 }
 
-export const initialState: State = {
+export const initialElectionState: ElectionState = {
   phase: { name: 'acquiring' },
   observed: null,
   reported: '',
@@ -139,9 +139,13 @@ const setBackMinMs = 50;
 /**
  * For how long leadership is certain at `at`, in milliseconds; 0: not at all, or in doubt.
  */
-export function certainForMs(rules: Rules, { phase }: State, at: Instant): number {
+export function guaranteedLeadershipLeftMs(
+  rules: StateMachineConfig,
+  { phase }: ElectionState,
+  at: MonotonicAndWallTime,
+): number {
   if (phase.name !== 'leading' || phase.closing) return 0;
-  return Math.max(0, rules.certainMs - sinceAtMostMs(phase.term.renewed, at));
+  return Math.max(0, rules.certainMs - elapsedUpperBoundMs(phase.term.renewed, at));
 }
 
 /**
@@ -149,32 +153,43 @@ export function certainForMs(rules: Rules, { phase }: State, at: Instant): numbe
  * holder, or if the leader's work cannot be running: before the term, and during the release of the Lease, which takes
  * long in an outage.
  */
-export function heldWithoutRenewalMs(rules: Rules, { observed, phase }: State, at: Instant): number | null {
+export function heldWithoutRenewalMs(
+  rules: StateMachineConfig,
+  { observed, phase }: ElectionState,
+  at: MonotonicAndWallTime,
+): number | null {
   const mayWork = phase.name === 'leading' || phase.name === 'ended';
   if (!mayWork || observed?.stored.record.holder !== rules.identity) return null;
   return at.monotonicMs - observed.sinceMs;
 }
 
 /** The age of the last renewal of a leader that was replaced and whose work goes on; otherwise null. */
-export function replacedSinceMs({ phase }: State, at: Instant): number | null {
+export function replacedLeaderRenewalAgeMs(
+  { phase }: ElectionState,
+  at: MonotonicAndWallTime,
+): number | null {
   if (phase.name !== 'ended' || phase.replaced === undefined) return null;
   return at.monotonicMs - phase.replaced.renewed.monotonicMs;
 }
 
 /** The time since `then`, by whichever clock says that more has passed. Infinity if the wall clock was set back. */
-export function sinceAtMostMs(then: Instant, now: Instant): number {
+export function elapsedUpperBoundMs(then: MonotonicAndWallTime, now: MonotonicAndWallTime): number {
   const ranMs = now.monotonicMs - then.monotonicMs;
   const shownMs = now.wallMs - then.wallMs;
   return shownMs < ranMs - setBackMinMs ? Infinity : Math.max(ranMs, shownMs);
 }
 
 /** Whether the term has expired, by the monotonic clock. */
-export function hasTermExpired(rules: Rules, { phase }: State, at: Instant): boolean {
+export function hasLeadershipExpired(
+  rules: StateMachineConfig,
+  { phase }: ElectionState,
+  at: MonotonicAndWallTime,
+): boolean {
   return phase.name === 'leading' && at.monotonicMs - phase.term.renewed.monotonicMs >= rules.certainMs;
 }
 
 /** Whether the lease that was last seen has yet to expire. */
-export function isObservedLeaseLive({ observed }: State, at: Instant): boolean {
+export function isObservedLeaseUnexpired({ observed }: ElectionState, at: MonotonicAndWallTime): boolean {
   if (observed === null) return false;
   return at.monotonicMs - observed.sinceMs < observed.stored.record.durationSeconds * 1000;
 }

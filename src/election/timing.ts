@@ -17,7 +17,7 @@ export interface Timing {
 }
 
 /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
-export const timingDefault: Timing = {
+export const defaultElectionTiming: Timing = {
   leaseDurationMs: 15_000,
   renewDeadlineMs: 10_000,
   retryPeriodMs: 2_000,
@@ -31,7 +31,7 @@ const marginRatio = 1 / 20;
 const requestTimeoutMinMs = 1_000;
 
 /** The configuration of the state machine. */
-export interface Rules {
+export interface StateMachineConfig {
   readonly identity: string;
   /** The lease duration as it is written into the Lease. */
   readonly leaseDurationSeconds: number;
@@ -45,13 +45,13 @@ export interface Rules {
   readonly releases: boolean;
 }
 
-export interface Candidacy {
+export interface CandidateSettings {
   readonly identity: string;
   readonly releases: boolean;
 }
 
 /** Derives the configuration of the state machine. `timing` must have passed `checkTiming` and `checkWrittenDuration`. */
-export function rulesOf(timing: Timing, candidacy: Candidacy): Rules {
+export function deriveStateMachineConfig(timing: Timing, candidacy: CandidateSettings): StateMachineConfig {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const leaseDurationSeconds = Math.floor(leaseDurationMs / 1000);
   const lastsMs = leaseDurationSeconds * 1000 - marginOf(timing);
@@ -71,7 +71,7 @@ export function rulesOf(timing: Timing, candidacy: Candidacy): Rules {
  * This elector stops in time with any durations. client-go counts from the answer instead, so without this headroom one slow answer gives
  * it two leaders at once.
  */
-export function timingWarningOf(timing: Timing): string | null {
+export function riskyTimingWarning(timing: Timing): string | null {
   const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = timing;
   const neededMs = renewDeadlineMs + retryPeriodMs + marginOf(timing);
   const writtenMs = Math.floor(leaseDurationMs / 1000) * 1000;
@@ -90,14 +90,17 @@ function marginOf({ leaseDurationMs }: Timing): number {
  */
 export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }: Timing): void {
   // Each check states the valid case, so that NaN fails it.
-  checkUsage(leaseDurationMs > renewDeadlineMs, 'the lease duration must be longer than the renew deadline');
-  checkUsage(
+  requireValidUsage(
+    leaseDurationMs > renewDeadlineMs,
+    'the lease duration must be longer than the renew deadline',
+  );
+  requireValidUsage(
     renewDeadlineMs > retryPeriodMs * jitterFactor,
     `the renew deadline must be longer than ${jitterFactor} times the retry period`,
   );
-  checkUsage(leaseDurationMs > 0, 'the lease duration must be positive');
-  checkUsage(renewDeadlineMs > 0, 'the renew deadline must be positive');
-  checkUsage(retryPeriodMs > 0, 'the retry period must be positive');
+  requireValidUsage(leaseDurationMs > 0, 'the lease duration must be positive');
+  requireValidUsage(renewDeadlineMs > 0, 'the renew deadline must be positive');
+  requireValidUsage(retryPeriodMs > 0, 'the retry period must be positive');
 }
 
 /**
@@ -105,19 +108,22 @@ export function checkTiming({ leaseDurationMs, renewDeadlineMs, retryPeriodMs }:
  *
  * @throws LockwardenError `UsageInvalid`
  */
-export function checkWrittenDuration({ leaseDurationMs, renewDeadlineMs }: Timing): void {
+export function checkLeaseDurationSeconds({ leaseDurationMs, renewDeadlineMs }: Timing): void {
   const writtenMs = Math.floor(leaseDurationMs / 1000) * 1000;
   // SOURCE: leaseDurationSeconds must be positive, and is an int32:
   // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/apis/coordination/validation/validation.go
-  checkUsage(writtenMs >= 1000, 'the lease duration must be at least a second: a Lease counts in seconds');
-  checkUsage(writtenMs < 2 ** 31 * 1000, 'the lease duration must fit into 31 bits of seconds');
-  checkUsage(
+  requireValidUsage(
+    writtenMs >= 1000,
+    'the lease duration must be at least a second: a Lease counts in seconds',
+  );
+  requireValidUsage(writtenMs < 2 ** 31 * 1000, 'the lease duration must fit into 31 bits of seconds');
+  requireValidUsage(
     writtenMs > renewDeadlineMs,
     'the lease duration must be longer than the renew deadline in whole seconds, which is what a Lease counts in',
   );
 }
 
 /** @throws LockwardenError `UsageInvalid` unless `holds` */
-export function checkUsage(holds: boolean, message: string): void {
+export function requireValidUsage(holds: boolean, message: string): void {
   if (!holds) throw new LockwardenError('UsageInvalid', message);
 }

@@ -5,7 +5,7 @@ import { unenforcedLockNames } from './built-in.ts';
 
 export const addOnNamespace = 'kube-system';
 /** The command that prints a policy for the locks of add-ons. */
-export const addOnCommand = `lockwarden locks -n ${addOnNamespace}`;
+export const listAddOnLocksCommand = `lockwarden locks -n ${addOnNamespace}`;
 
 /** The elections and heartbeats of Kubernetes itself, and those that distributions and providers name after themselves. */
 const controlPlaneNames: readonly string[] = [
@@ -46,5 +46,5 @@ export function isAddOnLock(lock: Named): boolean {
  * A warning for every policy in `kube-system`. The webhook selects namespaces and not names, so it holds for a policy about a single lock
  * too.
  */
-export const providersCaveat =
+export const kubeSystemWebhookWarning =
   'A policy for any lock in kube-system adds that whole namespace to the webhook’s selector. Some providers, such as Google for GKE, call that unsafe, so check the rules of yours. Renewals are not sent, and other writes to its locks wait at most 2 s for lockwarden.';

@@ -8,8 +8,8 @@
  */
 import { z } from 'zod';
 import { lockKinds } from '../core/lock.ts';
-import { enforcements, reasons, type Reason } from '../core/reasons.ts';
-import { durationForm } from './duration.ts';
+import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../core/reasons.ts';
+import { durationRegexSource } from './duration.ts';
 
 export const apiGroup = 'lockwarden.dev';
 export const apiVersion = `${apiGroup}/v1alpha1`;
@@ -24,9 +24,9 @@ const expressionMaxLength = 1024;
 /** Actions for a lock whose holder has died, mildest first. */
 export const deadHolderActions = ['Wait', 'Record', 'Release', 'ReleaseSilent'] as const;
 
-const reasonNames = Object.keys(reasons) as [Reason, ...Reason[]];
+const reasonNames = Object.keys(violationReasonDescriptions) as [ViolationReason, ...ViolationReason[]];
 
-const enforcement = z.enum(enforcements);
+const enforcement = z.enum(enforcementActions);
 
 /** A pattern for names: lower case, digits, `-`, `.`, and `*` for any run of characters. */
 const namePattern = z
@@ -43,7 +43,7 @@ const duration = (description: string): z.ZodOptional<z.ZodString> =>
   z
     .string()
     .max(16)
-    .regex(new RegExp(`^${durationForm}$`))
+    .regex(new RegExp(`^${durationRegexSource}$`))
     .optional()
     .describe(`${description} Numbers with units: \`500ms\`, \`15s\`, \`1m30s\`.`);
 
@@ -357,7 +357,7 @@ const status = z
   .describe('The state of the policy, as observed by lockwarden.');
 
 /** The names and schemas of a custom resource kind. */
-export interface ApiKind {
+export interface CustomKindDefinition {
   readonly kind: string;
   readonly plural: string;
   readonly shortName: string;
@@ -367,7 +367,7 @@ export interface ApiKind {
   readonly status: z.ZodType;
 }
 
-export const lockPolicy = {
+export const lockPolicyKindDefinition = {
   kind: 'LockPolicy',
   plural: 'lockpolicies',
   shortName: 'lockpol',
@@ -375,9 +375,9 @@ export const lockPolicy = {
   description: 'LockPolicy configures the protection of leader-election locks in its namespace.',
   spec: localSpec,
   status,
-} as const satisfies ApiKind;
+} as const satisfies CustomKindDefinition;
 
-export const clusterLockPolicy = {
+export const clusterLockPolicyKindDefinition = {
   kind: 'ClusterLockPolicy',
   plural: 'clusterlockpolicies',
   shortName: 'clockpol',
@@ -386,14 +386,14 @@ export const clusterLockPolicy = {
     'ClusterLockPolicy configures the protection of leader-election locks across the cluster, and sets minimum requirements for LockPolicies.',
   spec: clusterSpec,
   status,
-} as const satisfies ApiKind;
+} as const satisfies CustomKindDefinition;
 
 export type LockPolicySpec = z.infer<typeof localSpec>;
 export type ClusterLockPolicySpec = z.infer<typeof clusterSpec>;
 export type PolicyStatus = z.infer<typeof status>;
 
 /** An object of one of lockwarden's kinds, as the API server sends it. Its spec is unchecked input until it is parsed. */
-export interface CustomObject<Status> {
+export interface CustomResourceObject<Status> {
   readonly apiVersion?: string;
   readonly kind?: string;
   readonly metadata?: {
@@ -411,17 +411,17 @@ export interface CustomObject<Status> {
 }
 
 /** The place of a kind in the API, and the type of its objects. It fits `Resource` of the client, which this folder may not import. */
-export interface CustomResource<Status> {
+export interface CustomResourceEndpoint<Status> {
   readonly apiVersion: string;
   readonly plural: string;
-  readonly objectType?: CustomObject<Status>;
+  readonly objectType?: CustomResourceObject<Status>;
 }
 
-export type LockPolicyObject = CustomObject<PolicyStatus>;
+export type LockPolicyObject = CustomResourceObject<PolicyStatus>;
 
 export const policyResources: Readonly<
-  Record<'LockPolicy' | 'ClusterLockPolicy', CustomResource<PolicyStatus>>
+  Record<'LockPolicy' | 'ClusterLockPolicy', CustomResourceEndpoint<PolicyStatus>>
 > = {
-  LockPolicy: { apiVersion, plural: lockPolicy.plural },
-  ClusterLockPolicy: { apiVersion, plural: clusterLockPolicy.plural },
+  LockPolicy: { apiVersion, plural: lockPolicyKindDefinition.plural },
+  ClusterLockPolicy: { apiVersion, plural: clusterLockPolicyKindDefinition.plural },
 };

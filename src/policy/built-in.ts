@@ -2,7 +2,11 @@
  * The defaults that apply without a policy: which objects are not election locks, and which clients take live locks on purpose.
  * They depend only on names, never on content that a writer can put into an object.
  */
-import { matchesAnyName, knownPrograms, programsWithHabit } from '../core/known-programs.ts';
+import {
+  matchesAnyName,
+  knownRuleBreakingPrograms,
+  knownProgramsWithBehavior,
+} from '../core/known-programs.ts';
 import type { LockRef } from '../core/lock.ts';
 import { isForeignLockInOwnNamespace } from '../core/neighbours.ts';
 import { enforcementSeverity, type Enforcement } from '../core/reasons.ts';
@@ -26,7 +30,7 @@ export const enforcementLabel = 'lockwarden.dev/enforcement';
  * The default enforcement that a namespace's labels set, or `unlabelled` without the label. An unknown value means `Audit`, because it must
  * not cause rejections.
  */
-export function labelledEnforcement(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
+export function defaultEnforcementFromLabels(labels: Labels, unlabelled: Enforcement = 'Deny'): Enforcement {
   const value = labels[enforcementLabel] ?? unlabelled;
   return Object.hasOwn(enforcementSeverity, value) ? (value as Enforcement) : 'Audit';
 }
@@ -40,34 +44,34 @@ export const excludedNamespaces: readonly string[] = [
   'kube-system',
   'kube-public',
   nodeLeaseNamespace,
-  ...programsWithHabit('KeepsForNodes').map(({ namespace }) => namespace),
+  ...knownProgramsWithBehavior('KeepsForNodes').map(({ namespace }) => namespace),
 ];
 
 /**
  * OpenShift keeps the locks of its control plane in namespaces with this prefix, and does not let users create such projects.
  * SOURCE: https://github.com/openshift/cluster-kube-scheduler-operator/blob/master/bindata/assets/config/defaultconfig.yaml
  */
-export const openShiftPrefix = 'openshift-';
+export const openShiftNamespacePrefix = 'openshift-';
 
 /** Whether the locks of a namespace are judged only if a ClusterLockPolicy gives its full name. */
 export function isExcludedNamespace(namespace: string): boolean {
-  return excludedNamespaces.includes(namespace) || namespace.startsWith(openShiftPrefix);
+  return excludedNamespaces.includes(namespace) || namespace.startsWith(openShiftNamespacePrefix);
 }
 
 /** Leases that elect nobody, in any namespace. `namespace` is where they usually are. */
 export const nonElectionLeases: readonly { readonly namespace: string; readonly name: string }[] =
-  programsWithHabit('ElectsNobody').flatMap(({ namespace, locks }) =>
+  knownProgramsWithBehavior('ElectsNobody').flatMap(({ namespace, locks }) =>
     locks.map((name) => ({ namespace, name })),
   );
 
 /** The Istio locks that candidates take from each other by priority, but that are recognised only in Istio's usual namespace. */
-export const istioPriorityLocks = {
-  namespace: knownPrograms.Istio.namespace,
-  pattern: knownPrograms.Istio.locksAtHome,
+export const istioPreemptibleLocks = {
+  namespace: knownRuleBreakingPrograms.Istio.namespace,
+  pattern: knownRuleBreakingPrograms.Istio.locksAtHome,
 };
 
 /** The locks that candidates take from each other by priority, in any namespace. */
-const priorityLocks = programsWithHabit('TakesByPriority').flatMap(({ locks }) => locks);
+const priorityLocks = knownProgramsWithBehavior('TakesByPriority').flatMap(({ locks }) => locks);
 
 /** Patterns of the lock names whose takeovers are not rejected in any namespace, unless a policy names them. */
 export const unenforcedLockNames: readonly string[] = [
@@ -77,7 +81,7 @@ export const unenforcedLockNames: readonly string[] = [
 
 export function isIstioLock({ namespace, name }: LockRef): boolean {
   const isAtHome =
-    namespace === istioPriorityLocks.namespace && matchesAnyName([istioPriorityLocks.pattern], name);
+    namespace === istioPreemptibleLocks.namespace && matchesAnyName([istioPreemptibleLocks.pattern], name);
   return isAtHome || matchesAnyName(priorityLocks, name);
 }
 
@@ -94,13 +98,13 @@ const warnOnly: Settings = {
 
 /** The settings of a lock without a policy; null: it is excluded. */
 export function builtInSettings(lock: LockRef, ownNamespace: string): Settings | null {
-  if (isSystemNamespace(lock.namespace, ownNamespace)) return null;
+  if (isExcludedOrOwnNamespace(lock.namespace, ownNamespace)) return null;
   if (nonElectionLeases.some(({ name }) => name === lock.name)) return null;
   return isIstioLock(lock) ? warnOnly : builtInDefaults;
 }
 
 /** Whether a namespace is excluded by default and never waits for lockwarden. */
-export function isSystemNamespace(namespace: string, ownNamespace: string): boolean {
+export function isExcludedOrOwnNamespace(namespace: string, ownNamespace: string): boolean {
   return namespace === ownNamespace || isExcludedNamespace(namespace);
 }
 

@@ -3,35 +3,41 @@
  * So if the policy of one lock asks to inspect renewals or to fail closed, that applies to its whole namespace.
  */
 import { lockKinds, type LockKind } from '../core/lock.ts';
-import { isSystemNamespace, isExcludedNamespace, nonElectionLeases, excludedNamespaces } from './built-in.ts';
+import {
+  isExcludedOrOwnNamespace,
+  isExcludedNamespace,
+  nonElectionLeases,
+  excludedNamespaces,
+} from './built-in.ts';
 import type { EffectivePolicy } from './effective.ts';
-import { withOverlaps } from './overlaps.ts';
-import { typicalName } from './pattern.ts';
+import { patternsWithTheirOverlaps } from './overlaps.ts';
+import { placeholderNameForPattern } from './pattern.ts';
 import type { Policy } from './policy.ts';
 import type { PolicyStore } from './store.ts';
 
-export interface WebhookCallClass extends Pick<EffectivePolicy, 'renewals' | 'failurePolicy'> {
+export interface NamespacesWithWebhookSettings extends Pick<EffectivePolicy, 'renewals' | 'failurePolicy'> {
   readonly namespaces: readonly string[];
 }
 
 /** How the webhook is called for each namespace. A namespace in none of the lists gets the default: skip renewals and fail open. */
-export interface NamespaceClasses {
+export interface NamespacesByWebhookSettings {
   /** Namespaces whose writes are not sent to the webhook, including lockwarden's own. */
   readonly unguarded: readonly string[];
-  readonly special: readonly WebhookCallClass[];
+  readonly special: readonly NamespacesWithWebhookSettings[];
 }
 
 /**
  * Groups namespaces by how their policies want the webhook to be called for these kinds of lock. The result is sorted, so equal policies
  * give equal classes.
  */
-export function webhookCallClasses(
+export function groupNamespacesByWebhookSettings(
   store: PolicyStore,
   kinds: readonly LockKind[],
   ownNamespace: string,
-): NamespaceClasses {
+): NamespacesByWebhookSettings {
   const known = byStore.get(store);
-  const classes = known?.version === store.version ? known.classes : new Map<string, NamespaceClasses>();
+  const classes =
+    known?.version === store.version ? known.classes : new Map<string, NamespacesByWebhookSettings>();
   byStore.set(store, { version: store.version, classes });
   return remembered(classes, `${ownNamespace} ${kinds.join()}`, () => classesOf(store, kinds, ownNamespace));
 }
@@ -42,7 +48,7 @@ export function webhookCallClasses(
  */
 const byStore = new WeakMap<
   PolicyStore,
-  { readonly version: number; readonly classes: Map<string, NamespaceClasses> }
+  { readonly version: number; readonly classes: Map<string, NamespacesByWebhookSettings> }
 >();
 const byPolicies = new WeakMap<readonly Policy[], Map<string, string>>();
 
@@ -52,8 +58,14 @@ function remembered<Value>(cache: Map<string, Value>, key: string, compute: () =
   return value;
 }
 
-function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace: string): NamespaceClasses {
-  const guarded = [...store.namespaces].filter((name) => !isSystemNamespace(name, ownNamespace)).sort();
+function classesOf(
+  store: PolicyStore,
+  kinds: readonly LockKind[],
+  ownNamespace: string,
+): NamespacesByWebhookSettings {
+  const guarded = [...store.namespaces]
+    .filter((name) => !isExcludedOrOwnNamespace(name, ownNamespace))
+    .sort();
   const byClass = Object.groupBy(guarded, (namespace) => {
     const policies = store.policiesFor(namespace);
     if (!policies.some(({ spec }) => spec.inspectRenewals === true || spec.failurePolicy === 'Fail'))
@@ -62,7 +74,7 @@ function classesOf(store: PolicyStore, kinds: readonly LockKind[], ownNamespace:
     byPolicies.set(policies, classes);
     return remembered(classes, kinds.join(), () => classOf(store, namespace, kinds));
   });
-  const special: WebhookCallClass[] = [
+  const special: NamespacesWithWebhookSettings[] = [
     { renewals: 'inspect', failurePolicy: 'Fail', namespaces: byClass['inspect Fail'] ?? [] },
     { renewals: 'skip', failurePolicy: 'Fail', namespaces: byClass['skip Fail'] ?? [] },
     { renewals: 'inspect', failurePolicy: 'Ignore', namespaces: byClass['inspect Ignore'] ?? [] },
@@ -81,7 +93,10 @@ function classOf(store: PolicyStore, namespace: string, kinds: readonly LockKind
     .policiesFor(namespace)
     .filter(({ scope }) => scope.kinds.some((kind) => kinds.includes(kind)));
   const has = (pattern: string, field: 'renewals' | 'failurePolicy', value: string): boolean =>
-    kinds.some((kind) => store.resolve({ kind, namespace, name: typicalName(pattern) })?.[field] === value);
+    kinds.some(
+      (kind) =>
+        store.resolve({ kind, namespace, name: placeholderNameForPattern(pattern) })?.[field] === value,
+    );
   const inspects = isOn(policies, 'inspectRenewals', (pattern) => has(pattern, 'renewals', 'inspect'));
   const fails = isOn(policies, 'failurePolicy', (pattern) => has(pattern, 'failurePolicy', 'Fail'));
   return `${inspects ? 'inspect' : 'skip'} ${fails ? 'Fail' : 'Ignore'}`;
@@ -108,12 +123,12 @@ function isOn(
   const lists = [[...named], ofFloors, ...turningOff.map(({ spec }) => spec.match?.excludeNames ?? [])];
   // LIMIT: each overlap is resolved with all policies. This adds a sixteenth to the work that limits.ts allows.
   const limits = { overlaps: Math.min(256, 2_048 / policies.length), steps: 50_000 };
-  const { patterns, leftOut } = withOverlaps(lists, limits);
+  const { patterns, leftOut } = patternsWithTheirOverlaps(lists, limits);
   return leftOut.length > 0 || patterns.some((pattern) => !named.has(pattern) && isOnFor(pattern));
 }
 
 /** Whether a ClusterLockPolicy for Leases gives the exact name of this namespace, which is excluded by default. */
-export function policyNamesLeasesOf(store: PolicyStore, namespace: string): boolean {
+export function isNamespaceNamedByLeasePolicy(store: PolicyStore, namespace: string): boolean {
   return isNamed(store, namespace, ['Lease']);
 }
 
@@ -125,7 +140,7 @@ function isNamed(store: PolicyStore, namespace: string, kinds: readonly LockKind
 }
 
 /** The Leases that are known to elect nobody, and that no policy names: in any namespace, or else in their usual one. */
-export function unnamedNonElectionLeases(
+export function nonElectionLeasesWithoutPolicy(
   store: PolicyStore,
 ): readonly { namespace?: string; name: string }[] {
   const all = [...store.policies].flatMap(({ inForce }) => inForce ?? []);

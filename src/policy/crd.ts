@@ -1,7 +1,7 @@
 /** The CustomResourceDefinitions of the policy API, generated from api.ts. */
-import { apiGroup, apiVersion, type ApiKind } from './api.ts';
+import { apiGroup, apiVersion, type CustomKindDefinition } from './api.ts';
 import { structuralSchemaOf } from './json-schema.ts';
-import { retainedAnnotations } from './retained.ts';
+import { keepOnUninstallAnnotations } from './retained.ts';
 
 export interface CustomResourceDefinition {
   readonly apiVersion: string;
@@ -38,7 +38,7 @@ const policyColumns: readonly object[] = [
 ];
 
 /** The CRD of a kind, by default with the columns for policies. `kubectl get lockwarden` lists all kinds. */
-export function crdOf(apiKind: ApiKind, columns = policyColumns): CustomResourceDefinition {
+export function crdOf(apiKind: CustomKindDefinition, columns = policyColumns): CustomResourceDefinition {
   const { kind, plural, shortName, scope } = apiKind;
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
@@ -46,7 +46,7 @@ export function crdOf(apiKind: ApiKind, columns = policyColumns): CustomResource
     metadata: {
       name: `${plural}.${apiGroup}`,
       labels: { 'app.kubernetes.io/part-of': 'lockwarden' },
-      annotations: retainedAnnotations,
+      annotations: keepOnUninstallAnnotations,
     },
     spec: {
       group: apiGroup,

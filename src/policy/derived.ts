@@ -11,7 +11,7 @@ const burstMs = 3_000 * timeFactor;
 /** LIMIT: the derived value lags behind the policies by at most this time. */
 const restMsMax = 10_000;
 
-export class DerivedFromPolicies<Value> {
+export class RateLimitedPolicyComputation<Value> {
   readonly #store: Pick<PolicyStore, 'version'>;
   readonly #clock: { monotonicMs(): number };
   readonly #compute: () => Value;

@@ -3,10 +3,10 @@
 const unitsMs = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 } as const;
 
 /** The duration syntax of policies and suites. Valid as a regular expression in both JavaScript and the API server. */
-export const durationForm = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
+export const durationRegexSource = String.raw`(?:\d{1,6}(?:\.\d{1,3})?(?:ms|s|m|h))+`;
 
 /** Parses a duration into milliseconds. Null if the text is not a duration. */
-export function durationMs(text: string): number | null {
+export function parseDurationToMs(text: string): number | null {
   if (!/^(?:\d+(?:\.\d+)?(?:ms|s|m|h))+$/.test(text)) return null;
   let ms = 0;
   for (const [, number, unit] of text.matchAll(/([\d.]+)(ms|s|m|h)/gy))

@@ -1,63 +1,63 @@
 /** Merges the policies that cover a lock into its effective settings, and records the source of each value. */
 import {
-  allReasons,
-  compatibleProfile,
+  allViolationReasons,
+  compatibleEnforcementProfile,
   milderEnforcement,
   enforcementSeverity,
-  strictProfile,
+  strictEnforcementProfile,
   type Enforcement,
-  type Reason,
+  type ViolationReason,
 } from '../core/reasons.ts';
-import type { FloorCheck, Settings, TightenedByPolicy } from '../core/settings.ts';
+import type { PolicyFloorSettings, Settings, SettingsBeforeStricterPolicy } from '../core/settings.ts';
 import { isObject } from '../core/locks/json.ts';
 import { deadHolderActions } from './api.ts';
 import { enforcementLabel } from './built-in.ts';
-import { fieldThatConfigures, fieldsWithTrait, type FieldWithTrait } from './field-traits.ts';
+import { configuringFieldByRule, fieldsWithTrait, type FieldWithTrait } from './field-traits.ts';
 import {
-  floorCheckOf,
-  keptEnforcement,
-  floorEnforcementOf,
-  floorLimits,
+  clusterValuesToCheckUnderFloor,
+  clusterEnforcementKeptByFloor,
+  floorEnforcementForRule,
+  floorLimiterByField,
   mildestAllowedEnforcement,
-  rulesSparingRenewals,
-  type LimitedField,
-  type MergedValues,
-  type ValuesUnderFloor,
+  rulesWaivedForHolderRenewals,
+  type FieldLimitedByFloor,
+  type MergedPolicyValues,
+  type FloorWithClusterAndTeamValues,
 } from './floor.ts';
 import {
-  waitForExpiry,
+  defaultDeadHolderSettings,
   type DeadHolderSettings,
-  type PolicyLayer,
+  type ValuesSetByOnePolicy,
   type Policy,
-  type SingleField,
+  type SingleValuedPolicyField,
   type PolicyValues,
 } from './policy.ts';
-import { describePolicy, isPolicyKey, type PolicyRef } from './policy-ref.ts';
+import { describePolicy, isPolicyRefString, type PolicyRef } from './policy-ref.ts';
 
-export type Field = keyof PolicyValues | 'conditions';
+export type PolicyFieldName = keyof PolicyValues | 'conditions';
 
 /** Policies that are equally specific and disagree. */
-export interface Conflict {
-  readonly field: Field;
+export interface PolicyFieldConflict {
+  readonly field: PolicyFieldName;
   readonly between: readonly PolicyRef[];
   readonly winner: PolicyRef;
 }
 
 const compoundFields = fieldsWithTrait('hasParts');
 
-export interface ReplacedValue {
+export interface ReplacedInheritedField {
   readonly field: FieldWithTrait<'hasParts'>;
   readonly from: Policy;
   readonly by: Policy;
 }
 
 /** A value of a LockPolicy that a floor cancels or restricts. */
-export interface OverruledValue {
-  readonly field: LimitedField | RuleField;
+export interface ValueOverruledByFloor {
+  readonly field: FieldLimitedByFloor | RuleEnforcementFieldName;
   readonly policy: Policy;
   /** The floor's name, as `floor of clusterlockpolicy/NAME`. */
   readonly floor: string;
-  readonly cluster: MergedValues;
+  readonly cluster: MergedPolicyValues;
 }
 
 export interface EffectivePolicy {
@@ -68,28 +68,30 @@ export interface EffectivePolicy {
   /** The policies that cover the lock, from the least to the most specific. */
   readonly policies: readonly PolicyRef[];
   /** The policy or floor that each value comes from. Absent fields come from the built-in defaults. */
-  readonly sources: ReadonlyMap<Field, string>;
+  readonly sources: ReadonlyMap<PolicyFieldName, string>;
   /** For rules that no policy sets by name: the policy whose `enforcement` or `profile` last changed them. Absent if none did. */
-  readonly changedBy?: ReadonlyMap<Reason, string>;
-  readonly conflicts: readonly Conflict[];
-  readonly replaced?: readonly ReplacedValue[];
-  readonly overruled?: readonly OverruledValue[];
+  readonly changedBy?: ReadonlyMap<ViolationReason, string>;
+  readonly conflicts: readonly PolicyFieldConflict[];
+  readonly replaced?: readonly ReplacedInheritedField[];
+  readonly overruled?: readonly ValueOverruledByFloor[];
 }
 
-const rules = allReasons.map((reason) => [reason, `rules[${reason}]`] as const);
+const rules = allViolationReasons.map((reason) => [reason, `rules[${reason}]`] as const);
 
 const strictness = (enforcement: Enforcement): number => enforcementSeverity[enforcement];
 
 const unordered = (): number => 0;
 
-export type RuleField = `rules[${Reason}]`;
+export type RuleEnforcementFieldName = `rules[${ViolationReason}]`;
 
 /** If equally specific policies disagree, the value with the highest priority wins, then the first policy. */
-const priorities: { readonly [F in SingleField | RuleField]: (value: PolicyValues[F]) => number } = {
+const priorities: {
+  readonly [F in SingleValuedPolicyField | RuleEnforcementFieldName]: (value: PolicyValues[F]) => number;
+} = {
   profile: (profile) => Number(profile === 'Strict'),
   enforcement: strictness,
   ...(Object.fromEntries(rules.map(([, field]) => [field, strictness])) as Record<
-    RuleField,
+    RuleEnforcementFieldName,
     typeof strictness
   >),
   tolerance: (ms) => -ms,
@@ -110,14 +112,14 @@ const otherFields = (Object.keys(priorities) as (keyof PolicyValues)[]).filter(
   (field) => !generalFields.some((each) => each === field),
 );
 
-const limitedFields = Object.keys(floorLimits) as LimitedField[];
+const limitedFields = Object.keys(floorLimiterByField) as FieldLimitedByFloor[];
 
-const aboutTolerance: readonly Reason[] = ['PrematureTakeover', 'PrematureRecreation'];
+const aboutTolerance: readonly ViolationReason[] = ['PrematureTakeover', 'PrematureRecreation'];
 
-type Origins = Partial<Record<Reason, string>>;
+type Origins = Partial<Record<ViolationReason, string>>;
 
 interface Snapshot {
-  readonly values: MergedValues;
+  readonly values: MergedPolicyValues;
   readonly origins: Origins;
 }
 
@@ -125,21 +127,21 @@ interface Snapshot {
  * Builds the effective settings of a lock. Apply the groups of equally specific policies from the least to the most specific, then call
  * `build` once.
  */
-export class SettingsBuilder {
+export class EffectivePolicyBuilder {
   readonly #base: Settings;
-  readonly #values: PolicyLayer = {};
+  readonly #values: ValuesSetByOnePolicy = {};
   /** The values that the last policy to set a field has replaced. */
-  readonly #inherited: PolicyLayer = {};
+  readonly #inherited: ValuesSetByOnePolicy = {};
   /** The values of the ClusterLockPolicies alone, if a LockPolicy follows them. */
-  #ofCluster: PolicyLayer | undefined;
+  #ofCluster: ValuesSetByOnePolicy | undefined;
   readonly #policies: Policy[] = [];
-  readonly #sources = new Map<Field, string>();
-  readonly #changedBy = new Map<Reason, string>();
+  readonly #sources = new Map<PolicyFieldName, string>();
+  readonly #changedBy = new Map<ViolationReason, string>();
   /** The policy that has set each field, whatever a floor makes of it. */
-  readonly #setters = new Map<Field, Policy>();
-  readonly #conflicts: Conflict[] = [];
-  readonly #replaced: ReplacedValue[] = [];
-  readonly #overruled: OverruledValue[] = [];
+  readonly #setters = new Map<PolicyFieldName, Policy>();
+  readonly #conflicts: PolicyFieldConflict[] = [];
+  readonly #replaced: ReplacedInheritedField[] = [];
+  readonly #overruled: ValueOverruledByFloor[] = [];
   /** The state before the first LockPolicy, if there is a floor. */
   #cluster: Snapshot | undefined;
 
@@ -155,7 +157,7 @@ export class SettingsBuilder {
     }
     // The built-in settings relax some rules for Istio.
     for (const [reason, field] of rules)
-      if (base.enforcement[reason] !== compatibleProfile[reason])
+      if (base.enforcement[reason] !== compatibleEnforcementProfile[reason])
         this.#values[field] = milderEnforcement(base.enforcement[reason], ceiling);
   }
 
@@ -175,7 +177,7 @@ export class SettingsBuilder {
     const { origins, floors } = this.#applyFloors(wanted);
     const values = this.#merged();
     const floorSpecs = this.#policies.flatMap(({ spec }) => spec.floor ?? []);
-    const sparesHolder = rulesSparingRenewals(floorSpecs, wanted.values, values, isKeptInspected);
+    const sparesHolder = rulesWaivedForHolderRenewals(floorSpecs, wanted.values, values, isKeptInspected);
     const tightened = this.#tightened(values);
     const withConditions = this.#policies.filter(({ conditions }) => conditions.length > 0);
     if (withConditions.length > 0)
@@ -205,7 +207,7 @@ export class SettingsBuilder {
   deniesDuplicates(): boolean {
     const field = 'rules[DuplicateIdentity]';
     const isKept = this.#policies.some(
-      ({ spec: { floor } }) => floor && floorEnforcementOf(floor, 'DuplicateIdentity') === 'Deny',
+      ({ spec: { floor } }) => floor && floorEnforcementForRule(floor, 'DuplicateIdentity') === 'Deny',
     );
     return (
       this.#setters.get(field)?.layer[field] === 'Deny' || (isKept && this.#ofCluster?.[field] === 'Deny')
@@ -213,13 +215,16 @@ export class SettingsBuilder {
   }
 
   /** The policies that have replaced a longer tolerance, or other exemptions. Values that a floor has restored do not count. */
-  #tightened({ tolerance, exempt }: MergedValues): readonly TightenedByPolicy[] {
+  #tightened({ tolerance, exempt }: MergedPolicyValues): readonly SettingsBeforeStricterPolicy[] {
     const earlier = [this.#inherited, this.#ofCluster];
     const toleranceMs = Math.max(...earlier.map((layer) => layer?.tolerance ?? 0));
     const lists = new Set(earlier.flatMap((layer) => layer?.exempt ?? []));
-    const by = (field: Field, values: TightenedByPolicy['values']): readonly TightenedByPolicy[] => {
+    const by = (
+      field: PolicyFieldName,
+      values: SettingsBeforeStricterPolicy['values'],
+    ): readonly SettingsBeforeStricterPolicy[] => {
       const policy = this.#sources.get(field) ?? '';
-      return isPolicyKey(policy) ? [{ policy, values }] : [];
+      return isPolicyRefString(policy) ? [{ policy, values }] : [];
     };
     return [
       ...(toleranceMs > tolerance ? by('tolerance', { toleranceMs }) : []),
@@ -263,7 +268,10 @@ export class SettingsBuilder {
   }
 
   /** Floors limit the values of LockPolicies, also those that a lower floor has raised. Values of ClusterLockPolicies stay. */
-  #applyFloors(wanted: Snapshot): { readonly origins: Origins; readonly floors: readonly FloorCheck[] } {
+  #applyFloors(wanted: Snapshot): {
+    readonly origins: Origins;
+    readonly floors: readonly PolicyFloorSettings[];
+  } {
     const { values: cluster, origins: inherited } = this.#cluster ?? wanted;
     const floors = this.#policies.flatMap(({ ref, spec: { floor } }) =>
       floor === undefined ? [] : { floor, name: describePolicy(ref) },
@@ -277,17 +285,17 @@ export class SettingsBuilder {
     const checks = floors.flatMap(({ floor, name }) => {
       const under = { floor, cluster, team };
       const ofFloor: Origins = {};
-      for (const reason of allReasons) {
-        const isConfigured = fieldThatConfigures.has(reason);
+      for (const reason of allViolationReasons) {
+        const isConfigured = configuringFieldByRule.has(reason);
         const isImposed =
           !isConfigured &&
           this.#localSetterOf(reason) !== undefined &&
           mildestAllowedEnforcement(floor, reason) === team.rules[reason];
         ofFloor[reason] = isImposed ? name : (inherited[reason] ?? name);
-        const isHeld = isImposed || keptEnforcement(under, reason) === team.rules[reason];
+        const isHeld = isImposed || clusterEnforcementKeptByFloor(under, reason) === team.rules[reason];
         if (isHeld && !isConfigured && team.rules[reason] !== 'Audit') origins[reason] = ofFloor[reason];
       }
-      return floorCheckOf(under, tolerance, ofFloor) ?? [];
+      return clusterValuesToCheckUnderFloor(under, tolerance, ofFloor) ?? [];
     });
     // A takeover that the floor's check rejects too is blamed on the ClusterLockPolicy. Any other is due to the team's shorter tolerance.
     const setter = team.tolerance < cluster.tolerance ? this.#setters.get('tolerance') : undefined;
@@ -296,11 +304,14 @@ export class SettingsBuilder {
     return { origins, floors: checks };
   }
 
-  #raiseRules(under: ValuesUnderFloor, name: string): void {
+  #raiseRules(under: FloorWithClusterAndTeamValues, name: string): void {
     const floor = `floor of ${name}`;
     for (const [reason, field] of rules) {
       const policy = this.#localSetterOf(reason);
-      const [own, kept] = [mildestAllowedEnforcement(under.floor, reason), keptEnforcement(under, reason)];
+      const [own, kept] = [
+        mildestAllowedEnforcement(under.floor, reason),
+        clusterEnforcementKeptByFloor(under, reason),
+      ];
       const least = enforcementSeverity[own] > enforcementSeverity[kept] ? own : kept;
       if (policy === undefined || enforcementSeverity[least] <= enforcementSeverity[under.team.rules[reason]])
         continue;
@@ -309,12 +320,12 @@ export class SettingsBuilder {
     }
   }
 
-  #limitValues(under: ValuesUnderFloor, name: string): void {
+  #limitValues(under: FloorWithClusterAndTeamValues, name: string): void {
     const floor = `floor of ${name}`;
     for (const field of limitedFields) {
       const policy = this.#setters.get(field);
       if (policy?.ref.kind !== 'LockPolicy') continue;
-      const value = floorLimits[field](under);
+      const value = floorLimiterByField[field](under);
       if (value === undefined) continue;
       if (value !== under.team[field]) this.#set(field, value, floor);
       this.#overruled.push({ field, policy, floor, cluster: under.cluster });
@@ -322,7 +333,7 @@ export class SettingsBuilder {
   }
 
   /** The LockPolicy that determines the enforcement of a rule, if there is one. */
-  #localSetterOf(reason: Reason): Policy | undefined {
+  #localSetterOf(reason: ViolationReason): Policy | undefined {
     const own = this.#setters.get(`rules[${reason}]`);
     const general =
       (this.#values.enforcement ?? 'Deny') === 'Deny' ? generalFields : generalFields.toReversed();
@@ -330,7 +341,7 @@ export class SettingsBuilder {
     return setters.find((policy) => policy?.ref.kind === 'LockPolicy');
   }
 
-  #set<F extends keyof PolicyValues>(field: F, value: PolicyLayer[F], source: string): void {
+  #set<F extends keyof PolicyValues>(field: F, value: ValuesSetByOnePolicy[F], source: string): void {
     this.#values[field] = value;
     this.#sources.set(field, source);
   }
@@ -341,17 +352,17 @@ export class SettingsBuilder {
     const origins: Origins = {};
     for (const [reason, field] of rules) {
       const origin = [
-        this.#sources.get(fieldThatConfigures.get(reason) ?? field),
+        this.#sources.get(configuringFieldByRule.get(reason) ?? field),
         this.#sources.get(field),
         this.#values.profile === 'Strict' &&
         (this.#values.enforcement ?? 'Deny') === 'Deny' &&
-        strictProfile[reason] !== compatibleProfile[reason]
+        strictEnforcementProfile[reason] !== compatibleEnforcementProfile[reason]
           ? this.#sources.get('profile')
           : undefined,
         this.#sources.get('enforcement'),
         this.#changedBy.get(reason),
         isShortened && aboutTolerance.includes(reason) ? this.#sources.get('tolerance') : undefined,
-      ].find((source) => source !== undefined && isPolicyKey(source));
+      ].find((source) => source !== undefined && isPolicyRefString(source));
       if (origin !== undefined) origins[reason] = origin;
     }
     return { values, origins };
@@ -359,13 +370,13 @@ export class SettingsBuilder {
 
   #enforcement(): Settings['enforcement'] {
     const { profile, enforcement: ceiling = 'Deny' } = this.#values;
-    const result = { ...(profile === 'Strict' ? strictProfile : compatibleProfile) };
+    const result = { ...(profile === 'Strict' ? strictEnforcementProfile : compatibleEnforcementProfile) };
     for (const [reason, field] of rules)
       result[reason] = this.#values[field] ?? milderEnforcement(result[reason], ceiling);
     return result;
   }
 
-  #merged(): MergedValues {
+  #merged(): MergedPolicyValues {
     const [values, base] = [this.#values, this.#base];
     return {
       rules: this.#enforcement(),
@@ -377,11 +388,11 @@ export class SettingsBuilder {
       conditions: this.#policies.flatMap(({ conditions }) => conditions),
       inspectRenewals: values.inspectRenewals ?? false,
       failurePolicy: values.failurePolicy ?? 'Ignore',
-      deadHolder: values.deadHolder ?? waitForExpiry,
+      deadHolder: values.deadHolder ?? defaultDeadHolderSettings,
     };
   }
 
-  #settings(values: MergedValues, origins: Origins, floors: readonly FloorCheck[]): Settings {
+  #settings(values: MergedPolicyValues, origins: Origins, floors: readonly PolicyFloorSettings[]): Settings {
     const { deletion, exempt, candidates, conditions } = values;
     const mostSpecific = this.#policies.at(-1);
     const policy = mostSpecific === undefined ? this.#base.policy : describePolicy(mostSpecific.ref);

@@ -5,12 +5,12 @@
 import type { ASTNode, Environment } from '@marcbachmann/cel-js';
 
 /** The steps that are left. Several evaluations can share them. */
-export interface Budget {
+export interface CelStepBudget {
   steps: number;
 }
 
 /** LIMIT: two nested loops over 64 groups take about half of this. */
-export const stepsMax = 100_000;
+export const celEvaluationStepsMax = 100_000;
 /**
  * LIMIT: the length of a string or list in an expression. `join` and `lastIndexOf` take time in the product of two lengths, and cannot be
  * interrupted.
@@ -49,8 +49,8 @@ interface Evaluator {
 }
 
 /** Counts the steps of all expressions of one environment. */
-export class CostMeter {
-  #budget: Budget = { steps: 0 };
+export class CelCostMeter {
+  #budget: CelStepBudget = { steps: 0 };
 
   constructor(environment: Environment) {
     const evaluator = evaluatorOf(environment);
@@ -73,7 +73,7 @@ export class CostMeter {
   }
 
   /** @throws Error if the evaluation needs more than the budget has left */
-  within<T>(budget: Budget, evaluate: () => T): T {
+  within<T>(budget: CelStepBudget, evaluate: () => T): T {
     this.#budget = budget;
     return evaluate();
   }

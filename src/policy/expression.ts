@@ -3,13 +3,13 @@
  * expression cannot fail on an absent field. expression-cost.ts limits its run time.
  */
 import { Environment, type ASTNode } from '@marcbachmann/cel-js';
-import type { DecisionView } from '../core/view.ts';
-import { CostMeter, stepsMax, type Budget } from './expression-cost.ts';
+import type { LockWriteForCel } from '../core/view.ts';
+import { CelCostMeter, celEvaluationStepsMax, type CelStepBudget } from './expression-cost.ts';
 import { matchesPattern } from './pattern.ts';
 
 /** A compiled expression, or the error as a lower-case clause. */
 export type CompiledExpression =
-  | { readonly ok: true; readonly holds: (view: DecisionView) => boolean | null }
+  | { readonly ok: true; readonly holds: (view: LockWriteForCel) => boolean | null }
   | { readonly ok: false; readonly why: string };
 
 /** LIMIT: three times the size of the longest shipped expression. */
@@ -46,9 +46,9 @@ const environment = new Environment({
     matchesPattern(pattern, text),
   );
 
-const meter = new CostMeter(environment);
+const meter = new CelCostMeter(environment);
 /** All expressions that judge one view share a budget, so more policies buy a tenant no more time. */
-const budgets = new WeakMap<DecisionView, Budget>();
+const budgets = new WeakMap<LockWriteForCel, CelStepBudget>();
 
 /** Accepts only expressions that are fully typed and return a bool. */
 export function compileExpression(expression: string): CompiledExpression {
@@ -67,8 +67,11 @@ export function compileExpression(expression: string): CompiledExpression {
   }
 }
 
-function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: DecisionView): boolean | null {
-  const budget = budgets.get(view) ?? { steps: stepsMax };
+function evaluate(
+  parsed: (context: Record<string, unknown>) => unknown,
+  view: LockWriteForCel,
+): boolean | null {
+  const budget = budgets.get(view) ?? { steps: celEvaluationStepsMax };
   budgets.set(view, budget);
   try {
     const value = meter.within(budget, () =>
@@ -81,7 +84,7 @@ function evaluate(parsed: (context: Record<string, unknown>) => unknown, view: D
 }
 
 /** The CEL library treats a number as a double. An int must be a bigint. */
-function typed(view: DecisionView['before']): object {
+function typed(view: LockWriteForCel['before']): object {
   return { ...view, transitions: BigInt(Math.trunc(view.transitions)) };
 }
 
@@ -94,7 +97,7 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
   if (name === 'matches') return '`matches` is not offered; use startsWith, endsWith, contains or like';
   const inside = loopsAround + (node.op === 'rcall' && loops.includes(name) ? 1 : 0);
   if (inside > nestedLoopsMax) return `loops are nested deeper than ${nestedLoopsMax}`;
-  for (const child of childrenOf(node)) {
+  for (const child of subexpressionsOf(node)) {
     const found = rejection(child, inside);
     if (found !== null) return found;
   }
@@ -102,7 +105,7 @@ function rejection(node: ASTNode, loopsAround: number): string | null {
 }
 
 /** The direct subexpressions of a node. */
-export function childrenOf({ args }: ASTNode): readonly ASTNode[] {
+export function subexpressionsOf({ args }: ASTNode): readonly ASTNode[] {
   const isNode = (value: unknown): value is ASTNode =>
     typeof value === 'object' && value !== null && 'op' in value;
   return (Array.isArray(args) ? (args as readonly unknown[]).flat(Infinity) : [args]).filter(isNode);

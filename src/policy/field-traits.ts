@@ -1,10 +1,10 @@
 /** What each field of a policy means for floors, for `lint` and for the stand-in. A new field does not compile without its row. */
-import type { Reason } from '../core/reasons.ts';
-import type { SingleField } from './policy.ts';
+import type { ViolationReason } from '../core/reasons.ts';
+import type { SingleValuedPolicyField } from './policy.ts';
 
 interface FieldTraits {
   /** The rules that reject only what the field asks for. The policy that sets the field is responsible for them. */
-  readonly configures: readonly Reason[];
+  readonly configures: readonly ViolationReason[];
   /** A rule reads the value. So under a floor, a write must satisfy the cluster's value as well as the team's. */
   readonly isChecked: boolean;
   /** The field has several parts and is replaced as a whole, so `lint` names the inherited parts that a policy drops. */
@@ -46,26 +46,26 @@ const fieldTraits = {
   inspectRenewals: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
   failurePolicy: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
   deadHolder: { configures: [], isChecked: false, hasParts: false, locksOut: false, relaxes: false },
-} as const satisfies Record<SingleField, FieldTraits>;
+} as const satisfies Record<SingleValuedPolicyField, FieldTraits>;
 
 type Trait = Exclude<keyof FieldTraits, 'configures'>;
 
 /** The policy fields that have a trait. Code that must handle each of them is keyed by this type. */
 export type FieldWithTrait<T extends Trait> = {
-  [F in SingleField]: (typeof fieldTraits)[F][T] extends true ? F : never;
-}[SingleField];
+  [F in SingleValuedPolicyField]: (typeof fieldTraits)[F][T] extends true ? F : never;
+}[SingleValuedPolicyField];
 
-const singleFields = Object.keys(fieldTraits) as readonly SingleField[];
+const singleFields = Object.keys(fieldTraits) as readonly SingleValuedPolicyField[];
 
 export function fieldsWithTrait<T extends Trait>(trait: T): readonly FieldWithTrait<T>[] {
   return singleFields.filter((field): field is FieldWithTrait<T> => fieldTraits[field][trait]);
 }
 
-export function rulesConfiguredBy(field: SingleField): readonly Reason[] {
+export function rulesConfiguredByField(field: SingleValuedPolicyField): readonly ViolationReason[] {
   return fieldTraits[field].configures;
 }
 
 /** For each rule that needs configuration, the policy field without which it rejects nothing. */
-export const fieldThatConfigures: ReadonlyMap<Reason, SingleField> = new Map(
-  singleFields.flatMap((field) => rulesConfiguredBy(field).map((reason) => [reason, field] as const)),
+export const configuringFieldByRule: ReadonlyMap<ViolationReason, SingleValuedPolicyField> = new Map(
+  singleFields.flatMap((field) => rulesConfiguredByField(field).map((reason) => [reason, field] as const)),
 );

@@ -6,8 +6,14 @@
  *
  * INVARIANT: the policies that fit are the oldest ones, whatever the order of their arrival, so all replicas and commands agree.
  */
-import { combineWeights, limitExceededBy, noPolicyWeight, weighPolicy, type PolicyWeight } from './limits.ts';
-import { parsePolicy, type PolicyFault, type Policy, type PolicyObject } from './policy.ts';
+import {
+  combineQuotaUsage,
+  describeExceededPolicyQuota,
+  zeroPolicyQuotaUsage,
+  quotaUsageOfPolicy,
+  type PolicyQuotaUsage,
+} from './limits.ts';
+import { parsePolicy, type PolicyValidationError, type Policy, type UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 
 export interface StoredPolicy {
@@ -17,7 +23,7 @@ export interface StoredPolicy {
   /** The last valid version; null: the policy has no effect. */
   readonly inForce: Policy | null;
   /** The faults of the latest generation. */
-  readonly faults: readonly PolicyFault[];
+  readonly faults: readonly PolicyValidationError[];
   /** The namespace's limit on policies that this one exceeds, as a clause. */
   readonly overLimit?: string | undefined;
 }
@@ -25,10 +31,10 @@ export interface StoredPolicy {
 type GroupMember = { -readonly [Field in keyof StoredPolicy]: StoredPolicy[Field] } & {
   /** A key that sorts policies by age, then by name. */
   readonly order: string;
-  weight: PolicyWeight;
+  weight: PolicyQuotaUsage;
 };
 
-export class PolicyGroup {
+export class PoliciesOfOneScope {
   readonly #isLimited: boolean;
   readonly #byName = new Map<string, GroupMember>();
   /** The group's policies, oldest first. */
@@ -50,17 +56,17 @@ export class PolicyGroup {
     return this.#byName.get(name);
   }
 
-  put(object: PolicyObject): StoredPolicy {
+  put(object: UnvalidatedPolicy): StoredPolicy {
     const entry = this.#byName.get(object.ref.name) ?? this.#insert(object);
     entry.generation = object.generation;
-    entry.weight = weighPolicy(object.spec);
+    entry.weight = quotaUsageOfPolicy(object.spec);
     this.#applyLimits(entry);
     if (entry.overLimit !== undefined) return entry;
     const parsed = parsePolicy(object);
     entry.faults = parsed.ok ? [] : parsed.faults;
     entry.inForce = parsed.ok ? parsed.policy : lastValidOf(object, entry.inForce);
     if (!parsed.ok && entry.inForce !== null) {
-      entry.weight = combineWeights(entry.weight, weighPolicy(entry.inForce.spec), Math.max);
+      entry.weight = combineQuotaUsage(entry.weight, quotaUsageOfPolicy(entry.inForce.spec), Math.max);
       this.#applyLimits(entry);
     }
     return entry;
@@ -77,19 +83,26 @@ export class PolicyGroup {
   }
 
   /** The limit that the group would exceed with this policy added or replaced, counting only what is in force; null: none. */
-  exceededWith({ ref, spec }: PolicyObject): string | null {
+  exceededWith({ ref, spec }: UnvalidatedPolicy): string | null {
     if (!this.#isLimited) return null;
     const others = this.#entries.filter((each) => each.ref.name !== ref.name);
     const isKnown = this.#byName.has(ref.name);
     const counted = others.filter(({ overLimit }) => !isKnown || overLimit === undefined);
-    return limitExceededBy(
-      counted.reduce((sum, { weight }) => combineWeights(sum, weight), weighPolicy(spec)),
+    return describeExceededPolicyQuota(
+      counted.reduce((sum, { weight }) => combineQuotaUsage(sum, weight), quotaUsageOfPolicy(spec)),
     );
   }
 
-  #insert({ ref, generation, createdAt = '' }: PolicyObject): GroupMember {
+  #insert({ ref, generation, createdAt = '' }: UnvalidatedPolicy): GroupMember {
     const order = `${createdAt} ${ref.name}`;
-    const entry: GroupMember = { ref, generation, inForce: null, faults: [], order, weight: noPolicyWeight };
+    const entry: GroupMember = {
+      ref,
+      generation,
+      inForce: null,
+      faults: [],
+      order,
+      weight: zeroPolicyQuotaUsage,
+    };
     this.#byName.set(ref.name, entry);
     this.#entries.splice(this.#entries.findLastIndex((other) => other.order < order) + 1, 0, entry);
     return entry;
@@ -101,15 +114,15 @@ export class PolicyGroup {
    */
   #applyLimits(changed?: GroupMember): void {
     if (!this.#isLimited) return;
-    let total = noPolicyWeight;
+    let total = zeroPolicyQuotaUsage;
     let limit: string | undefined;
     for (const entry of this.#entries) {
       if (limit !== undefined && entry.overLimit !== undefined) {
         if (changed !== undefined && changed.order > entry.order) leaveOut(changed, limit);
         return;
       }
-      total = combineWeights(total, entry.weight);
-      limit ??= limitExceededBy(total) ?? undefined;
+      total = combineQuotaUsage(total, entry.weight);
+      limit ??= describeExceededPolicyQuota(total) ?? undefined;
       if (limit === undefined) entry.overLimit = undefined;
       else leaveOut(entry, limit);
     }
@@ -125,12 +138,15 @@ function leaveOut(entry: GroupMember, limit: string): void {
 /**
  * Whether a policy that exceeded a limit fits again. Its content was not kept, so it has no effect until it is read and `put` once more.
  */
-export function needsReread({ inForce, faults, overLimit }: StoredPolicy): boolean {
+export function mustReloadEvictedPolicy({ inForce, faults, overLimit }: StoredPolicy): boolean {
   return inForce === null && faults.length === 0 && overLimit === undefined;
 }
 
 /** A policy's last valid version: the newer of the one in memory and the one in its status. */
-function lastValidOf({ ref, generation, lastValid }: PolicyObject, inMemory: Policy | null): Policy | null {
+function lastValidOf(
+  { ref, generation, lastValid }: UnvalidatedPolicy,
+  inMemory: Policy | null,
+): Policy | null {
   const isNewer = lastValid !== undefined && lastValid.generation > (inMemory?.generation ?? -Infinity);
   if (!isNewer || lastValid.generation >= generation) return inMemory;
   const parsed = parsePolicy({ ref, ...lastValid });

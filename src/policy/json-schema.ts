@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { JsonSchema } from '../text/input/json-schema.ts';
-import { apiVersion, type ApiKind } from './api.ts';
+import { apiVersion, type CustomKindDefinition } from './api.ts';
 
 /** The JSON Schema of a part of the API, including all its metadata. */
 function jsonSchemaOf(part: z.ZodType): JsonSchema {
@@ -14,7 +14,7 @@ function jsonSchemaOf(part: z.ZodType): JsonSchema {
 }
 
 /** The schema of the whole object, including the standard Kubernetes fields. */
-export function objectSchemaOf({ kind, description, spec, status }: ApiKind): JsonSchema {
+export function jsonSchemaOfKind({ kind, description, spec, status }: CustomKindDefinition): JsonSchema {
   return {
     description,
     type: 'object',
@@ -56,7 +56,7 @@ const metadataSchema: JsonSchema = {
  * (the API server prunes them), and integers with a format.
  * SOURCE: https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#specifying-a-structural-schema
  */
-export function structuralSchemaOf({ description, spec, status }: ApiKind): JsonSchema {
+export function structuralSchemaOf({ description, spec, status }: CustomKindDefinition): JsonSchema {
   const structural = (part: z.ZodType): JsonSchema =>
     rewrite(jsonSchemaOf(part), (schema) => {
       const stripped = without(schema, ['propertyNames']);
@@ -77,8 +77,8 @@ export function structuralSchemaOf({ description, spec, status }: ApiKind): Json
 }
 
 /** The schema for editors. It forbids unknown fields and omits the `x-kubernetes-` keywords. */
-export function editorSchemaOf(policyKind: ApiKind): JsonSchema {
-  const closed = rewrite(objectSchemaOf(policyKind), (schema) => {
+export function editorSchemaOf(policyKind: CustomKindDefinition): JsonSchema {
+  const closed = rewrite(jsonSchemaOfKind(policyKind), (schema) => {
     const extensions = Object.keys(schema).filter((keyword) => keyword.startsWith('x-kubernetes-'));
     const rest = without(schema, extensions);
     return schema.properties === undefined ? rest : { ...rest, additionalProperties: false };

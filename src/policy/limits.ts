@@ -1,7 +1,7 @@
 /** Limits the LockPolicies of one namespace, because all tenants share the memory and the one thread of each replica. Pure. */
-import { at, listAt, textAt } from '../core/locks/json.ts';
+import { jsonValueAt, listAt, textAt } from '../core/locks/json.ts';
 
-export interface PolicyWeight {
+export interface PolicyQuotaUsage {
   readonly policies: number;
   /** The number of policies that may cover a lock without giving its full name. */
   readonly wide: number;
@@ -14,7 +14,7 @@ export interface PolicyWeight {
  * LIMIT: each change makes the leader compare every pattern of the namespace with every policy, and a compiled expression takes a hundred
  * times the memory of its text. `bench/tenants.ts` measures the worst cases.
  */
-const limits: readonly (readonly [max: number, what: string, of: (total: PolicyWeight) => number])[] = [
+const limits: readonly (readonly [max: number, what: string, of: (total: PolicyQuotaUsage) => number])[] = [
   [256, 'LockPolicies', ({ policies }) => policies],
   [512, 'name patterns in its LockPolicies', ({ patterns }) => patterns],
   [
@@ -26,7 +26,7 @@ const limits: readonly (readonly [max: number, what: string, of: (total: PolicyW
   [262_144, 'characters in its LockPolicies', ({ characters }) => characters],
 ];
 
-export const noPolicyWeight: PolicyWeight = {
+export const zeroPolicyQuotaUsage: PolicyQuotaUsage = {
   policies: 0,
   wide: 0,
   patterns: 0,
@@ -35,7 +35,7 @@ export const noPolicyWeight: PolicyWeight = {
 };
 
 /** How much a policy's `spec` counts against the limits of its namespace. The spec need not be valid. */
-export function weighPolicy(spec: unknown): PolicyWeight {
+export function quotaUsageOfPolicy(spec: unknown): PolicyQuotaUsage {
   const names = listAt(spec, 'match', 'names');
   const patterns = [...names, ...listAt(spec, 'match', 'excludeNames')];
   const expressions = listAt(spec, 'conditions').map((condition) => textAt(condition, 'expression'));
@@ -47,16 +47,17 @@ export function weighPolicy(spec: unknown): PolicyWeight {
       (sum: number, each) => sum + Math.max(1, String(each).split('*').length - 1),
       0,
     ),
-    expressions: [...expressions, textAt(at(spec, 'candidates'), 'holderExpression')].join('').length,
+    expressions: [...expressions, textAt(jsonValueAt(spec, 'candidates'), 'holderExpression')].join('')
+      .length,
     characters: JSON.stringify(spec ?? {}).length,
   };
 }
 
-export function combineWeights(
-  a: PolicyWeight,
-  b: PolicyWeight,
+export function combineQuotaUsage(
+  a: PolicyQuotaUsage,
+  b: PolicyQuotaUsage,
   by = (x: number, y: number): number => x + y,
-): PolicyWeight {
+): PolicyQuotaUsage {
   return {
     policies: by(a.policies, b.policies),
     wide: by(a.wide, b.wide),
@@ -67,7 +68,7 @@ export function combineWeights(
 }
 
 /** The limit that a total exceeds, as a clause; null: none. */
-export function limitExceededBy(total: PolicyWeight): string | null {
+export function describeExceededPolicyQuota(total: PolicyQuotaUsage): string | null {
   const exceeded = limits.find(([max, , of]) => of(total) > max);
   if (exceeded === undefined) return null;
   const [max, what] = exceeded;

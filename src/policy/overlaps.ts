@@ -5,7 +5,7 @@
  * INVARIANT: however one pattern is chosen from each of some lists, every name that matches all chosen patterns also matches a result that
  * lies within them. Patterns of the same list are not combined, and those in `leftOut` are not covered.
  */
-import { isPatternWithin, patternsOverlap } from './pattern.ts';
+import { isPatternSubsetOf, patternsOverlap } from './pattern.ts';
 
 export interface PatternOverlaps {
   /** The given patterns and their overlaps. */
@@ -21,7 +21,7 @@ interface Budget {
   steps: number;
 }
 
-export function withOverlaps(
+export function patternsWithTheirOverlaps(
   lists: readonly (readonly string[])[],
   limits: Readonly<Budget>,
 ): PatternOverlaps {
@@ -46,8 +46,8 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     // If one pattern lies within the other, it is their overlap itself.
     if (
       !patternsOverlap(pattern, other) ||
-      isPatternWithin(pattern, other) ||
-      isPatternWithin(other, pattern)
+      isPatternSubsetOf(pattern, other) ||
+      isPatternSubsetOf(other, pattern)
     )
       continue;
     const found = budget.overlaps < 0 ? [] : [...new Set(intersect(pattern, other, budget))];
@@ -55,7 +55,7 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
     budget.steps -= found.length ** 2;
     if (budget.steps < 0 || found.length > budget.overlaps) budget.overlaps = -1;
     if (budget.overlaps < 0) return null;
-    const kept = widestPatterns(found);
+    const kept = dropSubsumedPatterns(found);
     budget.overlaps -= kept.length;
     overlaps.push(...kept);
   }
@@ -63,11 +63,11 @@ function overlapsOf(pattern: string, others: readonly string[], budget: Budget):
 }
 
 /** Drops the patterns that lie within another. */
-export function widestPatterns(patterns: readonly string[]): readonly string[] {
+export function dropSubsumedPatterns(patterns: readonly string[]): readonly string[] {
   let kept: readonly string[] = [];
   for (const pattern of patterns)
-    if (!kept.some((wider) => isPatternWithin(pattern, wider)))
-      kept = [...kept.filter((each) => !isPatternWithin(each, pattern)), pattern];
+    if (!kept.some((wider) => isPatternSubsetOf(pattern, wider)))
+      kept = [...kept.filter((each) => !isPatternSubsetOf(each, pattern)), pattern];
   return kept;
 }
 

@@ -41,12 +41,12 @@ function containsInOrder(pieces: readonly string[], text: string): boolean {
 }
 
 /** A name that stands for all names of a pattern. No object can have it, so narrower patterns do not match it. */
-export function typicalName(pattern: string): string {
+export function placeholderNameForPattern(pattern: string): string {
   return pattern.replaceAll('*', '\u0000');
 }
 
 /** How specific a pattern is: its number of literal characters. An exact name ranks above every pattern. */
-export function narrownessOf(pattern: string): number {
+export function patternSpecificity(pattern: string): number {
   const literal = pattern.replaceAll('*', '').length;
   return pattern.includes('*') ? literal : nameNarrowness;
 }
@@ -64,7 +64,7 @@ export function patternsOverlap(a: string, b: string): boolean {
  * Whether every name that `pattern` matches is matched by `other` too. A star of `pattern` stands for anything, so only a star of
  * `other` can match it.
  */
-export function isPatternWithin(pattern: string, other: string): boolean {
+export function isPatternSubsetOf(pattern: string, other: string): boolean {
   return matchesPattern(other, pattern);
 }
 

@@ -13,6 +13,6 @@ export function describePolicy({ kind, namespace, name }: PolicyRef): string {
 }
 
 /** Whether `source`, as records name the source of their rules, is a policy and not one of the built-in defaults. */
-export function isPolicyKey(source: string): boolean {
+export function isPolicyRefString(source: string): boolean {
   return /^(?:cluster)?lockpolicy\//.test(source);
 }

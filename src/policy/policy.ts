@@ -1,12 +1,17 @@
 /** Parses a policy: validates it, converts durations to milliseconds, and compiles expressions and patterns. */
 import type { z } from 'zod';
-import type { Enforcement, Reason } from '../core/reasons.ts';
-import type { Candidates, Condition, Settings } from '../core/settings.ts';
-import { clusterLockPolicy, lockPolicy, type ClusterLockPolicySpec, type deadHolderActions } from './api.ts';
-import { durationMs } from './duration.ts';
+import type { Enforcement, ViolationReason } from '../core/reasons.ts';
+import type { AllowedCandidates, CompiledPolicyCondition, Settings } from '../core/settings.ts';
+import {
+  clusterLockPolicyKindDefinition,
+  lockPolicyKindDefinition,
+  type ClusterLockPolicySpec,
+  type deadHolderActions,
+} from './api.ts';
+import { parseDurationToMs } from './duration.ts';
 import { compileExpression } from './expression.ts';
 import { describePolicy, type PolicyRef } from './policy-ref.ts';
-import { Scope } from './scope.ts';
+import { PolicyLockMatcher } from './scope.ts';
 
 /** The action for a lock whose holder has died. `container` runs the elector; null: it may be any container. */
 export interface DeadHolderSettings {
@@ -15,15 +20,15 @@ export interface DeadHolderSettings {
 }
 
 /** The default: the lease expires, even if its holder has died. */
-export const waitForExpiry: DeadHolderSettings = { action: 'Wait', container: null };
+export const defaultDeadHolderSettings: DeadHolderSettings = { action: 'Wait', container: null };
 
 /** The fields that a more specific policy overrides, by the names that messages use. Durations are in milliseconds. */
-export interface PolicyValues extends Record<`rules[${Reason}]`, Enforcement> {
+export interface PolicyValues extends Record<`rules[${ViolationReason}]`, Enforcement> {
   profile: 'Compatible' | 'Strict';
   enforcement: Enforcement;
   tolerance: number;
   leaseDuration: Settings['leaseDurationMs'];
-  candidates: Candidates;
+  candidates: AllowedCandidates;
   deletion: Settings['deletion'];
   exempt: Settings['exempt'];
   message: string;
@@ -33,13 +38,16 @@ export interface PolicyValues extends Record<`rules[${Reason}]`, Enforcement> {
 }
 
 /** The fields of the API that hold one value each. Tables are keyed by this type, so a field that one of them omits does not compile. */
-export type SingleField = Exclude<keyof ClusterLockPolicySpec, 'match' | 'floor' | 'rules' | 'conditions'>;
+export type SingleValuedPolicyField = Exclude<
+  keyof ClusterLockPolicySpec,
+  'match' | 'floor' | 'rules' | 'conditions'
+>;
 
 /** The fields that one policy sets. The other fields are left to less specific policies. */
-export type PolicyLayer = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
+export type ValuesSetByOnePolicy = { [Field in keyof PolicyValues]?: PolicyValues[Field] | undefined };
 
 /** An unvalidated policy from the API server or a file. */
-export interface PolicyObject {
+export interface UnvalidatedPolicy {
   readonly ref: PolicyRef;
   readonly generation: number;
   readonly spec: unknown;
@@ -49,24 +57,24 @@ export interface PolicyObject {
   readonly lastValid?: { readonly generation: number; readonly spec: unknown };
 }
 
-export interface Policy extends PolicyObject {
+export interface Policy extends UnvalidatedPolicy {
   readonly spec: ClusterLockPolicySpec;
-  readonly scope: Scope;
-  readonly layer: Readonly<PolicyLayer>;
-  readonly conditions: readonly Condition[];
+  readonly scope: PolicyLockMatcher;
+  readonly layer: Readonly<ValuesSetByOnePolicy>;
+  readonly conditions: readonly CompiledPolicyCondition[];
 }
 
-interface PolicyCondition extends Condition {
+interface PolicyCondition extends CompiledPolicyCondition {
   readonly readsRequester: boolean;
 }
 
 /** Whether the result of a condition may depend on who writes. */
-export function readsRequester(condition: Condition): boolean {
+export function conditionDependsOnRequester(condition: CompiledPolicyCondition): boolean {
   return (condition as Partial<PolicyCondition>).readsRequester ?? true;
 }
 
 /** A mistake in a policy: the field (`spec.conditions[0].expression`) and a clause in lower case. */
-export interface PolicyFault {
+export interface PolicyValidationError {
   readonly path: readonly PropertyKey[];
   readonly field: string;
   readonly why: string;
@@ -80,7 +88,7 @@ export type ParsedPolicy =
       readonly ok: false;
       readonly ref: PolicyRef;
       readonly generation: number;
-      readonly faults: readonly PolicyFault[];
+      readonly faults: readonly PolicyValidationError[];
     };
 
 /** LIMIT: a longer tolerance would leave the shortest common leases almost unprotected. */
@@ -89,11 +97,11 @@ export const toleranceMsMax = 10_000;
 const faultsMax = 10;
 
 /** Parses a policy, and never throws: any input gives a policy or at least one fault. */
-export function parsePolicy({ ref, generation, spec: input }: PolicyObject): ParsedPolicy {
+export function parsePolicy({ ref, generation, spec: input }: UnvalidatedPolicy): ParsedPolicy {
   const schema: z.ZodType<ClusterLockPolicySpec> =
-    ref.kind === 'LockPolicy' ? lockPolicy.spec : clusterLockPolicy.spec;
+    ref.kind === 'LockPolicy' ? lockPolicyKindDefinition.spec : clusterLockPolicyKindDefinition.spec;
   const { data: spec = {}, error } = schema.safeParse(input ?? {});
-  const faults = (error?.issues ?? []).map(({ path, message, code }): PolicyFault => ({
+  const faults = (error?.issues ?? []).map(({ path, message, code }): PolicyValidationError => ({
     ...faultAt(path, message),
     ...(code === 'invalid_format' && { isMisformed: true }),
   }));
@@ -102,32 +110,35 @@ export function parsePolicy({ ref, generation, spec: input }: PolicyObject): Par
     conditionOf(condition, ['conditions', index, 'expression'], ref, faults),
   );
   if (faults.length > 0) return { ok: false, ref, generation, faults: faults.slice(0, faultsMax) };
-  return { ok: true, policy: { ref, generation, spec, layer, conditions, scope: new Scope(ref, spec) } };
+  return {
+    ok: true,
+    policy: { ref, generation, spec, layer, conditions, scope: new PolicyLockMatcher(ref, spec) },
+  };
 }
 
 /** `['spec', 'rules', 0]` as `spec.rules[0]`. */
-export function describePath(path: readonly PropertyKey[]): string {
+export function formatFieldPath(path: readonly PropertyKey[]): string {
   const steps = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`));
   return steps.join('').replace(/^\./, '');
 }
 
-function faultAt(pathInSpec: readonly PropertyKey[], why: string): PolicyFault {
+function faultAt(pathInSpec: readonly PropertyKey[], why: string): PolicyValidationError {
   const path = ['spec', ...pathInSpec];
-  return { path, field: describePath(path), why };
+  return { path, field: formatFieldPath(path), why };
 }
 
 function layerOf(
   spec: ClusterLockPolicySpec,
   ref: PolicyRef,
-  faults: PolicyFault[],
-): { [Field in SingleField]: PolicyValues[Field] | undefined } {
+  faults: PolicyValidationError[],
+): { [Field in SingleValuedPolicyField]: PolicyValues[Field] | undefined } {
   const { rules = [], leaseDuration, candidates, exempt, deadHolder } = spec;
-  const tolerance = durationMs(spec.tolerance ?? '');
+  const tolerance = parseDurationToMs(spec.tolerance ?? '');
   if (tolerance !== null && tolerance > toleranceMsMax)
     faults.push(faultAt(['tolerance'], `at most ${toleranceMsMax / 1_000}s`));
 
-  const min = durationMs(leaseDuration?.min ?? '');
-  const max = durationMs(leaseDuration?.max ?? '');
+  const min = parseDurationToMs(leaseDuration?.min ?? '');
+  const max = parseDurationToMs(leaseDuration?.max ?? '');
   if (min !== null && max !== null && min > max)
     faults.push(faultAt(['leaseDuration'], 'min must not be longer than max'));
 
@@ -153,8 +164,8 @@ function layerOf(
 function candidatesOf(
   { serviceAccounts, holder = 'Any', holderExpression }: NonNullable<ClusterLockPolicySpec['candidates']>,
   ref: PolicyRef,
-  faults: PolicyFault[],
-): Candidates {
+  faults: PolicyValidationError[],
+): AllowedCandidates {
   const usernames = serviceAccounts?.map((account, index) => {
     const [name = '', namespace = ref.namespace] = account.split('/').toReversed();
     const path = ['candidates', 'serviceAccounts', index];
@@ -173,7 +184,7 @@ function conditionOf(
   { name, expression, message }: NonNullable<ClusterLockPolicySpec['conditions']>[number],
   path: readonly PropertyKey[],
   ref: PolicyRef,
-  faults: PolicyFault[],
+  faults: PolicyValidationError[],
 ): PolicyCondition {
   const compiled = compileExpression(expression);
   if (!compiled.ok) faults.push(faultAt(path, compiled.why));

@@ -1,32 +1,32 @@
 /** Compares and combines the bounds and the candidates of two policies. */
-import type { Candidates, Settings } from '../core/settings.ts';
+import type { AllowedCandidates, Settings } from '../core/settings.ts';
 
 type Bounds = Settings['leaseDurationMs'];
 
 /** The bounds on the lease duration in `inherited` that `own` widens or omits. */
-export function relaxedBounds({ min, max }: Bounds, own: Bounds): Bounds {
+export function durationBoundsRelaxedByOverride({ min, max }: Bounds, own: Bounds): Bounds {
   return {
     min: min !== null && (own.min ?? 0) < min ? min : null,
     max: max !== null && (own.max ?? Infinity) > max ? max : null,
   };
 }
 
-export function intersectBounds(inherited: Bounds, own: Bounds): Bounds {
-  const { min, max } = relaxedBounds(inherited, own);
+export function intersectLeaseDurationBounds(inherited: Bounds, own: Bounds): Bounds {
+  const { min, max } = durationBoundsRelaxedByOverride(inherited, own);
   return { min: min ?? own.min, max: max ?? own.max };
 }
 
-export function hasBounds({ min, max }: Bounds): boolean {
+export function hasLeaseDurationBounds({ min, max }: Bounds): boolean {
   return (min ?? max) !== null;
 }
 
 const strictness = { Any: 0, PodNamePrefix: 1, PodName: 2 } as const;
 
 /** The requirements for candidates in `inherited` that `own` widens or omits. Expressions can be compared only by their text. */
-export function relaxedCandidates(
-  { usernames, holder, holderCondition }: Candidates,
-  own: Candidates,
-): Candidates {
+export function candidateLimitsRelaxedByOverride(
+  { usernames, holder, holderCondition }: AllowedCandidates,
+  own: AllowedCandidates,
+): AllowedCandidates {
   return {
     usernames: own.usernames?.every((name) => usernames?.includes(name)) === true ? null : usernames,
     holder: strictness[own.holder] < strictness[holder] ? holder : 'Any',
@@ -38,7 +38,10 @@ export function relaxedCandidates(
  * The requirements for candidates that satisfy both policies. The result has room for one holder expression, so the caller must check the
  * inherited one separately.
  */
-export function intersectCandidates(inherited: Candidates, own: Candidates): Candidates {
+export function intersectCandidateLimits(
+  inherited: AllowedCandidates,
+  own: AllowedCandidates,
+): AllowedCandidates {
   return {
     usernames:
       own.usernames?.filter((name) => inherited.usernames?.includes(name) ?? true) ?? inherited.usernames,
@@ -47,6 +50,6 @@ export function intersectCandidates(inherited: Candidates, own: Candidates): Can
   };
 }
 
-export function limitsCandidates({ usernames, holder, holderCondition }: Candidates): boolean {
+export function hasCandidateLimits({ usernames, holder, holderCondition }: AllowedCandidates): boolean {
   return usernames !== null || holder !== 'Any' || holderCondition !== null;
 }

@@ -9,13 +9,13 @@ import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
 import { builtInDefaults } from '../core/settings.ts';
 import { builtInSettings, isExcludedNamespace } from './built-in.ts';
-import { SettingsBuilder, type EffectivePolicy } from './effective.ts';
-import { keepsInspection } from './floor.ts';
+import { EffectivePolicyBuilder, type EffectivePolicy } from './effective.ts';
+import { floorForcesRenewalInspection } from './floor.ts';
 import type { Policy } from './policy.ts';
 import { describePolicy } from './policy-ref.ts';
 import type { Labels } from './selector.ts';
 
-export interface ResolveRequest {
+export interface PolicyResolutionInput {
   readonly lock: LockRef;
   readonly namespaceLabels: Labels;
   /** The policies to apply. Those that do not cover the lock are ignored. */
@@ -33,7 +33,7 @@ export interface ResolveRequest {
  * @param shared lets locks with the same policies share one result; clear it when a policy or `enforcement` changes
  */
 export function resolveEffectivePolicy(
-  request: ResolveRequest,
+  request: PolicyResolutionInput,
   shared?: Map<string, EffectivePolicy>,
 ): EffectivePolicy | null {
   const { lock, namespaceLabels, policies, ownNamespace, enforcement = 'Deny' } = request;
@@ -57,8 +57,8 @@ export function resolveEffectivePolicy(
 
   // Check all policies before filtering them by namespace: that is cheap, and nearly always false.
   const isKeptInspected =
-    keepsInspection(policies) &&
-    keepsInspection(
+    floorForcesRenewalInspection(policies) &&
+    floorForcesRenewalInspection(
       policies.filter(({ scope }) => scope.namespaceRank(lock.namespace, namespaceLabels) !== null),
     );
   const key = [
@@ -70,7 +70,7 @@ export function resolveEffectivePolicy(
   const known = shared?.get(key);
   if (known !== undefined) return known;
 
-  const builder = new SettingsBuilder(base ?? builtInDefaults, enforcement);
+  const builder = new EffectivePolicyBuilder(base ?? builtInDefaults, enforcement);
   for (const group of Map.groupBy(covering, ({ rank }) => rank).values())
     builder.applyGroup(group.map(({ policy }) => policy));
   const merged = builder.build(isKeptInspected);

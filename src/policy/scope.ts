@@ -1,20 +1,20 @@
 /** Which locks a policy covers, and how specifically. A higher rank is more specific; null means not covered. */
 import { lockKinds, type LockKind, type LockRef } from '../core/lock.ts';
 import type { ClusterLockPolicySpec } from './api.ts';
-import { narrownessOf, compilePattern } from './pattern.ts';
+import { patternSpecificity, compilePattern } from './pattern.ts';
 import type { PolicyRef } from './policy-ref.ts';
-import { selectorMatches, type Labels, type PolicySelector } from './selector.ts';
+import { selectorMatches, type Labels, type PolicyNamespaceSelector } from './selector.ts';
 
 type Ranking = (name: string) => number | null;
 
 /** LIMIT: above every rank, so that ranks can be the digits of one number. */
 const radix = 10_000;
 
-export class Scope {
+export class PolicyLockMatcher {
   readonly kinds: readonly LockKind[];
   readonly nameRank: Ranking;
   readonly #namespaceRank: Ranking;
-  readonly #selector: PolicySelector | undefined;
+  readonly #selector: PolicyNamespaceSelector | undefined;
   readonly #isLocal: boolean;
 
   constructor({ kind, namespace }: PolicyRef, { match = {} }: ClusterLockPolicySpec) {
@@ -51,7 +51,7 @@ export class Scope {
 function rankingOf(patterns: readonly string[] = ['*'], excluded: readonly string[] = []): Ranking {
   const exclusions = excluded.map(compilePattern);
   const narrowToWide = patterns
-    .map((pattern) => ({ matches: compilePattern(pattern), rank: narrownessOf(pattern) }))
+    .map((pattern) => ({ matches: compilePattern(pattern), rank: patternSpecificity(pattern) }))
     .sort((a, b) => b.rank - a.rank);
   return (name) => {
     const found = narrowToWide.find(({ matches }) => matches(name));

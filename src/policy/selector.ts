@@ -4,11 +4,13 @@
  */
 import type { ClusterLockPolicySpec } from './api.ts';
 
-export type PolicySelector = NonNullable<NonNullable<ClusterLockPolicySpec['match']>['namespaceSelector']>;
+export type PolicyNamespaceSelector = NonNullable<
+  NonNullable<ClusterLockPolicySpec['match']>['namespaceSelector']
+>;
 
 /** Label syntax. SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#syntax-and-character-set */
-export const labelKey = /^([a-z0-9][-.a-z0-9]{0,252}\/)?[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/;
-export const labelValue = /^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$/;
+export const labelKeyRegex = /^([a-z0-9][-.a-z0-9]{0,252}\/)?[A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?$/;
+export const labelValueRegex = /^([A-Za-z0-9]([-\w.]{0,61}[A-Za-z0-9])?)?$/;
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -16,9 +18,9 @@ export type Labels = Readonly<Record<string, string>>;
  * The immutable label that the API server gives each namespace.
  * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/#kubernetes-io-metadata-name
  */
-export const nameLabel = 'kubernetes.io/metadata.name';
+export const namespaceNameLabel = 'kubernetes.io/metadata.name';
 
-export type Requirement = NonNullable<PolicySelector['matchExpressions']>[number];
+export type LabelSelectorRequirement = NonNullable<PolicyNamespaceSelector['matchExpressions']>[number];
 
 /** The selector of a policy, or of an admission object that the API server has stored. */
 interface AnySelector<R = AnyRequirement> {
@@ -58,11 +60,11 @@ function meets({ key = '', operator = '', values = [] }: AnyRequirement, labels:
 }
 
 /** The selector's labels and expressions, all in the form of expressions. */
-export function requirementsOf<R>({
+export function selectorAsRequirements<R>({
   matchLabels = {},
   matchExpressions = [],
-}: AnySelector<R>): readonly (R | Requirement)[] {
-  const equal = Object.entries(matchLabels).map(([key, value = '']): Requirement => ({
+}: AnySelector<R>): readonly (R | LabelSelectorRequirement)[] {
+  const equal = Object.entries(matchLabels).map(([key, value = '']): LabelSelectorRequirement => ({
     key,
     operator: 'In',
     values: [value],

@@ -1,22 +1,22 @@
 /** Computes the status of a policy. Pure. */
 import type { deadHolderActions, PolicyStatus } from './api.ts';
 import { describePolicy } from './policy-ref.ts';
-import type { Conflict } from './effective.ts';
-import { needsReread, type StoredPolicy } from './group.ts';
+import type { PolicyFieldConflict } from './effective.ts';
+import { mustReloadEvictedPolicy, type StoredPolicy } from './group.ts';
 
-export interface StatusFacts {
+export interface PolicyStatusInputs {
   readonly policy: StoredPolicy;
   readonly locksMatched: number;
   readonly rejections: number;
   /** The conflicts that involve this policy. */
-  readonly conflicts: readonly Conflict[];
+  readonly conflicts: readonly PolicyFieldConflict[];
   /** The number of the policy's locks, by what protects them while lockwarden is down. */
   readonly whileDown: Readonly<Partial<Record<string, number>>>;
   /** Whether the policy is too large for the admission policies that stand in for lockwarden. */
   readonly isTooLarge: boolean;
   /** One clause for each cause that lets an early takeover pass while lockwarden is down. */
   readonly gapsWhileDown?: readonly string[];
-  readonly ifHoldersDied: readonly HolderOutlooks[];
+  readonly ifHoldersDied: readonly LockCountPerDeadHolderAction[];
   readonly releaseDeniedIn?: readonly string[];
   /**
    * The present protection of the policy's locks: the states that occur, their numbers in words, and one clause for each cause that lets a
@@ -31,7 +31,7 @@ export interface StatusFacts {
   };
   readonly isSuspended?: boolean;
   /** Whether the holders of the policy's locks could take them again. Absent if the policy does not restrict who may. */
-  readonly reelections?: Reelections | undefined;
+  readonly reelections?: HolderReelectionProblems | undefined;
   /** The policy's `lint` errors. */
   readonly mistakes?: readonly string[] | undefined;
   /** The policy's values that a floor cancels, that drop inherited ones, or that have no effect. */
@@ -39,13 +39,13 @@ export interface StatusFacts {
 }
 
 /** The number of locks that would get the same action for the same reason, if their holders died now. */
-export interface HolderOutlooks {
+export interface LockCountPerDeadHolderAction {
   readonly action: (typeof deadHolderActions)[number];
   readonly why: string;
   readonly locks: number;
 }
 
-export interface Reelections {
+export interface HolderReelectionProblems {
   /** Why holders would be rejected, one clause for each lock. */
   readonly refused: readonly string[];
   /** The number of locks whose holder may or may not be able to take them again. */
@@ -65,7 +65,7 @@ const shownMax = 5;
  * @param before the current status; a condition keeps its transition time as long as its status stays the same
  * @param now RFC 3339, in whole seconds
  */
-export function policyStatusOf(facts: StatusFacts, before: PolicyStatus, now: string): PolicyStatus {
+export function policyStatusOf(facts: PolicyStatusInputs, before: PolicyStatus, now: string): PolicyStatus {
   const { policy, locksMatched, rejections, reelections, mistakes = [], warnings = [] } = facts;
   const observedGeneration = policy.generation;
   const byType = {
@@ -101,7 +101,7 @@ export function whyNotInForce(policy: StoredPolicy): string | null {
 function ready(policy: StoredPolicy): Condition {
   const { inForce, faults, overLimit } = policy;
   if (overLimit !== undefined) return ['False', 'OverLimit', `the policy has no effect: ${overLimit}`];
-  if (needsReread(policy))
+  if (mustReloadEvictedPolicy(policy))
     return [
       'False',
       'OverLimit',
@@ -119,7 +119,7 @@ function invalid({ inForce, faults }: StoredPolicy): Condition {
   return ['True', 'FieldInvalid', faults.map(({ field, why }) => `${field}: ${why}`).join('; ')];
 }
 
-function conflicted({ policy, conflicts }: StatusFacts): Condition {
+function conflicted({ policy, conflicts }: PolicyStatusInputs): Condition {
   if (conflicts.length === 0) return ['False', 'Undisputed', 'no equally specific policy disagrees'];
   const messages = conflicts.slice(0, shownMax).map(({ field, between, winner }) => {
     const others = between.map(describePolicy).filter((name) => name !== describePolicy(policy.ref));
@@ -131,14 +131,24 @@ function conflicted({ policy, conflicts }: StatusFacts): Condition {
 const tooLarge =
   'while lockwarden is down, nothing protects its locks: the policies for them are too long to be included in the API server’s own. Shorten the lists of names, users and groups';
 
-function enforcing({ states, counts, gaps, doubt }: NonNullable<StatusFacts['protection']>): Condition {
+function enforcing({
+  states,
+  counts,
+  gaps,
+  doubt,
+}: NonNullable<PolicyStatusInputs['protection']>): Condition {
   if (doubt != null) return ['Unknown', 'ReplicaFails', `protection is not known: ${doubt}`];
   if (states.length === 0) return ['Unknown', 'NoLocks', 'there is no lock that the policy covers'];
   const reason = commonReason(states);
   return [reason === 'Enforcing' ? 'True' : 'False', reason, firstOf([`its locks: ${counts}`, ...gaps])];
 }
 
-function standIn({ whileDown, gapsWhileDown = [], isTooLarge, isSuspended = false }: StatusFacts): Condition {
+function standIn({
+  whileDown,
+  gapsWhileDown = [],
+  isTooLarge,
+  isSuspended = false,
+}: PolicyStatusInputs): Condition {
   if (isSuspended) return ['False', 'Suspended', 'lockwarden is suspended, and its stand-in with it'];
   const protections = Object.keys(whileDown).sort();
   const hasGap = protections.includes('Nothing');
@@ -150,7 +160,7 @@ function standIn({ whileDown, gapsWhileDown = [], isTooLarge, isSuspended = fals
   return [hasGap ? 'False' : 'True', commonReason(protections), firstOf([message, ...gapsWhileDown])];
 }
 
-function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
+function earlyRelease({ ifHoldersDied }: PolicyStatusInputs): Condition {
   if (ifHoldersDied.length === 0) return ['Unknown', 'NoLocks', 'nobody holds a lock that the policy covers'];
   const counts = ifHoldersDied
     .map(({ action, why, locks }) => `${action}: ${why} (${locks} ${locks === 1 ? 'lock' : 'locks'})`)
@@ -163,7 +173,7 @@ function earlyRelease({ ifHoldersDied }: StatusFacts): Condition {
   return [status, commonReason(actions), `if the holders of its locks died now: ${counts.join('; ')}`];
 }
 
-function locksOut({ refused, unknown, missingAccounts }: Reelections): Condition {
+function locksOut({ refused, unknown, missingAccounts }: HolderReelectionProblems): Condition {
   if (refused.length > 0)
     return ['True', 'HolderRefused', firstOf([...refused.toSorted(), ...missingAccounts])];
   if (missingAccounts.length > 0) return ['True', 'ServiceAccountMissing', firstOf(missingAccounts)];

@@ -1,13 +1,13 @@
 /** The policies in force and the effective settings of locks. They are kept in memory, so that a decision never waits for them. */
 import type { LockRef } from '../core/lock.ts';
 import type { Enforcement } from '../core/reasons.ts';
-import { labelledEnforcement } from './built-in.ts';
-import { PolicyGroup, type StoredPolicy } from './group.ts';
-import type { Policy, PolicyObject } from './policy.ts';
+import { defaultEnforcementFromLabels } from './built-in.ts';
+import { PoliciesOfOneScope, type StoredPolicy } from './group.ts';
+import type { Policy, UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 import type { EffectivePolicy } from './effective.ts';
 import { resolveEffectivePolicy } from './resolve.ts';
-import { nameLabel, type Labels } from './selector.ts';
+import { namespaceNameLabel, type Labels } from './selector.ts';
 
 export type { StoredPolicy };
 
@@ -43,7 +43,7 @@ export class PolicyStore {
   /** Results that the namespaces without LockPolicies share, by the key of their inputs. */
   readonly #shared = new Map<string, EffectivePolicy>();
   /** Policies by namespace, so that a change need not scan all of them. ClusterLockPolicies are under the empty string. */
-  readonly #groups = new Map<string, PolicyGroup>();
+  readonly #groups = new Map<string, PoliciesOfOneScope>();
   #version = 0;
 
   /**
@@ -68,7 +68,7 @@ export class PolicyStore {
 
   /** The strictest enforcement, unless a policy sets another. */
   get enforcement(): Enforcement {
-    return labelledEnforcement(this.labelsOf(this.#ownNamespace), this.#unlabelled);
+    return defaultEnforcementFromLabels(this.labelsOf(this.#ownNamespace), this.#unlabelled);
   }
 
   /** The names of all namespaces that have been seen or that contain policies. */
@@ -88,10 +88,10 @@ export class PolicyStore {
 
   /** Adds or updates a policy. `ok`: this version is in force. */
   put(
-    object: PolicyObject,
+    object: UnvalidatedPolicy,
   ): StoredPolicy & ({ readonly ok: true; readonly policy: Policy } | { readonly ok: false }) {
     const { namespace } = object.ref;
-    const group = this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '');
+    const group = this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '');
     this.#groups.set(namespace, group);
     const stored = group.put(object);
     this.#changed(namespace);
@@ -109,9 +109,9 @@ export class PolicyStore {
   }
 
   /** The limit that the namespace of a policy would exceed with it; null: none. */
-  exceededWith(object: PolicyObject): string | null {
+  exceededWith(object: UnvalidatedPolicy): string | null {
     const { namespace } = object.ref;
-    return (this.#groups.get(namespace) ?? new PolicyGroup(namespace !== '')).exceededWith(object);
+    return (this.#groups.get(namespace) ?? new PoliciesOfOneScope(namespace !== '')).exceededWith(object);
   }
 
   /** Removes all policies of a kind whose CRD is gone. Returns them. */
@@ -227,7 +227,7 @@ export class PolicyStore {
 
   /** The labels of a namespace. The API server labels each one with its name, so that label is known before the namespace has been seen. */
   labelsOf(namespace: string): Labels {
-    return this.#namespaces.get(namespace) ?? { [nameLabel]: namespace };
+    return this.#namespaces.get(namespace) ?? { [namespaceNameLabel]: namespace };
   }
 
   /** Drops the resolved settings. It keeps the lists of policies, because the leader's own caches depend on their identity. */

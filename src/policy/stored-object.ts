@@ -1,10 +1,10 @@
 /** Reads a policy as the API server has stored it. Replicas and commands both use this, so that they put the same version in force. */
 import type { LockPolicyObject } from './api.ts';
 import { isObject, parseJson } from '../core/locks/json.ts';
-import type { PolicyObject } from './policy.ts';
+import type { UnvalidatedPolicy } from './policy.ts';
 import type { PolicyRef } from './policy-ref.ts';
 
-export function policyObjectOf(ref: PolicyRef, object: LockPolicyObject): PolicyObject {
+export function unvalidatedPolicyFromApiObject(ref: PolicyRef, object: LockPolicyObject): UnvalidatedPolicy {
   const [generation, saved] = [generationOf(object), lastValidGenerationOf(object)];
   // Usually the status repeats the present version, which need not be parsed twice.
   const spec = saved < generation ? parseJson(object.status?.lastValid?.spec ?? '') : null;

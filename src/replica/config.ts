@@ -1,12 +1,12 @@
 /** Validates and parses the options of `serve`. Flags and environment variables are declared in src/commands/cli. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
-import { defaultLifetimes, lifetimesProblem, type Lifetimes } from '../certificates/lifetimes.ts';
-import { enforcements, type Enforcement } from '../core/reasons.ts';
-import { span } from '../core/span.ts';
+import { defaultLifetimes, whyLifetimesAreInvalid, type Lifetimes } from '../certificates/lifetimes.ts';
+import { enforcementActions, type Enforcement } from '../core/reasons.ts';
+import { formatTimeSpan } from '../core/span.ts';
 import { jitterFactor } from '../election/timing.ts';
 import { usageError, type LockwardenError } from '../runtime/errors.ts';
-import { durationMs } from '../policy/duration.ts';
+import { parseDurationToMs } from '../policy/duration.ts';
 import { logLevels, type LogLevel } from '../reports/records/log-level.ts';
 
 /** The timing of the leader election, with the same meaning as in client-go. */
@@ -67,7 +67,7 @@ export interface ServeConfig {
 }
 
 /** The raw values from the command line. Omitted flags without a default are undefined. */
-export interface ServeOptions {
+export interface RawServeFlags {
   readonly kubeconfig?: string;
   readonly context?: string;
   readonly namespace: string;
@@ -99,10 +99,10 @@ export interface ServeOptions {
 }
 
 /** The URL path that receives admission reviews. */
-export const reviewPath = '/validate';
+export const admissionReviewUrlPath = '/validate';
 
 /** @throws LockwardenError `UsageInvalid` naming the flag */
-export function serveConfigOf(options: ServeOptions): ServeConfig {
+export function parseServeConfig(options: RawServeFlags): ServeConfig {
   const election = electionOf(options);
   const graceMs = election === null ? standaloneGraceMs : replicaGraceMs;
   return {
@@ -115,7 +115,7 @@ export function serveConfigOf(options: ServeOptions): ServeConfig {
     bindAddress: addressOf(options.bindAddress),
     clientCaFile: options.clientCaFile ?? null,
     webhookUrl: options.webhookUrl === undefined ? null : webhookUrlOf(options.webhookUrl),
-    enforcement: oneOf('--enforcement', options.enforcement ?? 'Deny', enforcements),
+    enforcement: oneOf('--enforcement', options.enforcement ?? 'Deny', enforcementActions),
     inspectRenewals: options.inspectRenewals,
     standIn: options.standIn ?? true,
     generatePolicies: options.generatePolicies ?? true,
@@ -142,7 +142,7 @@ const renewFlag = '--leader-elect-renew-deadline';
 const retryFlag = '--leader-elect-retry-period';
 
 /** The election is off by default with `--webhook-url`, because such a process usually runs alone. */
-function electionOf(options: ServeOptions): ElectionConfig | null {
+function electionOf(options: RawServeFlags): ElectionConfig | null {
   if (!(options.leaderElect ?? options.webhookUrl === undefined)) return null;
   const {
     leaderElectLeaseDuration: lease,
@@ -159,20 +159,20 @@ function electionOf(options: ServeOptions): ElectionConfig | null {
     throw invalid(leaseFlag, lease ?? '', 'give whole seconds');
   // Each message names a flag that was given, because the other one may have its default.
   if (leaseDurationMs <= renewDeadlineMs) {
-    const less = `give less than the lease duration of ${span(leaseDurationMs)}`;
-    const more = `give more than the renew deadline of ${span(renewDeadlineMs)}`;
+    const less = `give less than the lease duration of ${formatTimeSpan(leaseDurationMs)}`;
+    const more = `give more than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}`;
     throw lease === undefined ? invalid(renewFlag, deadline ?? '', less) : invalid(leaseFlag, lease, more);
   }
   if (retryPeriodMs < 1) throw invalid(retryFlag, retry ?? '', 'give at least 1ms');
   if (renewDeadlineMs <= jitterFactor * retryPeriodMs) {
-    const less = `give less than the renew deadline of ${span(renewDeadlineMs)}, divided by ${jitterFactor}`;
-    const more = `give more than ${jitterFactor} times the retry period of ${span(retryPeriodMs)}`;
+    const less = `give less than the renew deadline of ${formatTimeSpan(renewDeadlineMs)}, divided by ${jitterFactor}`;
+    const more = `give more than ${jitterFactor} times the retry period of ${formatTimeSpan(retryPeriodMs)}`;
     throw deadline === undefined ? invalid(retryFlag, retry ?? '', less) : invalid(renewFlag, deadline, more);
   }
   return { leaseDurationMs, renewDeadlineMs, retryPeriodMs };
 }
 
-function certificatesOf(options: ServeOptions): CertificateSource {
+function certificatesOf(options: RawServeFlags): CertificateSource {
   const { tlsSecret, tlsDir } = options;
   if (tlsSecret !== undefined && tlsDir !== undefined)
     throw invalid('--tls-dir', tlsDir, 'give either --tls-dir or --tls-secret');
@@ -192,14 +192,14 @@ function certificatesOf(options: ServeOptions): CertificateSource {
     publishDwellMs,
     retireAfterMs: durationOf('--retire-after', options.retireAfter, defaultLifetimes.retireAfterMs),
   };
-  const problem = lifetimesProblem(lifetimes);
+  const problem = whyLifetimesAreInvalid(lifetimes);
   if (problem !== null) throw usageError(`these lifetimes cannot work: ${problem}`);
   return { kind: 'own', lifetimes };
 }
 
 function durationOf(flag: string, value: string | undefined, defaultMs: number): number {
   if (value === undefined) return defaultMs;
-  const ms = durationMs(value);
+  const ms = parseDurationToMs(value);
   if (ms !== null) return ms;
   throw invalid(flag, value, 'give a duration such as 500ms, 30s, 10m or 720h');
 }
@@ -241,9 +241,9 @@ function webhookUrlOf(value: string): URL {
       'give a URL such as https://127.0.0.1:9443, without user, query or fragment',
     );
   }
-  if (url.pathname === '/') url.pathname = reviewPath;
-  if (url.pathname !== reviewPath) {
-    throw invalid('--webhook-url', value, `leave out the path, which is always ${reviewPath}`);
+  if (url.pathname === '/') url.pathname = admissionReviewUrlPath;
+  if (url.pathname !== admissionReviewUrlPath) {
+    throw invalid('--webhook-url', value, `leave out the path, which is always ${admissionReviewUrlPath}`);
   }
   return url;
 }

@@ -18,7 +18,7 @@ export interface Clock {
 }
 
 /** The raw clocks that `systemClock` combines, in milliseconds. */
-export interface ClockSources {
+export interface RawSystemClocks {
   /** A monotonic clock that stands still while the machine is suspended. */
   runningMs(): number;
   /** The time since boot, which is coarse but includes suspends. */
@@ -26,7 +26,7 @@ export interface ClockSources {
   wallMs(): number;
 }
 
-const machineClocks: ClockSources = {
+const machineClocks: RawSystemClocks = {
   runningMs: () => performance.now(),
   bootMs: () => uptime() * 1000,
   wallMs: () => Date.now(),
@@ -39,7 +39,7 @@ const machineClocks: ClockSources = {
 const suspendMinMs = 50;
 
 /** The clock of this machine. */
-export function systemClock(sources: ClockSources = machineClocks): Clock {
+export function systemClock(sources: RawSystemClocks = machineClocks): Clock {
   const bootLeadMs = sources.bootMs() - sources.runningMs();
   let wallLeadMs = sources.wallMs() - sources.runningMs();
   let suspendedMs = 0;

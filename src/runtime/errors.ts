@@ -69,6 +69,6 @@ export function messageOf(error: unknown): string {
 }
 
 /** The `code` of a Node system error (`EADDRINUSE`, `ENOENT`...), or null when it has none. */
-export function systemCodeOf(error: unknown): string | null {
+export function systemErrorCodeOf(error: unknown): string | null {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : null;
 }

@@ -14,10 +14,10 @@ const inBackground: Pace = { sliceMs: 5, unhurriedAfterMs: 1_000 };
  * LIMIT: urgent work never slows down. A pause takes up to a millisecond, so shorter slices would much reduce the
  * highest rate of events that a watch can handle.
  */
-export const urgentPace: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
+export const urgentWorkTimeSlices: Pace = { sliceMs: 10, unhurriedAfterMs: Infinity };
 
 /** Paces one piece of work, which begins with the constructor. */
-export class Pacer {
+export class WorkTimeSlicer {
   readonly #clock: MonotonicClock;
   readonly #sleep: Sleep;
   readonly #signal: AbortSignal;

@@ -46,7 +46,12 @@ export function abortAfter(
 }
 
 /** Like `setInterval`, on the injected sleep, until `signal` aborts. */
-export async function repeat(work: () => void, ms: number, sleep: Sleep, signal: AbortSignal): Promise<void> {
+export async function repeatUntilAborted(
+  work: () => void,
+  ms: number,
+  sleep: Sleep,
+  signal: AbortSignal,
+): Promise<void> {
   for (;;) {
     await sleep(ms, signal);
     if (signal.aborted) return;
@@ -55,7 +60,10 @@ export async function repeat(work: () => void, ms: number, sleep: Sleep, signal:
 }
 
 /** `repeat` as an object that can be started and stopped. */
-export function every(ms: number, sleep: Sleep, work: () => void): { start(): void; stop(): void } {
+export function periodicTask(ms: number, sleep: Sleep, work: () => void): { start(): void; stop(): void } {
   const stopping = new AbortController();
-  return { start: () => void repeat(work, ms, sleep, stopping.signal), stop: () => stopping.abort() };
+  return {
+    start: () => void repeatUntilAborted(work, ms, sleep, stopping.signal),
+    stop: () => stopping.abort(),
+  };
 }

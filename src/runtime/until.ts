@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LockwardenError } from './errors.ts';
 
-export interface Wait {
+export interface PollOptions {
   /** What is waited for. It completes the error message `this did not happen within 10 s: `. */
   readonly what: string;
   readonly timeoutMs: number;
@@ -17,7 +17,7 @@ const pollMs = 100;
  *
  * @throws LockwardenError `ScenarioFailed` when it is never found; the reason of `signal` when that aborts
  */
-export async function pollUntil<T>(check: () => Promise<T | null> | T | null, wait: Wait): Promise<T> {
+export async function pollUntil<T>(check: () => Promise<T | null> | T | null, wait: PollOptions): Promise<T> {
   for (let waitedMs = 0; waitedMs <= wait.timeoutMs; waitedMs += pollMs) {
     wait.signal.throwIfAborted();
     const found = await check();

@@ -6,13 +6,13 @@ import { fileURLToPath } from 'node:url';
 const root = import.meta.url.endsWith('.ts') ? '../..' : '..';
 
 /** The path of a file that ships with lockwarden, such as `package.json`. */
-export function shippedPath(path: string): string {
+export function packageFilePath(path: string): string {
   return fileURLToPath(new URL(`${root}/${path}`, import.meta.url));
 }
 
 /** The version of the package, such as `0.1.0`. */
 export function ownVersion(): string {
-  const manifest: unknown = JSON.parse(readFileSync(shippedPath('package.json'), 'utf8'));
+  const manifest: unknown = JSON.parse(readFileSync(packageFilePath('package.json'), 'utf8'));
   const isManifest = typeof manifest === 'object' && manifest !== null && 'version' in manifest;
   return isManifest && typeof manifest.version === 'string' ? manifest.version : 'unknown';
 }

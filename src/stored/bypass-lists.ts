@@ -5,18 +5,18 @@
  * INVARIANT: a silent replica neither hides a theft nor turns a handover into an alarm. Without its word, a write is reported only if the
  * stored versions show a theft, and the report names that replica.
  */
-import type { Bypass } from '../reports/records/bypass.ts';
-import { setNewest } from '../reports/records/lru.ts';
-import { bypassShownMs, type BypassEntry } from './bypasses.ts';
+import type { WriteThatBypassedWebhook } from '../reports/records/bypass.ts';
+import { setInLruMap } from '../reports/records/lru.ts';
+import { webhookBypassRetentionMs, type ReplicaWebhookBypassReport } from './bypasses.ts';
 
 /** A stored write that ended a live lease. */
-export interface Suspect {
+export interface SuspectedWebhookBypass {
   /** Names the stored version, in the same way in every replica. */
   readonly id: string;
   /** The key that a review of this write would have had (`writeKeyOf`). */
   readonly key: string;
   readonly uid: string;
-  readonly bypass: Bypass;
+  readonly bypass: WriteThatBypassedWebhook;
   /** When the watch showed the write, on the monotonic clock. */
   readonly seenAt: number;
   /** Whether the stored versions alone show a theft that the policy rejects. */
@@ -28,8 +28,8 @@ export interface Suspect {
   readonly judges: () => readonly string[] | null;
 }
 
-interface Case extends Suspect {
-  bypass: Bypass;
+interface Case extends SuspectedWebhookBypass {
+  bypass: WriteThatBypassedWebhook;
   isTheft: boolean;
   state: 'new' | 'listed' | 'claimed';
   replicas: readonly string[];
@@ -37,7 +37,7 @@ interface Case extends Suspect {
 }
 
 /** LIMIT: a replica compares its list of writes with the others this often, however many leaders step down. */
-export const bypassCompareEveryMs = 2_000;
+export const webhookBypassCheckIntervalMs = 2_000;
 /** LIMIT: ten seconds for a replica that is slow, or backs off after an outage of the API server. */
 const comparisonsMax = 6;
 /** LIMIT: 5 KiB for each list. In a burst of more handovers, some are not compared. */
@@ -47,24 +47,24 @@ const rememberedMax = 10_000;
 /** LIMIT: as many as `status` prints. */
 const foundMax = 5;
 /** LIMIT: two comparisons, and as long again for a busy API server. */
-const decidedMs = 4 * bypassCompareEveryMs;
+const decidedMs = 4 * webhookBypassCheckIntervalMs;
 /** LIMIT: as many bypasses as `status` prints. */
 const recentMs = 60_000;
 
-export class BypassLists {
+export class AllowedWritesComparer {
   readonly #name: string;
   /** The keys of the writes that this replica has allowed, with the API server's time. */
   readonly #allowed = new Map<string, number>();
   /** The keys of the allowed writes that released the lock of another pod. */
   #foreign: readonly string[] = [];
   /** The foreign releases that other replicas have allowed. */
-  #foreignElsewhere: readonly Bypass[] = [];
+  #foreignElsewhere: readonly WriteThatBypassedWebhook[] = [];
   readonly #open = new Set<Case>();
   #notAllowed: readonly string[] = [];
   /** The bypasses, whichever replica has reported them. */
-  #known: readonly Suspect[] = [];
+  #known: readonly SuspectedWebhookBypass[] = [];
   /** The bypasses that this replica has reported. */
-  #found: readonly Bypass[] = [];
+  #found: readonly WriteThatBypassedWebhook[] = [];
   #claimed: readonly string[] = [];
   /** Counts the changes of this replica's entry that the others must learn of, and how many of them were sent and stored. */
   readonly #news = { made: 0, sent: 0, stored: 0 };
@@ -83,7 +83,7 @@ export class BypassLists {
   }
 
   allowed(key: string, atMs: number, hasPeers: boolean): void {
-    setNewest(this.#allowed, key, atMs, rememberedMax);
+    setInLruMap(this.#allowed, key, atMs, rememberedMax);
     if (hasPeers) this.#news.made += 1;
   }
 
@@ -100,11 +100,13 @@ export class BypassLists {
   wasReleasedByStranger(lock: string, holder: string, atMs: number): boolean {
     return this.#foreignElsewhere.some(
       (each) =>
-        each.lock === lock && each.holder === holder && Math.abs(each.atMs - atMs) <= bypassCompareEveryMs,
+        each.lock === lock &&
+        each.holder === holder &&
+        Math.abs(each.atMs - atMs) <= webhookBypassCheckIntervalMs,
     );
   }
 
-  stored(suspect: Suspect): void {
+  stored(suspect: SuspectedWebhookBypass): void {
     const { lock, holder, change } = suspect.bypass;
     // A deletion has no stamp, so only the creation after it can show that somebody other than the holder was at work.
     if (change === 'create' && suspect.isTheft)
@@ -116,17 +118,18 @@ export class BypassLists {
   }
 
   /** The recent bypasses of a lock. Null while a write to it is still being compared. */
-  recentOf(lock: string, at: number): readonly Bypass[] | null {
-    const within = (ms: number) => (each: Suspect) => each.bypass.lock === lock && at - each.seenAt < ms;
+  recentOf(lock: string, at: number): readonly WriteThatBypassedWebhook[] | null {
+    const within = (ms: number) => (each: SuspectedWebhookBypass) =>
+      each.bypass.lock === lock && at - each.seenAt < ms;
     if ([...this.#open].some(within(decidedMs))) return null;
     return this.#known.filter(within(recentMs)).map(({ bypass }) => bypass);
   }
 
   /** This replica's entry for the ConfigMap of bypasses. Null if there is no reason to write it now. */
-  entry(atMs: number, at: number): BypassEntry | null {
+  entry(atMs: number, at: number): ReplicaWebhookBypassReport | null {
     for (const each of this.#open)
-      if (each.state === 'new' && at - each.seenAt >= bypassCompareEveryMs / 2) this.#list(each);
-    this.#found = this.#found.filter((each) => atMs - each.atMs < bypassShownMs);
+      if (each.state === 'new' && at - each.seenAt >= webhookBypassCheckIntervalMs / 2) this.#list(each);
+    this.#found = this.#found.filter((each) => atMs - each.atMs < webhookBypassRetentionMs);
     const isComparing = [...this.#open].some(({ state }) => state !== 'new');
     if (!isComparing && this.#found.length === 0 && this.#news.made === this.#news.stored) return null;
     this.#news.sent = this.#news.made;
@@ -143,7 +146,7 @@ export class BypassLists {
   }
 
   /** Takes all entries as they were right after this replica's write. Returns the bypasses that it must report. */
-  compare(entries: ReadonlyMap<string, BypassEntry>): readonly Suspect[] {
+  compare(entries: ReadonlyMap<string, ReplicaWebhookBypassReport>): readonly SuspectedWebhookBypass[] {
     const others = new Map([...entries].filter(([name]) => name !== this.#name));
     const reported: Case[] = [];
     for (const each of this.#open) {
@@ -166,7 +169,7 @@ export class BypassLists {
     this.#notAllowed = [...this.#notAllowed, open.id].slice(-listedMax);
   }
 
-  #decide(open: Case, others: ReadonlyMap<string, BypassEntry>, isClaimed: boolean): void {
+  #decide(open: Case, others: ReadonlyMap<string, ReplicaWebhookBypassReport>, isClaimed: boolean): void {
     if ([...others.values()].some(({ foreign }) => foreign?.includes(open.key)))
       this.#foreignElsewhere = [...this.#foreignElsewhere, open.bypass].slice(-listedMax);
     const silent = this.#silentAbout(open, others);
@@ -180,12 +183,18 @@ export class BypassLists {
   }
 
   /** The replicas that have said nothing about a write. Null if one has allowed it. */
-  #silentAbout(open: Case, others: ReadonlyMap<string, BypassEntry>): readonly string[] | null {
+  #silentAbout(
+    open: Case,
+    others: ReadonlyMap<string, ReplicaWebhookBypassReport>,
+  ): readonly string[] | null {
     const { id, key, bypass, replicas } = open;
     const undenied = [...others.values()].filter(({ notAllowed }) => !notAllowed.includes(id));
     if (undenied.some(({ allowed }) => allowed.includes(key))) return null;
     // A replica that has allowed more writes than its list holds may have allowed this one too. That cannot excuse a theft.
-    if (!open.isTheft && undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - bypassCompareEveryMs))
+    if (
+      !open.isTheft &&
+      undenied.some(({ droppedAtMs }) => droppedAtMs > bypass.atMs - webhookBypassCheckIntervalMs)
+    )
       return null;
     // A list of replicas that lacks this replica may lack others too.
     if (!replicas.includes(this.#name)) return ['another replica'];

@@ -6,14 +6,14 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
 import { describeLock, type LockRef, type LockState } from '../core/lock.ts';
-import { recordOf } from '../core/stamps.ts';
+import { lockRecordOf } from '../core/stamps.ts';
 import { parseJson } from '../core/locks/json.ts';
-import { bypassSchema, type Bypass } from '../reports/records/bypass.ts';
+import { webhookBypassSchema, type WriteThatBypassedWebhook } from '../reports/records/bypass.ts';
 
-export const bypassesConfigMapName = 'lockwarden-bypasses';
+export const webhookBypassesConfigMapName = 'lockwarden-bypasses';
 
 /** LIMIT: a bypass is shown for as long as Events are kept. */
-export const bypassShownMs = 3_600_000;
+export const webhookBypassRetentionMs = 3_600_000;
 
 const entrySchema = z.object({
   /** When the entry was written, in the API server's time. */
@@ -21,7 +21,7 @@ const entrySchema = z.object({
   /** The recent writes that ended a live lease, and that this replica was not asked about. Usually another one was. */
   notAllowed: z.array(z.string()),
   /** The last writes that no replica had allowed. */
-  found: z.array(bypassSchema),
+  found: z.array(webhookBypassSchema),
   /** The keys of the last writes that this replica has allowed. Older releases lack this field and the following ones. */
   allowed: z.array(z.string()).default([]),
   /** The allowed writes that released the lock of another pod. A watch cannot tell that from a handover. */
@@ -32,21 +32,23 @@ const entrySchema = z.object({
   claimed: z.array(z.string()).default([]),
 });
 
-export type BypassEntry = z.infer<typeof entrySchema>;
+export type ReplicaWebhookBypassReport = z.infer<typeof entrySchema>;
 
 /**
  * A key that is the same for a write in a review and for its watch event. Many releases of a lock have the same result, so the key includes
  * the replaced version.
  */
-export function writeKeyOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
-  const replaced = recordOf(before) && String(before?.version);
-  const { holder, renewTime, leaseDurationMs } = recordOf(after) ?? {};
+export function lockWriteHashOf(lock: LockRef, before: LockState | null, after: LockState | null): string {
+  const replaced = lockRecordOf(before) && String(before?.version);
+  const { holder, renewTime, leaseDurationMs } = lockRecordOf(after) ?? {};
   const fields = [describeLock(lock), replaced, holder, renewTime?.raw, leaseDurationMs];
   return hash('sha256', JSON.stringify(fields), 'base64').slice(0, 16);
 }
 
 /** The entries in the ConfigMap of bypasses, by replica. A damaged entry is omitted. */
-export function readBypassEntries(configMap: ConfigMap): ReadonlyMap<string, BypassEntry> {
+export function readWebhookBypassReports(
+  configMap: ConfigMap,
+): ReadonlyMap<string, ReplicaWebhookBypassReport> {
   const entries = Object.entries(configMap.data ?? {}).flatMap(([replica, text = '']) => {
     const { data } = entrySchema.safeParse(parseJson(text));
     return data === undefined ? [] : [[replica, data] as const];
@@ -55,16 +57,19 @@ export function readBypassEntries(configMap: ConfigMap): ReadonlyMap<string, Byp
 }
 
 /** The bypasses of the last hour, newest first. */
-export function recentBypasses(configMap: ConfigMap, nowMs: number): readonly Bypass[] {
-  return [...readBypassEntries(configMap).values()]
+export function recentWebhookBypasses(
+  configMap: ConfigMap,
+  nowMs: number,
+): readonly WriteThatBypassedWebhook[] {
+  return [...readWebhookBypassReports(configMap).values()]
     .flatMap(({ found }) => found)
-    .filter(({ atMs }) => nowMs - atMs < bypassShownMs)
+    .filter(({ atMs }) => nowMs - atMs < webhookBypassRetentionMs)
     .sort((a, b) => b.atMs - a.atMs);
 }
 
 /** The keys in the ConfigMap of bypasses that replicas have not written for an hour. */
-export function outdatedBypassKeys(configMap: ConfigMap, nowMs: number): readonly string[] {
-  return [...readBypassEntries(configMap)].flatMap(([key, { atMs }]) =>
-    nowMs - atMs > bypassShownMs ? key : [],
+export function replicasWithStaleBypassReports(configMap: ConfigMap, nowMs: number): readonly string[] {
+  return [...readWebhookBypassReports(configMap)].flatMap(([key, { atMs }]) =>
+    nowMs - atMs > webhookBypassRetentionMs ? key : [],
   );
 }

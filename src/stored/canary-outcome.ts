@@ -5,11 +5,14 @@
  * https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/util/proxy/proxy.go (ResolveEndpoint) and from Go's package net.
  */
 import { KubeError } from '../api-server/errors.ts';
-import { canaryEntryName, canaryCauseEntryName } from '../enforcement/cel/webhook-configuration.ts';
-import { probeWarning } from '../core/canary.ts';
+import {
+  canaryLeaseWebhookName,
+  callFailureCauseWebhookName,
+} from '../enforcement/cel/webhook-configuration.ts';
+import { canaryWouldRejectWarning } from '../core/canary.ts';
 
 /** For each cause of a failed canary attempt, the sentence for the log: what it means, and what to do about it. */
-export const canaryRemedies = {
+export const canaryFailureAdviceByCause = {
   allowed:
     'the API server let the attempt pass without asking lockwarden; look at the ValidatingWebhookConfiguration `lockwarden`, and repeat the command that installed lockwarden where it is missing',
   untrusted:
@@ -31,13 +34,16 @@ export const canaryRemedies = {
 } as const;
 
 /** The remedy for a stored cause, which a later release may have written. */
-export function canaryRemedyFor(cause: string): string {
-  return Object.entries(canaryRemedies).find(([known]) => known === cause)?.[1] ?? canaryRemedies.callFailed;
+export function canaryFailureAdviceFor(cause: string): string {
+  return (
+    Object.entries(canaryFailureAdviceByCause).find(([known]) => known === cause)?.[1] ??
+    canaryFailureAdviceByCause.callFailed
+  );
 }
 
 /** Why an attempt did not prove that the API server calls lockwarden. `detail` is the API server's message, in one line. */
-export interface CanaryFailure {
-  readonly cause: keyof typeof canaryRemedies;
+export interface CanaryCheckFailure {
+  readonly cause: keyof typeof canaryFailureAdviceByCause;
   readonly detail: string;
   /** Set if the API server itself is in trouble: the wait that it asks for, and whether it did not answer at all. */
   readonly retryAfterMs?: number;
@@ -48,7 +54,7 @@ export interface CanaryFailure {
  * Patterns for the start of the API server's message (rejection or failed call), and for the tag at the end of lockwarden's own message. Only
  * the first quoted name counts. Later ones may be part of arbitrary text from another webhook or policy.
  */
-const [entry, causeEntry] = [canaryEntryName, canaryCauseEntryName].map((name) =>
+const [entry, causeEntry] = [canaryLeaseWebhookName, callFailureCauseWebhookName].map((name) =>
   name.replaceAll('.', String.raw`\.`),
 ) as [string, string];
 const rejectedByCanary = new RegExp(`^[^"]*admission webhook "${entry}" denied the request: `, 'u');
@@ -56,7 +62,7 @@ const canaryNotCalled = new RegExp(`^[^"]*failed calling webhook "(?:${entry}|${
 const expectedRule = '[lockwarden U15 PrematureTakeover, ';
 
 /** Causes of a failed call, by the API server's message. The first match wins. */
-const callFailures: readonly (readonly [RegExp, CanaryFailure['cause']])[] = [
+const callFailures: readonly (readonly [RegExp, CanaryCheckFailure['cause']])[] = [
   // TLS errors come first, because they quote names from a certificate, which could match any other pattern.
   [/remote error: tls: certificate required/u, 'noClientCertificate'],
   [/x509: |tls: /u, 'untrusted'],
@@ -70,26 +76,26 @@ const callFailures: readonly (readonly [RegExp, CanaryFailure['cause']])[] = [
 const unreachableKinds = ['unreachable', 'timeout', 'throttled', 'server-error', 'too-large', 'malformed'];
 
 /** Whether the error is the rejection that the canary expects. */
-export function isCanaryRejection(error: unknown): boolean {
+export function isExpectedCanaryRejection(error: unknown): boolean {
   return (
     error instanceof KubeError && rejectedByCanary.test(error.message) && error.message.includes(expectedRule)
   );
 }
 
 /** Whether a replica says in these warnings that it would have rejected a routine probe. */
-export function hasProbeWarning(warnings: readonly string[]): boolean {
-  return warnings.includes(probeWarning);
+export function hasWouldRejectWarning(warnings: readonly string[]): boolean {
+  return warnings.includes(canaryWouldRejectWarning);
 }
 
 /** Classifies an attempt that the API server allowed. */
-export function failureOfAllowedAttempt(warnings: readonly string[]): CanaryFailure {
+export function canaryFailureOfAllowedTakeover(warnings: readonly string[]): CanaryCheckFailure {
   const detail = warnings.find((each) => each.startsWith('lockwarden'));
   if (detail !== undefined) return { cause: 'judgedWrongly', detail };
   return { cause: 'allowed', detail: 'the attempt passed without a word' };
 }
 
 /** Classifies a KubeError that is no proof. Rethrows any other error. */
-export function failureOfError(error: unknown): CanaryFailure {
+export function canaryFailureOfApiError(error: unknown): CanaryCheckFailure {
   if (!(error instanceof KubeError)) throw error;
   const { kind, message: detail } = error;
   if (rejectedByCanary.test(detail)) return { cause: 'judgedWrongly', detail };
@@ -99,15 +105,15 @@ export function failureOfError(error: unknown): CanaryFailure {
 }
 
 /** Classifies the error of a dry run that only looks for the cause. Null if it is not about a call of lockwarden. */
-export function failureOfCall(error: unknown): CanaryFailure | null {
+export function webhookCallFailureOf(error: unknown): CanaryCheckFailure | null {
   if (!(error instanceof KubeError)) throw error;
-  return canaryNotCalled.test(error.message) ? failureOfError(error) : null;
+  return canaryNotCalled.test(error.message) ? canaryFailureOfApiError(error) : null;
 }
 
 /**
  * Whether a failed attempt shows that the API server does not call lockwarden. If the attempt could not even be made, the webhook may still
  * work.
  */
-export function isConclusiveFailure({ cause }: CanaryFailure): boolean {
+export function provesWebhookIsNotWorking({ cause }: CanaryCheckFailure): boolean {
   return cause !== 'unreachable' && cause !== 'notPossible';
 }

@@ -4,13 +4,13 @@
  */
 import { z } from 'zod';
 import { compareVersions, parseVersion, type ResourceVersion } from '../core/resource-version.ts';
-import { holderLengthMax } from '../core/holder-pod.ts';
-import { podIfSeenWriting } from '../core/stored.ts';
+import { holderIdentityLengthMax } from '../core/holder-pod.ts';
+import { podIfSeenWritingLock } from '../core/stored.ts';
 import { parseJson } from '../core/locks/json.ts';
 import { describeLock, lockKinds, type LockRef } from '../core/lock.ts';
-import type { HolderPodFact, DeletionFact, LockFacts } from '../core/shared-facts.ts';
+import type { HolderPodFact, LockDeletionFact, SharedLockFacts } from '../core/shared-facts.ts';
 import { serverMs } from '../core/time.ts';
-import { readRecordedTime } from '../core/locks/recorded-time.ts';
+import { readClientWrittenTime } from '../core/locks/recorded-time.ts';
 
 /** LIMIT: a line has room for four facts about holders' pods and one deletion, with the longest values that occur together in practice. */
 const lineMax = 4_096;
@@ -21,7 +21,7 @@ const text = (max: number): z.ZodString => z.string().min(1).max(max);
 const count = z.int().positive();
 /** A resource version. One that is too long for a JSON number is written as text. */
 const versionEntry = count.or(z.string().transform(parseVersion).pipe(z.bigint()));
-const holder = text(holderLengthMax);
+const holder = text(holderIdentityLengthMax);
 /** LIMIT: Go's longest RFC 3339 time has 35 characters. */
 const time = text(64);
 /** LIMIT: a UUID has 36 characters. */
@@ -71,11 +71,12 @@ const factsEntry = z.tuple([
 const foundMark = 'found:';
 
 /** A parsed line. `foreign`: written by a newer lockwarden, and left unchanged. `broken`: invalid. */
-export type Line = { readonly lock: LockRef; readonly facts: LockFacts } | 'foreign' | 'broken';
+export type ParsedLockFactsLine =
+  { readonly lock: LockRef; readonly facts: SharedLockFacts } | 'foreign' | 'broken';
 
 /** The facts that fit the line format, and the number of those that do not. */
-export function encodableFacts({ asserted, deleted }: LockFacts): {
-  readonly facts: LockFacts;
+export function lockFactsThatFitLineFormat({ asserted, deleted }: SharedLockFacts): {
+  readonly facts: SharedLockFacts;
   readonly dropped: number;
 } {
   const fit = asserted.filter((each) => assertionEntry.safeParse(entryOfAssertion(each)).success);
@@ -87,7 +88,7 @@ export function encodableFacts({ asserted, deleted }: LockFacts): {
 }
 
 /** Encodes the facts about a lock as one line; null if it would be too long. */
-export function factLineOf(lock: LockRef, { asserted, deleted }: LockFacts): string | null {
+export function encodeLockFactsLine(lock: LockRef, { asserted, deleted }: SharedLockFacts): string | null {
   const kept = asserted
     .slice(-storedHolderPodFactsMax)
     .map((each) => (each.pod?.isFound === true ? { ...each, uid: `${foundMark}${each.uid}` } : each));
@@ -100,7 +101,7 @@ export function factLineOf(lock: LockRef, { asserted, deleted }: LockFacts): str
   return line.length > lineMax ? null : line;
 }
 
-export function readFactLine(line: string): Line {
+export function parseLockFactsLine(line: string): ParsedLockFactsLine {
   const space = line.indexOf(' ');
   const lock = line.length > lineMax ? null : lockOf(line.slice(0, space));
   const value = lock === null ? null : parseJson(line.slice(space + 1));
@@ -148,13 +149,13 @@ function entryOfAssertion(each: HolderPodFact, namespace?: string): z.input<type
 }
 
 function entryOfDeletion(
-  deleted: DeletionFact | null,
+  deleted: LockDeletionFact | null,
   namespace?: string,
 ): z.input<typeof deletionEntry> | null {
   if (deleted === null) return null;
   const { version, attribution, leaseDurationMs, renewTime, stampedAt, spentBy } = deleted;
   // A pod that was only looked up by its name is omitted, because the fact about the holder names it already.
-  const pod = entryOfPod(podIfSeenWriting(deleted.holderPod), namespace);
+  const pod = entryOfPod(podIfSeenWritingLock(deleted.holderPod), namespace);
   const promise = [deleted.holder, leaseDurationMs, renewTime.raw, stampedAt, spentBy] as const;
   return [entryOfVersion(version), deleted.uid, attribution, pod, ...promise];
 }
@@ -163,9 +164,9 @@ function podOf(entry: z.infer<typeof podEntry>, lock: LockRef): HolderPodFact['p
   return entry && { namespace: entry[0] || lock.namespace, name: entry[1], uid: entry[2] };
 }
 
-function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): DeletionFact | null {
+function deletionOf(entry: z.infer<typeof deletionEntry>, lock: LockRef): LockDeletionFact | null {
   const [version, uid, attribution, pod, holder, leaseDurationMs, renewed, stampedAt, spentBy] = entry;
-  const renewTime = readRecordedTime(renewed);
+  const renewTime = readClientWrittenTime(renewed);
   if (renewTime === null) return null;
   return {
     uid,

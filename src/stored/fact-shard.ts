@@ -7,11 +7,11 @@ import type { ConfigMap, ObjectMeta } from '../api-server/objects.ts';
 import type { WatchedResource } from '../api-server/resource.ts';
 import { configMaps } from '../api-server/resources.ts';
 import { parseLockRef, describeLock, type LockRef } from '../core/lock.ts';
-import { mergeFacts, noFacts, type LockFacts } from '../core/shared-facts.ts';
+import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../core/shared-facts.ts';
 import type { MonotonicMs } from '../core/time.ts';
-import { storedHolderPodFactsMax, factLineOf, readFactLine } from './fact-entry.ts';
+import { storedHolderPodFactsMax, encodeLockFactsLine, parseLockFactsLine } from './fact-entry.ts';
 import { replicasConfigMapName } from './presence.ts';
-import { summaryName } from './summary.ts';
+import { summaryConfigMapName } from './summary.ts';
 
 /** LIMIT: a change rewrites its ConfigMap. 10,000 locks make 160 lines in each, some 50 KiB. */
 const shardsMax = 64;
@@ -24,7 +24,7 @@ const namePrefix = 'lockwarden-facts-';
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'facts' };
 
 /** Earlier releases find the ConfigMaps with this selector. */
-export const factsSelector = Object.entries(labels)
+export const factsConfigMapLabelSelector = Object.entries(labels)
   .map((each) => each.join('='))
   .join(',');
 
@@ -32,19 +32,19 @@ export const factsSelector = Object.entries(labels)
  * The ConfigMaps of facts, which are recognised by their names, because a mutating webhook may replace their labels. A selector cannot
  * list names, so it only leaves out lockwarden's other ConfigMaps that are large or often written.
  */
-export function factsResource(namespace: string): WatchedResource<ConfigMap> {
+export function factsConfigMapsToWatch(namespace: string): WatchedResource<ConfigMap> {
   return {
     ...configMaps,
     namespace,
-    fieldSelector: `metadata.name!=${summaryName},metadata.name!=${replicasConfigMapName}`,
-    passes: (object) => shardNames.includes(object.metadata?.name ?? ''),
+    fieldSelector: `metadata.name!=${summaryConfigMapName},metadata.name!=${replicasConfigMapName}`,
+    passes: (object) => factsConfigMapNames.includes(object.metadata?.name ?? ''),
   };
 }
 
 /** A lock and its shared facts. */
-export interface FactsOfLock {
+export interface LockWithSharedFacts {
   readonly lock: LockRef;
-  readonly facts: LockFacts;
+  readonly facts: SharedLockFacts;
 }
 
 /** A line of a ConfigMap, and when this replica first saw it. */
@@ -54,16 +54,16 @@ interface ShardLine {
 }
 
 /** The lines of one ConfigMap, by the lock that they are about. */
-export type FactLines = ReadonlyMap<string, ShardLine>;
+export type FactLinesByLock = ReadonlyMap<string, ShardLine>;
 
 /** The name of the ConfigMap for a lock: the FNV-1a hash of its key. It must be the same in every version of lockwarden. */
-export function shardOf(lock: LockRef): string {
+export function factsConfigMapNameOf(lock: LockRef): string {
   let hash = 0x811c9dc5;
   for (const byte of Buffer.from(describeLock(lock))) hash = Math.imul(hash ^ byte, 0x01000193);
   return shardName((hash >>> 0) % shardsMax);
 }
 
-export const shardNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
+export const factsConfigMapNames: readonly string[] = Array.from({ length: shardsMax }, (_, index) =>
   shardName(index),
 );
 
@@ -72,16 +72,20 @@ function shardName(index: number): string {
 }
 
 /** Parses a ConfigMap. Returns its lines, the facts from lines that differ from `known`, and the number of invalid lines. */
-export function readShard(
+export function parseFactsConfigMap(
   name: string,
   object: ConfigMap,
-  known: FactLines,
+  known: FactLinesByLock,
   seenAt: MonotonicMs,
-): { readonly lines: FactLines; readonly changed: readonly FactsOfLock[]; readonly broken: number } {
+): {
+  readonly lines: FactLinesByLock;
+  readonly changed: readonly LockWithSharedFacts[];
+  readonly broken: number;
+} {
   const lines = new Map<string, ShardLine>();
-  const changed: FactsOfLock[] = [];
+  const changed: LockWithSharedFacts[] = [];
   let broken = 0;
-  for (const piece of shardTextOf(object).split('\n')) {
+  for (const piece of factsConfigMapTextOf(object).split('\n')) {
     if (piece === '') continue;
     const before = known.get(keyOf(piece));
     if (before?.line === piece) {
@@ -90,8 +94,8 @@ export function readShard(
     }
     // A piece of a string keeps the whole string in memory. Without a copy, each line would keep another version of the ConfigMap.
     const line = Buffer.from(piece).toString();
-    const read = readFactLine(line);
-    if (read === 'broken' || (read !== 'foreign' && shardOf(read.lock) !== name)) {
+    const read = parseLockFactsLine(line);
+    if (read === 'broken' || (read !== 'foreign' && factsConfigMapNameOf(read.lock) !== name)) {
       broken += 1;
       continue;
     }
@@ -102,18 +106,18 @@ export function readShard(
 }
 
 /** The facts about one lock in a ConfigMap. Null if it has no readable line for the lock. */
-export function factsIn(object: ConfigMap | null, lock: LockRef): LockFacts | null {
+export function lockFactsInConfigMap(object: ConfigMap | null, lock: LockRef): SharedLockFacts | null {
   const key = describeLock(lock);
-  const line = shardTextOf(object)
+  const line = factsConfigMapTextOf(object)
     .split('\n')
     .findLast((each) => keyOf(each) === key);
   // Without a copy, the facts would keep the whole ConfigMap in memory.
-  const read = readFactLine(Buffer.from(line ?? '').toString());
+  const read = parseLockFactsLine(Buffer.from(line ?? '').toString());
   return typeof read === 'string' ? null : read.facts;
 }
 
 /** All lines of a ConfigMap. */
-export function shardTextOf(object: ConfigMap | null): string {
+export function factsConfigMapTextOf(object: ConfigMap | null): string {
   return object?.data?.['facts'] ?? '';
 }
 
@@ -122,19 +126,19 @@ function keyOf(line: string): string {
 }
 
 /** Merges new facts into the lines, and moves changed lines to the end. `dropped` counts the locks whose facts did not fit. */
-export function withFacts(
-  lines: FactLines,
-  added: Iterable<FactsOfLock>,
+export function mergeFactsIntoLines(
+  lines: FactLinesByLock,
+  added: Iterable<LockWithSharedFacts>,
   seenAt: MonotonicMs,
-): { readonly lines: FactLines; readonly dropped: number } {
+): { readonly lines: FactLinesByLock; readonly dropped: number } {
   const next = new Map(lines);
   let dropped = 0;
   for (const { lock, facts } of added) {
     const key = describeLock(lock);
-    const before = readFactLine(next.get(key)?.line ?? '');
+    const before = parseLockFactsLine(next.get(key)?.line ?? '');
     // A line from a newer lockwarden is left unchanged, because this version cannot parse it.
-    const known = before === 'broken' ? noFacts : before === 'foreign' ? null : before.facts;
-    const line = known && factLineOf(lock, mergeFacts(known, facts, storedHolderPodFactsMax));
+    const known = before === 'broken' ? noSharedLockFacts : before === 'foreign' ? null : before.facts;
+    const line = known && encodeLockFactsLine(lock, mergeFacts(known, facts, storedHolderPodFactsMax));
     if (line === null) dropped += 1;
     else {
       next.delete(key);
@@ -158,24 +162,24 @@ export function withFacts(
  * @param serverMs a lower bound on the API server's time
  */
 export function withoutObsoleteLines(
-  lines: FactLines,
+  lines: FactLinesByLock,
   isGone: (lock: LockRef) => boolean,
   at: MonotonicMs,
   serverMs: number,
-): FactLines {
+): FactLinesByLock {
   const isNeeded = (key: string, { line, seenAt }: ShardLine): boolean => {
     if (at - seenAt < unknownLockGraceMs || !isGone(parseLockRef(key))) return true;
-    const read = readFactLine(line);
+    const read = parseLockFactsLine(line);
     return typeof read === 'string' || serverMs < (read.facts.deleted?.spentBy ?? 0);
   };
   return new Map([...lines].filter(([key, entry]) => isNeeded(key, entry)));
 }
 
 /** The ConfigMap with these lines. A resource version makes the write a compare-and-swap. */
-export function shardObject(
+export function buildFactsConfigMap(
   name: string,
   namespace: string,
-  lines: FactLines,
+  lines: FactLinesByLock,
   resourceVersion = '',
   marks: LabelsAndAnnotations = {},
 ): ConfigMap {

@@ -3,11 +3,15 @@
  * to the canary. The second way also works if it cannot store anything. Pure.
  */
 import { z } from 'zod';
-import type { Failure } from '../enforcement/claims/failures.ts';
+import type { ReplicaTaskFailure } from '../enforcement/claims/failures.ts';
 import { parseJson } from '../core/locks/json.ts';
 
 /** A failing task of a replica. The keys are stored, so they must keep their names. */
-export const failureSchema = z.object({ replica: z.string(), task: z.string(), reason: z.string() });
+export const replicaTaskFailureSchema = z.object({
+  replica: z.string(),
+  task: z.string(),
+  reason: z.string(),
+});
 
 /** The prefix of such a warning. It must not be `lockwarden`, which earlier releases take for a wrong verdict on the canary. */
 const prefix = 'replica failure: ';
@@ -19,13 +23,15 @@ const prefix = 'replica failure: ';
 const totalMax = 3_000;
 
 /** Encodes failures as warnings for an answer to the canary. The last ones are omitted if there is no room for them. */
-export function failuresAsWarnings(failures: readonly Failure[]): readonly string[] {
+export function replicaFailuresAsWarnings(failures: readonly ReplicaTaskFailure[]): readonly string[] {
   const all = failures.map((failure) => `${prefix}${JSON.stringify(failure)}`);
   return all.filter((_, index) => all.slice(0, index + 1).join('').length <= totalMax);
 }
 
-export function failuresInWarnings(warnings: readonly string[]): readonly Failure[] {
+export function replicaFailuresInWarnings(warnings: readonly string[]): readonly ReplicaTaskFailure[] {
   return warnings
     .filter((warning) => warning.startsWith(prefix))
-    .flatMap((warning) => failureSchema.safeParse(parseJson(warning.slice(prefix.length))).data ?? []);
+    .flatMap(
+      (warning) => replicaTaskFailureSchema.safeParse(parseJson(warning.slice(prefix.length))).data ?? [],
+    );
 }

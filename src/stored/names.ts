@@ -1,7 +1,7 @@
 /** Names by which replicas and commands find lockwarden's own objects. */
 
 /** Name of the election, and of its Lease in lockwarden's namespace. */
-export const electionName = 'lockwarden';
+export const ownElectionLeaseName = 'lockwarden';
 
 /** The labels that all lockwarden manifests put on their pods. */
 export const replicaSelector = 'app.kubernetes.io/name=lockwarden,app.kubernetes.io/component=webhook';

@@ -1,17 +1,17 @@
 /** The objects that replicas keep, and what the outcome of a request says about keeping one. Pure. */
 import type { KubeRequest } from '../api-server/client.ts';
-import { isRejection, type KubeError } from '../api-server/errors.ts';
+import { isPermanentRejection, type KubeError } from '../api-server/errors.ts';
 import { configurationName } from '../enforcement/cel/webhook-configuration.ts';
-import { canaryName } from '../core/canary.ts';
+import { canaryLeaseName } from '../core/canary.ts';
 import type { ReplicaTask } from '../enforcement/claims/failures.ts';
 import { lockoutsConfigMapName } from '../enforcement/judge/lockout.ts';
 import { textAt } from '../core/locks/json.ts';
-import { quotedHeartbeatIn } from '../enforcement/stand-in/frozen-view.ts';
+import { heartbeatRenewTimeInRejection } from '../enforcement/stand-in/frozen-view.ts';
 import { heartbeatLeaseName, standInNames } from '../enforcement/stand-in/policies.ts';
-import { bypassesConfigMapName } from './bypasses.ts';
-import { electionName } from './names.ts';
+import { webhookBypassesConfigMapName } from './bypasses.ts';
+import { ownElectionLeaseName } from './names.ts';
 import { replicasConfigMapName } from './presence.ts';
-import { summaryName } from './summary.ts';
+import { summaryConfigMapName } from './summary.ts';
 
 /**
  * LIMIT: a failure ends if it is not repeated in this time, because another replica may have taken over the work. Urgent writes time out
@@ -26,19 +26,19 @@ const [urgentMs, patientMs] = [20_000, 70_000];
 const objects = new Map<string, readonly [ReplicaTask, lastsMs: number]>([
   ['secrets', ['Certificates', urgentMs]],
   [`validatingwebhookconfigurations/${configurationName}`, ['WebhookConfiguration', urgentMs]],
-  [`leases/${electionName}`, ['Election', urgentMs]],
+  [`leases/${ownElectionLeaseName}`, ['Election', urgentMs]],
   [`leases/${heartbeatLeaseName}`, ['Heartbeat', urgentMs]],
-  [`leases/${canaryName}`, ['Canary', urgentMs]],
+  [`leases/${canaryLeaseName}`, ['Canary', urgentMs]],
   [`configmaps/${replicasConfigMapName}`, ['ReplicaReports', urgentMs]],
-  [`configmaps/${bypassesConfigMapName}`, ['BypassReports', urgentMs]],
+  [`configmaps/${webhookBypassesConfigMapName}`, ['BypassReports', urgentMs]],
   [`configmaps/${lockoutsConfigMapName}`, ['LockoutReports', patientMs]],
-  [`configmaps/${summaryName}`, ['Summary', patientMs]],
+  [`configmaps/${summaryConfigMapName}`, ['Summary', patientMs]],
   ...['validatingadmissionpolicies', 'validatingadmissionpolicybindings'].flatMap((resource) =>
     Object.values(standInNames).map((name) => [`${resource}/${name}`, ['StandIn', patientMs]] as const),
   ),
 ]);
 
-export interface Access {
+export interface OwnObjectRequest {
   readonly task: ReplicaTask;
   /** Names the object and the kind of request, so that a read that works does not hide a write that fails. */
   readonly part: string;
@@ -46,10 +46,10 @@ export interface Access {
 }
 
 /** The task that a request belongs to. Null unless the request is about one of lockwarden's own objects. */
-export function ownObjectAccessOf(
+export function classifyOwnObjectRequest(
   { method, path, query = {}, body }: KubeRequest,
   ownNamespace: string,
-): Access | null {
+): OwnObjectRequest | null {
   const steps = path.split('/').slice(path.startsWith('/api/') ? 3 : 4);
   const isNamespaced = steps[0] === 'namespaces';
   if (isNamespaced && steps[1] !== ownNamespace) return null;
@@ -66,7 +66,7 @@ export function ownObjectAccessOf(
 const byOwnWebhook = /^[^"]*webhook "[^"]*\.lockwarden\.dev"/u;
 
 /** Whether an admission rule or a webhook of somebody else has stopped a request. */
-export function isStoppedByOtherAdmission(message: string): boolean {
+export function isRejectedByOtherAdmission(message: string): boolean {
   return /denied (?:the )?request|failed calling webhook/u.test(message) && !byOwnWebhook.test(message);
 }
 
@@ -81,11 +81,11 @@ export function requestOutcomeOf(
   // The canary's prober reports the answers of lockwarden's own webhook, and failed calls of it, so they are no failure here.
   if (error === null || byOwnWebhook.test(error.message)) return 'worked';
   // The stand-in answers the question about its heartbeat by rejecting the dry run.
-  if (quotedHeartbeatIn(error.message) !== null) return 'worked';
+  if (heartbeatRenewTimeInRejection(error.message) !== null) return 'worked';
   if (error.kind === 'not-found' && method !== 'POST') return method === 'GET' ? 'worked' : null;
   // Replicas lack the permission to create admission rules on purpose: an administrator deletes them to turn lockwarden off.
   if (error.missing?.verb === 'create' && !path.includes('/namespaces/')) return null;
-  if (isRejection(error) || isStoppedByOtherAdmission(error.message)) return 'failed';
+  if (isPermanentRejection(error) || isRejectedByOtherAdmission(error.message)) return 'failed';
   const isWrite = method !== 'GET' && !('dryRun' in query);
   return isWrite && ['server-error', 'timeout', 'throttled'].includes(error.kind) ? 'failed' : null;
 }

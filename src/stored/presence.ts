@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
 import type { RotationPlan } from '../certificates/plan.ts';
 import { parseJson } from '../core/locks/json.ts';
-import { failureSchema } from './failures.ts';
+import { replicaTaskFailureSchema } from './failures.ts';
 
 /** Name of the ConfigMap in lockwarden's namespace. */
 export const replicasConfigMapName = 'lockwarden-replicas';
@@ -44,12 +44,12 @@ const lineSchema = z.object({
   /** The rotation plan. Only the leader reports it, because the lifetimes come from the leader's flags. */
   plan: planSchema.optional().catch(undefined),
   /** The replica's failing tasks, and those of replicas that cannot write their lines; absent if there are none. */
-  failures: z.array(failureSchema).optional().catch(undefined),
+  failures: z.array(replicaTaskFailureSchema).optional().catch(undefined),
   /** The replica is shutting down, and answers only the remaining calls. */
   leaves: z.literal(true).optional().catch(undefined),
 });
 
-export type ReportedPlan = z.infer<typeof planSchema>;
+export type ReportedCertRotationPlan = z.infer<typeof planSchema>;
 export type ReplicaReport = z.infer<typeof lineSchema> & { readonly name: string };
 export type ReplicaState = Omit<ReplicaReport, 'name' | 'saidAtMs'>;
 
@@ -59,7 +59,7 @@ const livesMs = 16_000;
 const replicasMax = 1_000;
 
 /** The replicas in a ConfigMap's object; lines that cannot be read are left out. */
-export function readReplicas(configMap: ConfigMap | null): readonly ReplicaReport[] {
+export function readReplicaReports(configMap: ConfigMap | null): readonly ReplicaReport[] {
   return Object.entries(configMap?.data ?? {})
     .slice(0, replicasMax)
     .flatMap(([name, line = '']) => {
@@ -77,7 +77,7 @@ export function recentlyReportingReplicas(
 }
 
 /** This replica's own reports, by the API server's clock. */
-export interface OwnReports {
+export interface OwnReportTimes {
   readonly lastMs: number;
   /** The latest period in which this replica could not report. */
   readonly gap: { readonly fromMs: number; readonly toMs: number } | null;
@@ -86,9 +86,12 @@ export interface OwnReports {
 /** LIMIT: after this time, two reports in a row are missing. */
 const gapMs = 11_000;
 
-export function afterOwnReport(before: OwnReports | null, nowMs: number): OwnReports {
+export function nextOwnReportTimes(before: OwnReportTimes | null, nowMs: number): OwnReportTimes {
   if (before === null || nowMs - before.lastMs < gapMs) return { lastMs: nowMs, gap: before?.gap ?? null };
-  return { lastMs: nowMs, gap: { fromMs: livenessReferenceMs(before, before.lastMs), toMs: nowMs } };
+  return {
+    lastMs: nowMs,
+    gap: { fromMs: replicaLivenessReferenceTimeMs(before, before.lastMs), toMs: nowMs },
+  };
 }
 
 /**
@@ -96,9 +99,9 @@ export function afterOwnReport(before: OwnReports | null, nowMs: number): OwnRep
  * either, as in an outage of the API server. So those that were alive before it count as alive until they have had the time to report
  * again.
  */
-export function livenessReferenceMs(own: OwnReports | null, nowMs: number): number {
+export function replicaLivenessReferenceTimeMs(own: OwnReportTimes | null, nowMs: number): number {
   if (own === null) return nowMs;
-  const { gap } = afterOwnReport(own, nowMs);
+  const { gap } = nextOwnReportTimes(own, nowMs);
   return gap !== null && nowMs - gap.toMs < livesMs ? gap.fromMs : nowMs;
 }
 
@@ -109,11 +112,11 @@ export function livenessReferenceMs(own: OwnReports | null, nowMs: number): numb
 const sameMs = 10_000;
 
 /** The plan to report after `before`. An overdue step keeps its first due time, so that operators see how late it is. */
-export function reportedPlan(
-  before: ReportedPlan | null,
+export function certRotationPlanToReport(
+  before: ReportedCertRotationPlan | null,
   { phase, next }: RotationPlan,
   nowMs: number,
-): ReportedPlan {
+): ReportedCertRotationPlan {
   const plan = { phase, next };
   if (before?.phase !== phase || before.next.what !== next.what || before.next.why !== next.why) return plan;
   const [wasMs, isMs] = [before.next.atMs, next.atMs];

@@ -6,20 +6,20 @@
  */
 import { z } from 'zod';
 import type { ConfigMap } from '../api-server/objects.ts';
-import type { ObjectPlace } from '../api-server/paths.ts';
+import type { ObjectApiLocation } from '../api-server/paths.ts';
 import { configMaps } from '../api-server/resources.ts';
 import { parseJson, type JsonObject } from '../core/locks/json.ts';
-import type { Period } from '../reports/records/coverage.ts';
+import type { TimePeriod } from '../reports/records/coverage.ts';
 
-export const summaryName = 'lockwarden-summary';
-export const summaryKey = 'summary.json';
+export const summaryConfigMapName = 'lockwarden-summary';
+export const summaryConfigMapDataKey = 'summary.json';
 
-export function summaryPlace(namespace: string): ObjectPlace<ConfigMap> {
-  return { ...configMaps, namespace, name: summaryName };
+export function summaryConfigMapRef(namespace: string): ObjectApiLocation<ConfigMap> {
+  return { ...configMaps, namespace, name: summaryConfigMapName };
 }
 
 /** LIMIT: a replica with nothing new writes this often. Each write moves the end of the time that is known to be watched. */
-export const saveEveryMs = 300_000;
+export const idleSummarySaveIntervalMs = 300_000;
 
 /** LIMIT: up to the year 9999, so that every time can be printed. */
 const ms = z.number().min(0).max(253_402_300_799_000);
@@ -85,22 +85,22 @@ const summarySchema = z.looseObject({
   dropped: z.array(z.looseObject({ of: z.string(), namespace: z.string(), ...period })),
 });
 
-export type Summary = z.infer<typeof summarySchema>;
-export type Run = Summary['runs'][number];
-export type Tally = z.infer<typeof tally>;
-export type TallyPart = Tally[number];
+export type ReplicaActivitySummary = z.infer<typeof summarySchema>;
+export type ReplicaProcessRun = ReplicaActivitySummary['runs'][number];
+export type WriteCountsOverTime = z.infer<typeof tally>;
+export type WriteCountInPeriod = WriteCountsOverTime[number];
 
-export function tallyPeriodOf(parts: Tally): Period {
+export function periodOfWriteCounts(parts: WriteCountsOverTime): TimePeriod {
   return { fromMs: parts[0]?.[0] ?? 0, toMs: parts.at(-1)?.[1] ?? 0 };
 }
 
-export function emptySummary(): Summary {
+export function emptySummary(): ReplicaActivitySummary {
   return { watched: [], runs: [], violations: [], changes: [], incidents: [], dropped: [] };
 }
 
 /** Parses the summary. Null if any part is damaged, because a summary that has lost its violations must not claim that there were none. */
-export function parseSummary(configMap: ConfigMap): Summary | null {
-  return summarySchema.safeParse(parseJson(configMap.data?.[summaryKey] ?? '')).data ?? null;
+export function parseSummary(configMap: ConfigMap): ReplicaActivitySummary | null {
+  return summarySchema.safeParse(parseJson(configMap.data?.[summaryConfigMapDataKey] ?? '')).data ?? null;
 }
 
 /**

@@ -4,27 +4,27 @@ import { basename } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { readAuthority } from '../../src/certificates/read-authority.ts';
-import { anchorsOf } from '../../src/certificates/verify.ts';
-import { isSuspendable, suspensionRule } from '../../src/enforcement/cel/suspension.ts';
+import { parseCaSecret } from '../../src/certificates/read-authority.ts';
+import { fingerprintsOfVerifyingCas } from '../../src/certificates/verify.ts';
+import { hasSuspensionCheck, suspensionRbacRule } from '../../src/enforcement/cel/suspension.ts';
 import {
-  incidentAnnotation,
-  incidentMessage,
-  parseObservedLoss,
+  lockLossEventAnnotation,
+  leaderLostLogMessage,
+  parseLockLossWithFacts,
 } from '../../src/reports/diagnosis/incident-record.ts';
-import { recordOf } from '../../src/election/record.ts';
-import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { leaseRecordFromSpec } from '../../src/election/record.ts';
+import { fencePolicyAndBindings } from '../../src/enforcement/fence/objects.ts';
 import { parseFence } from '../../src/enforcement/fence/parse.ts';
-import { readSuspension, suspensionObject } from '../../src/enforcement/judge/suspension.ts';
-import { labelledEnforcement } from '../../src/policy/built-in.ts';
+import { readSuspension, suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
+import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
 import type { Labels } from '../../src/policy/selector.ts';
-import { bypassAnnotation, parseBypass } from '../../src/reports/records/bypass.ts';
-import { recentBypasses } from '../../src/stored/bypasses.ts';
-import { readFactLine } from '../../src/stored/fact-entry.ts';
+import { webhookBypassEventAnnotation, parseWebhookBypass } from '../../src/reports/records/bypass.ts';
+import { recentWebhookBypasses } from '../../src/stored/bypasses.ts';
+import { parseLockFactsLine } from '../../src/stored/fact-entry.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { parsePolicy } from '../../src/policy/policy.ts';
-import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
-import { readReplicas } from '../../src/stored/presence.ts';
+import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { readReplicaReports } from '../../src/stored/presence.ts';
 import { parseSummary } from '../../src/stored/summary.ts';
 import { files, read } from '../project/style/tree.ts';
 import { releases } from '../support/releases.ts';
@@ -58,7 +58,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     ['with a retired authority', '-retiring', { next: false, retired: 1 }],
   ])('the Secret %s', (_, suffix, expected) => {
     const stored = object(`Secret-lockwarden-certs${suffix}`);
-    const reading = readAuthority(objectAt(stored, 'data'), recordedAtMs(stored));
+    const reading = parseCaSecret(objectAt(stored, 'data'), recordedAtMs(stored));
     if (reading.kind !== 'state') throw new Error(JSON.stringify(reading));
     const { current, next, retired, leaf } = reading.state;
     expect(current?.certificate.pem).toBe(storedText(stored, 'ca.crt'));
@@ -67,15 +67,17 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   it('the authority in the webhook configuration, which verifies the certificate in the Secret', () => {
-    const bundles = bundlesIn(object('ValidatingWebhookConfiguration-lockwarden')) ?? [];
+    const bundles = caBundlesInConfiguration(object('ValidatingWebhookConfiguration-lockwarden')) ?? [];
     expect(bundles.length).toBeGreaterThan(3);
     for (const bundle of bundles) {
-      expect(anchorsOf(storedText(secret, 'tls.crt'), bundle, recordedAtMs(secret))).toHaveLength(1);
+      expect(
+        fingerprintsOfVerifyingCas(storedText(secret, 'tls.crt'), bundle, recordedAtMs(secret)),
+      ).toHaveLength(1);
     }
   });
 
   it('the list of replicas', () => {
-    const replicas = readReplicas(object('ConfigMap-lockwarden-replicas'));
+    const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas'));
     expect(replicas.map(({ name }) => name).sort()).toEqual(['replica-1', 'replica-2']);
     for (const { servesLeaf } of replicas) expect(servesLeaf).toMatch(/^[0-9a-f]+$/);
   });
@@ -85,7 +87,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
       .filter(([name]) => name.startsWith('ConfigMap-lockwarden-facts-'))
       .flatMap(([, stored]) => textAt(objectAt(stored, 'data'), 'facts').split('\n'))
       .filter((line) => line.startsWith('lease/team-'))
-      .map(readFactLine);
+      .map(parseLockFactsLine);
     const factsOf = (lock: string) => {
       const line = lines.find((each) => typeof each === 'object' && each.lock.name === lock);
       return typeof line === 'object' ? line.facts : null;
@@ -98,7 +100,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
   });
 
   it.each(['Lease-lockwarden', 'Lease-lockwarden-guard'])('%s', (name) => {
-    const { holder, durationSeconds, renewTime } = recordOf(objectAt(object(name), 'spec'));
+    const { holder, durationSeconds, renewTime } = leaseRecordFromSpec(objectAt(object(name), 'spec'));
     expect(holder).toMatch(/^replica-[12]/);
     expect(durationSeconds).toBeGreaterThan(0);
     expect(renewTime).toMatch(/^20/);
@@ -121,7 +123,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const identity = { name: textAt(metadata, 'name'), namespace: textAt(metadata, 'namespace') };
     const parsed = parseFence({ apiVersion, kind, metadata: identity, spec });
     if ('faults' in parsed) throw new Error(JSON.stringify(parsed.faults));
-    const names = fenceObjects(parsed.fence).map(
+    const names = fencePolicyAndBindings(parsed.fence).map(
       (each) => `${textAt(each, 'kind')}-${textAt(each, 'metadata', 'name')}`,
     );
     const stored = [...objects].filter(
@@ -139,7 +141,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('the enforcement label', () => {
     const labels = objectAt(object('Namespace-lockwarden-system'), 'metadata', 'labels') as Labels;
-    expect(labelledEnforcement(labels)).toBe('Warn');
+    expect(defaultEnforcementFromLabels(labels)).toBe('Warn');
   });
 
   if (format < 3) return;
@@ -149,17 +151,17 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
     const suspension = readSuspension(binding);
     expect(suspension).toMatchObject({ by: 'sandbox-admin', reason: 'INC-42' });
     expect(Date.parse(suspension.until ?? '') - Date.parse(suspension.since)).toBeCloseTo(7_200_000, -4);
-    expect(binding).toMatchObject(suspensionObject('lockwarden-system', suspension));
-    expect(object('Role-lockwarden-suspended')['rules']).toEqual([suspensionRule]);
-    expect(isSuspendable(object('ValidatingWebhookConfiguration-lockwarden'))).toBe(true);
+    expect(binding).toMatchObject(suspensionRoleBinding('lockwarden-system', suspension));
+    expect(object('Role-lockwarden-suspended')['rules']).toEqual([suspensionRbacRule]);
+    expect(hasSuspensionCheck(object('ValidatingWebhookConfiguration-lockwarden'))).toBe(true);
   });
 
   it.each([
-    ['Event', textAt(object('Event-incident'), 'metadata', 'annotations', incidentAnnotation)],
+    ['Event', textAt(object('Event-incident'), 'metadata', 'annotations', lockLossEventAnnotation)],
     ['log line', textAt(object('log-incident'), 'observed')],
   ])('the %s of an incident', (_, observed) => {
-    expect(object('log-incident')['msg']).toBe(incidentMessage);
-    expect(parseObservedLoss(JSON.parse(observed))).toMatchObject({
+    expect(object('log-incident')['msg']).toBe(leaderLostLogMessage);
+    expect(parseLockLossWithFacts(JSON.parse(observed))).toMatchObject({
       loss: { holder: 'billing-1', ending: 'expired', leaseMs: 4_000, next: { holder: 'billing-2' } },
       facts: [...(format < 4 ? [] : [{ kind: 'meanwhile' }]), { kind: 'served' }],
     });
@@ -177,7 +179,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
       tally: [[expect.any(Number), expect.any(Number), 1]],
     });
     const incident = summary?.incidents.find(({ holder }) => holder === 'billing-1');
-    expect(parseObservedLoss(incident?.observed)).toMatchObject({
+    expect(parseLockLossWithFacts(incident?.observed)).toMatchObject({
       loss: { ending: 'expired', leaseMs: 4_000 },
     });
   });
@@ -186,16 +188,21 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('a bypass, in its ConfigMap and in its Event', () => {
     const stored = object('ConfigMap-lockwarden-bypasses');
-    const annotation = textAt(object('Event-bypass'), 'metadata', 'annotations', bypassAnnotation);
+    const annotation = textAt(
+      object('Event-bypass'),
+      'metadata',
+      'annotations',
+      webhookBypassEventAnnotation,
+    );
     const theft = { change: 'takeover', holder: 'search-1', newHolder: 'search-2' };
-    expect(recentBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
-    expect(parseBypass(JSON.parse(annotation))).toMatchObject(theft);
+    expect(recentWebhookBypasses(stored, recordedAtMs(stored))).toMatchObject([theft]);
+    expect(parseWebhookBypass(JSON.parse(annotation))).toMatchObject(theft);
   });
 
   if (format < 6) return;
 
   it('a failing task, in the list of replicas', () => {
-    const replicas = readReplicas(object('ConfigMap-lockwarden-replicas-failing'));
+    const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas-failing'));
     const failure = replicas
       .flatMap(({ failures = [] }) => failures)
       .find(({ task }) => task === 'Heartbeat');
@@ -207,7 +214,7 @@ describe.each(releases)('objects stored by $name', ({ name: release, format }) =
 
   it('the CAs that each replica needs, in the list of replicas', () => {
     const needed = splitBundle(storedText(secret, 'ca.crt')).map(({ fingerprint }) => fingerprint);
-    const replicas = readReplicas(object('ConfigMap-lockwarden-replicas'));
+    const replicas = readReplicaReports(object('ConfigMap-lockwarden-replicas'));
     expect(replicas.map(({ needs }) => needs)).toEqual([needed, needed]);
   });
 });

@@ -4,10 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { isUnserved } from '../../src/api-server/errors.ts';
+import { isPathNotServedError } from '../../src/api-server/errors.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { anchorObjects } from '../../src/enforcement/cel/anchors.ts';
-import { admissionCollectionOf, admissionPathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { leaseWatchAnchorObjects } from '../../src/enforcement/cel/anchors.ts';
+import {
+  admissionCollectionPathOf,
+  admissionObjectPathOf,
+} from '../../src/enforcement/cel/admission-paths.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
@@ -29,7 +32,7 @@ afterAll(async () => {
 });
 
 const create = (object: JsonObject): Promise<unknown> =>
-  client.request({ method: 'POST', path: admissionCollectionOf(object), body: object });
+  client.request({ method: 'POST', path: admissionCollectionPathOf(object), body: object });
 
 /** A policy on ConfigMaps that reads the Lease `lock`, and its binding. */
 function readerOf(type: 'Validating' | 'Mutating'): readonly JsonObject[] {
@@ -73,16 +76,17 @@ test('with an anchor of each type, Leases are still watched after a mutating pol
   try {
     for (const object of mutating) await create(object);
   } catch (error) {
-    skip(isUnserved(error), 'this API server has no MutatingAdmissionPolicies');
+    skip(isPathNotServedError(error), 'this API server has no MutatingAdmissionPolicies');
     throw error;
   }
   // The API server now watches Leases for the mutating policy, and shares that watch with the validating one.
   await sleep(2_000);
-  for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) await create(object);
+  for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')])
+    await create(object);
   for (const object of readerOf('Validating')) await create(object);
   await vi.waitFor(async () => expect(await rejection()).toContain('reader-validating'), patience);
   for (const object of mutating.toReversed())
-    await client.request({ method: 'DELETE', path: admissionPathOf(object) });
+    await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
   await sleep(3_000);
   await team.put('leases', 'lock', (object) => withSpec(object, { holderIdentity: 'second' }));
   await vi.waitFor(async () => expect(await rejection()).toBeNull(), patience);

@@ -4,7 +4,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { afterAll, inject } from 'vitest';
-import { at } from '../../src/core/locks/json.ts';
+import { jsonValueAt } from '../../src/core/locks/json.ts';
 import { answerReview, describeContract } from '../simulation/api-server/contract.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
 import { clientFor } from './support/requests.ts';
@@ -18,7 +18,7 @@ const server = createServer({ cert: certPem, key: keyPem }, (request, response) 
       const answer = {
         apiVersion: 'admission.k8s.io/v1',
         kind: 'AdmissionReview',
-        response: answerReview(at(review, 'request')),
+        response: answerReview(jsonValueAt(review, 'request')),
       };
       response.setHeader('content-type', 'application/json').end(JSON.stringify(answer));
     });

@@ -6,13 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { greetApiServer } from '../../src/api-server/greeting.ts';
+import { readApiServerAddressAndTime } from '../../src/api-server/greeting.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
+import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { bypassMessage } from '../../src/reports/records/bypass.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import { webhookBypassLogMessage } from '../../src/reports/records/bypass.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { createFencedTeam, podNames, work, type FencedTeam } from './support/fenced-team.ts';
 import { patience } from './support/installation.ts';
@@ -25,7 +25,7 @@ type Pod = Readonly<Record<ServerName, Namespace>>;
 const [holderName, thiefName] = podNames;
 const within30s = { ...patience, timeout: 30_000 };
 const servers = new TwoServers();
-const electors = new Map<string, readonly [leader: DemoElector, standby: DemoElector]>();
+const electors = new Map<string, readonly [leader: CandidateProcess, standby: CandidateProcess]>();
 let team: FencedTeam;
 let holder: Pod;
 let thief: Pod;
@@ -69,10 +69,17 @@ afterAll(async () => {
 async function elect(leaderAt: ServerName, standbyAt: ServerName): Promise<void> {
   const name = `led-through-${leaderAt.toLowerCase()}-${(locks += 1)}`;
   const timing = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 };
-  const start = async (identity: string, at: ServerName): Promise<DemoElector> => {
+  const start = async (identity: string, at: ServerName): Promise<CandidateProcess> => {
     const kubeconfig = await servers.via(at, (await team.namespace.pod(identity, 'operator')).kubeconfig);
     const namespace = team.namespace.name;
-    return new DemoElector({ binary: inject('elector'), kubeconfig, namespace, name, identity, ...timing });
+    return new CandidateProcess({
+      binary: inject('elector'),
+      kubeconfig,
+      namespace,
+      name,
+      identity,
+      ...timing,
+    });
   };
   const leader = await start(`${name}-leader`, leaderAt);
   await leader.until('started-leading');
@@ -81,7 +88,7 @@ async function elect(leaderAt: ServerName, standbyAt: ServerName): Promise<void>
 
 /** As a user who reaches only A, and so depends on the replicas for news of B. */
 const status = () =>
-  readStatus({ client: servers.cluster.client, clock: systemClock(), namespace: null, ownNamespace });
+  readStatusReport({ client: servers.cluster.client, clock: systemClock(), namespace: null, ownNamespace });
 const logged = (message: string) =>
   servers.replicas.history.flatMap(({ process }) => process.lines.filter(({ msg }) => msg === message));
 const metrics = (name: string, labels = {}) =>
@@ -155,7 +162,7 @@ describe('two healthy API servers', () => {
   test('reject every theft, and status counts both', async () => {
     expect(await steal('A', 'B')).toEqual({});
     expect(await status()).toMatchObject({ protected: true, apiServers: { count: 2, proven: 2 } });
-    expect(logged(bypassMessage)).toEqual([]);
+    expect(logged(webhookBypassLogMessage)).toEqual([]);
   });
 
   test('name themselves, and a single address must have the certificate of the cluster', async () => {
@@ -167,7 +174,7 @@ describe('two healthy API servers', () => {
         server: `https://${host}:${servers.ports.A}`,
       }));
       const client = createKubeClient(config).another!(address);
-      return greetApiServer(client, systemClock()).finally(() => client.close());
+      return readApiServerAddressAndTime(client, systemClock()).finally(() => client.close());
     };
     expect(await greetAs('localhost')).toMatchObject({ name: address });
     await expect(greetAs('another.invalid')).rejects.toThrow(/certificate/);

@@ -10,7 +10,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../src/commands/sandbox/free-port.ts';
-import { CanaryLease } from '../../src/stored/canary-lease.ts';
+import { CanaryLeaseClient } from '../../src/stored/canary-lease.ts';
 import { failureOf, Namespace, withMetadata, withSpec } from '../unit/api-server/support/cluster.ts';
 import { startCluster } from './support/cluster.ts';
 import { crdsPath, policyCrds } from './support/crds.ts';
@@ -235,7 +235,7 @@ describe('the canary', () => {
     expect(await metric('lockwarden_canary_reviews_total{outcome="Deny"}')).toBeGreaterThan(before);
     expect(decisionsCounted(await metrics())).toEqual([]);
     // The API server counts the rejection that a command asks for, and none of the routine probes.
-    expect(await new CanaryLease(client, ownNamespace).probe()).toBe('proven');
+    expect(await new CanaryLeaseClient(client, ownNamespace).probe()).toBe('proven');
     expect(await rejectionsCounted()).toBe(rejections + 1);
     logDuration(
       'time of a proof, on average',
@@ -430,7 +430,7 @@ test('a canary that fails open needs no entry for Leases that fails closed, and 
     proxy.drop();
     expect(await until(() => linesOf('canary not proven', from).length > 0)).toBeLessThan(foundWithinMs);
     expect(linesOf('canary not proven', from)).toMatchObject([{ cause: 'timeout' }]);
-    expect(await new CanaryLease(client, ownNamespace).probe()).toMatchObject({ cause: 'timeout' });
+    expect(await new CanaryLeaseClient(client, ownNamespace).probe()).toMatchObject({ cause: 'timeout' });
     // The entry that fails closed must not keep replicas from writing their ConfigMaps.
     expect(await failureOf(own.post('configmaps', lease, {}))).toBeNull();
     proxy.pass();

@@ -10,10 +10,10 @@ import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { processIo } from '../../src/commands/cli/io.ts';
 import { garbageCollectorUser } from '../../src/core/identity.ts';
 import type { LockKind } from '../../src/core/lock.ts';
-import type { Reason } from '../../src/core/reasons.ts';
-import type { Explanation } from '../../src/commands/inspect/explain/explanation.ts';
-import { readExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
-import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
+import type { ViolationReason } from '../../src/core/reasons.ts';
+import type { LockExplanation } from '../../src/commands/inspect/explain/explanation.ts';
+import { readLockExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
+import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
 import type { ProtectionState } from '../../src/enforcement/claims/protection.ts';
 import { theftMethodsFor, type TheftMethod } from '../../src/enforcement/claims/thefts.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -44,10 +44,12 @@ interface Case {
   readonly clockMs?: number;
   readonly seconds?: number;
   /** The claim for the time while lockwarden is down. Default: `Switch`. */
-  readonly whileDown?: Explanation['whileDown'];
+  readonly whileDown?: LockExplanation['whileDown'];
 }
 
-const mild = (reason: Reason) => (): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
+const mild = (reason: ViolationReason) => (): LockPolicySpec => ({
+  rules: [{ reason, enforcement: 'Audit' }],
+});
 const account = (name: string): string => `system:serviceaccount:${namespace}:${name}`;
 
 const cases: Readonly<Record<string, Case>> = {
@@ -225,11 +227,11 @@ const scope = () => ({
 });
 
 /** Waits for `expected`, because the canary and the heartbeat take their time. Then tries every theft, each on a lock that `hold` makes. */
-async function compare(hold: () => Promise<Lock>, expected: Partial<Explanation>): Promise<void> {
+async function compare(hold: () => Promise<Lock>, expected: Partial<LockExplanation>): Promise<void> {
   const first = await hold();
   const { gaps } = await vi.waitFor(async () => {
     await first.renew();
-    const explanation = await readExplanation(scope(), first.ref);
+    const explanation = await readLockExplanation(scope(), first.ref);
     expect(explanation).toMatchObject(expected);
     return explanation;
   }, patience);
@@ -261,7 +263,7 @@ describe('while a replica runs', () => {
   test('status says that a cluster with an ordinary controller is protected', async () => {
     await new Lock('plain', { state: 'Enforcing' }).hold();
     await vi.waitFor(
-      async () => expect(await readStatus(scope())).toMatchObject({ protected: true }),
+      async () => expect(await readStatusReport(scope())).toMatchObject({ protected: true }),
       patience,
     );
   });
@@ -273,13 +275,13 @@ describe('while a replica runs', () => {
   test('explain names the exempt, although no candidate is among them', async () => {
     const { ref } = await new Lock('exempt-outsider', cases['exempt-outsider']!).hold();
     await vi.waitFor(async () => {
-      const { protection, exception } = await readExplanation(scope(), ref);
+      const { protection, exception } = await readLockExplanation(scope(), ref);
       expect([protection, exception]).toEqual(['Enforcing', expect.stringContaining('outsider')]);
     }, patience);
   });
 
   test('status and the conditions name the same causes', async () => {
-    const { protection } = await readStatus(scope());
+    const { protection } = await readStatusReport(scope());
     expect(protection.answer).toBe('partly');
     expect(protection.exposed.map(({ cause }) => cause)).toEqual(
       expect.arrayContaining(['Exempt', 'HolderUnknown', 'MildRule', 'SharedIdentity']),

@@ -6,7 +6,7 @@ import { AuthenticationV1Api, VersionApi } from '@kubernetes/client-node';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
 import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import type { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import { connect, createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { startElector, untilRenewed } from './support/pod-elector.ts';
 
@@ -57,11 +57,15 @@ describe('control plane', () => {
 });
 
 describe('client-go electors without lockwarden', () => {
-  const electors: DemoElector[] = [];
+  const electors: CandidateProcess[] = [];
 
   afterAll(() => Promise.all(electors.map((candidate) => candidate.kill())));
 
-  const start = async (identity: string, name: string, releaseOnCancel = false): Promise<DemoElector> => {
+  const start = async (
+    identity: string,
+    name: string,
+    releaseOnCancel = false,
+  ): Promise<CandidateProcess> => {
     const candidate = await startElector(namespace, name, identity, { releaseOnCancel });
     electors.push(candidate);
     return candidate;

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
-import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
+import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { Contest, timing, type Contestant, type Kind } from './support/contest.ts';
 import { untilRenewed } from './support/pod-elector.ts';
@@ -135,7 +135,7 @@ test('docs/examples/elect.ts leads, writes, and stops gracefully', async () => {
     env: { ...process.env, KUBECONFIG: inject('kubeconfig'), NAMESPACE: namespace.name },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const cancelKill = endWithParent(child.pid!);
+  const cancelKill = killProcessOnExit(child.pid!);
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
 import type { KubeError } from '../../src/api-server/errors.ts';
-import { changeMessage } from '../../src/reports/records/record.ts';
+import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector, type DemoElectorOptions } from '../../src/commands/sandbox/demo/elector.ts';
+import { CandidateProcess, type CandidateProcessOptions } from '../../src/commands/sandbox/demo/elector.ts';
 import { failureOf } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { candidate, identityForms } from '../support/identity-forms.ts';
@@ -52,15 +52,15 @@ async function untilGuarded(): Promise<void> {
 }
 
 interface Election {
-  readonly leader: DemoElector;
-  readonly others: readonly DemoElector[];
+  readonly leader: CandidateProcess;
+  readonly others: readonly CandidateProcess[];
 }
 
 /** Starts an election, and waits until all candidates know the leader. They are named after the lock: `crash-0`, `crash-1`... */
 async function elect(
   name: string,
   count: number,
-  options: Partial<DemoElectorOptions> = {},
+  options: Partial<CandidateProcessOptions> = {},
 ): Promise<Election> {
   const candidates = await Promise.all(
     Array.from({ length: count }, (_, index) => electors.start(name, `${name}-${index}`, options)),
@@ -72,7 +72,7 @@ async function elect(
 }
 
 /** Waits for the next leader. */
-async function next(others: readonly DemoElector[]): Promise<DemoElector> {
+async function next(others: readonly CandidateProcess[]): Promise<CandidateProcess> {
   const { identity } = await Promise.race(others.map((each) => each.until('started-leading')));
   return others.find((each) => each.identity === identity)!;
 }
@@ -150,7 +150,7 @@ async function takeoversOf(lock: string): Promise<readonly number[]> {
 async function expectNoneRejected(lock: string): Promise<void> {
   const rejected = (await writesTo(lock)).filter(({ code }) => code !== 409 && code !== 504 && code >= 300);
   expect(rejected).toEqual([]);
-  const logged = lockwarden.lines.filter(({ name, msg }) => name === lock && msg !== changeMessage);
+  const logged = lockwarden.lines.filter(({ name, msg }) => name === lock && msg !== holderChangedLogMessage);
   expect(logged).toEqual([]);
   const denials = electors.all.flatMap(({ events }) =>
     events.filter(({ error }) => error?.includes('denied')),
@@ -159,7 +159,7 @@ async function expectNoneRejected(lock: string): Promise<void> {
 }
 
 /** Expects no error since the elector began to lead. Before that, candidates that start together may get conflicts. */
-function expectUndisturbed({ identity, events }: DemoElector): void {
+function expectUndisturbed({ identity, events }: CandidateProcess): void {
   const leading = events.slice(events.findIndex(({ event }) => event === 'started-leading'));
   expect(leading.filter(({ event }) => event === 'stopped-leading' || event === 'error')).toEqual([]);
   expect(events.filter(({ event }) => event === 'new-leader').at(-1)).toMatchObject({ leader: identity });
@@ -275,7 +275,7 @@ test.for([...identityForms.entries()].map(([index, [form, identityOf]]) => ({ in
     const slow = { leaseDurationMs: 600_000, renewDeadlineMs: 500_000, retryPeriodMs: 400_000 };
     const { kubeconfig } = await namespace.pod(first.pod.name, 'candidate');
     const options = { ...slow, binary: inject('elector'), kubeconfig, namespace: namespace.name, name: lock };
-    const old = new DemoElector({ ...options, identity: identityOf(first), releaseOnCancel: true });
+    const old = new CandidateProcess({ ...options, identity: identityOf(first), releaseOnCancel: true });
     electors.all.push(old);
     await old.until('started-leading');
     await untilStored(2);

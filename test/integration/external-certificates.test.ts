@@ -7,13 +7,13 @@ import { connect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { fingerprintOf, readChain } from '../../src/certificates/certificate.ts';
+import { fingerprintOf, parseCertificateChain } from '../../src/certificates/certificate.ts';
 import type { ServingCertificate } from '../support/serving-certificate.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { collectionPath } from '../../src/api-server/paths.ts';
 import { secrets } from '../../src/api-server/resources.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace } from '../unit/api-server/support/cluster.ts';
 import { ClusterAuthority, configurationPath } from './support/authority.ts';
@@ -58,7 +58,8 @@ const filesOf = ({ certPem, keyPem, caPem }: ServingCertificate): Readonly<Recor
   'ca.crt': caPem,
 });
 
-const leafOf = ({ certPem }: ServingCertificate): string => readChain(certPem)?.[0].fingerprint ?? '';
+const leafOf = ({ certPem }: ServingCertificate): string =>
+  parseCertificateChain(certPem)?.[0].fingerprint ?? '';
 
 /** The fingerprint of the certificate that a port serves; empty if there is none. */
 function served(port: number): Promise<string> {
@@ -114,7 +115,7 @@ test(
         await process.untilLine('serving certificate replaced', ({ fingerprint }) => fingerprint === wanted);
       }
       await vi.waitFor(async () => {
-        const bundles = bundlesIn(await authority.configuration()) ?? [];
+        const bundles = caBundlesInConfiguration(await authority.configuration()) ?? [];
         expect(bundles.map((each) => splitBundle(each).map(({ pem }) => pem.trim()))).toEqual(
           bundles.map(() => [second.caPem.trim()]),
         );

@@ -10,7 +10,7 @@ import { createKubeClient, type KubeClient } from '../../src/api-server/client.t
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import {
   failureOf,
   microTime,
@@ -43,7 +43,7 @@ let controlPlane: ControlPlane;
 let client: KubeClient;
 let team: TestNamespace;
 let lockwarden: ServeProcess;
-const electors: DemoElector[] = [];
+const electors: CandidateProcess[] = [];
 
 beforeAll(async () => {
   ({ controlPlane, client } = await startCluster());
@@ -71,7 +71,7 @@ afterAll(async () => {
 
 interface Candidate {
   readonly pod: string;
-  readonly elector: DemoElector;
+  readonly elector: CandidateProcess;
 }
 
 /** Three candidates of one lock, and which of them leads. */
@@ -91,7 +91,7 @@ async function elect(
         name,
         identity,
       };
-      const elector = new DemoElector(options);
+      const elector = new CandidateProcess(options);
       electors.push(elector);
       return { pod, elector };
     }),

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { systemClock, type Clock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { rejectionMessage } from '../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
@@ -436,7 +436,7 @@ describe('this machine’s clock', () => {
         lines
           .filter(
             ({ msg, name, reason }) =>
-              msg === rejectionMessage && name === lock && reason === 'PrematureTakeover',
+              msg === writeRejectedLogMessage && name === lock && reason === 'PrematureTakeover',
           )
           .reduce((sum, { count }) => sum + Number(count), 0);
       await expect.poll(rejected, { timeout: 20_000 }).toBe(3);

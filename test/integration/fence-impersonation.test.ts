@@ -3,15 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
-import { explain } from '../../src/commands/cli/explain/explain.ts';
-import { fenceProve } from '../../src/commands/cli/fence/prove.ts';
-import { fenceSuggest } from '../../src/commands/cli/fence/suggest.ts';
-import { readImpersonation } from '../../src/commands/inspect/cluster/impersonation.ts';
+import { runExplainCommand } from '../../src/commands/cli/explain/explain.ts';
+import { runFenceProveCommand } from '../../src/commands/cli/fence/prove.ts';
+import { runFenceSuggestCommand } from '../../src/commands/cli/fence/suggest.ts';
+import { canFencedAccountImpersonate } from '../../src/commands/inspect/cluster/impersonation.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { reviewImpersonation } from '../../src/enforcement/fence/impersonation.ts';
-import { FenceKeeper } from '../../src/enforcement/fence/keeper.ts';
+import { checkImpersonationPermission } from '../../src/enforcement/fence/impersonation.ts';
+import { FenceReconciler } from '../../src/enforcement/fence/keeper.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { Namespace } from '../unit/api-server/support/cluster.ts';
 import { RecordingLogger } from '../unit/api-server/support/recorder.ts';
@@ -76,7 +76,7 @@ async function grant(
     [Symbol.asyncDispose]: async () => {
       for (const object of objects) await applier.delete(object);
       await vi.waitFor(
-        async () => expect(await reviewImpersonation(client, team.fence)).toBe(false),
+        async () => expect(await checkImpersonationPermission(client, team.fence)).toBe(false),
         patience,
       );
     },
@@ -94,11 +94,13 @@ async function reports(): Promise<readonly [string, string, string]> {
   const { kubeconfig } = controlPlane;
   const options = { kubeconfig, lock: 'lease/operator', namespace: team.fence.namespace };
   const input = JSON.stringify(manifestNamed('operator'));
-  const proof = await resultOf((io) => fenceProve({ files: ['-'], kubeconfig, server: [] }, io), { input });
+  const proof = await resultOf((io) => runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, io), {
+    input,
+  });
   expect(proof.exitCode).toBe(0);
-  const suggestion = await resultOf((io) => fenceSuggest(options, io));
+  const suggestion = await resultOf((io) => runFenceSuggestCommand(options, io));
   const explanation = await resultOf((io) =>
-    explain({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io),
+    runExplainCommand({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io),
   );
   return [proof.text, suggestion.errors, explanation.text];
 }
@@ -145,12 +147,13 @@ test.for<readonly [string, JsonObject, () => JsonObject, string | null, boolean]
   ['a permission of another account', impersonate, () => account('other'), null, false],
 ])('an administrator gets the right answer for %s', async ([, rule, subject, namespace, expected]) => {
   await using _ = await grant(rule, subject(), namespace);
-  expect(await readImpersonation(client, team.fence)).toBe(expected);
+  expect(await canFencedAccountImpersonate(client, team.fence)).toBe(expected);
 });
 
 test('a member of the team learns of a permission that it can see, and never that there is none', async () => {
   const { config } = await team.namespace.unbound('operator');
-  const read = (): Promise<boolean | null> => readImpersonation(createKubeClient(config), team.fence, config);
+  const read = (): Promise<boolean | null> =>
+    canFencedAccountImpersonate(createKubeClient(config), team.fence, config);
   await vi.waitFor(async () => expect(await read()).toBeNull(), patience);
   await using _ = await grant({ ...users, resourceNames: ['ci'] }, account(), null);
   await vi.waitFor(async () => expect(await read()).toBe(true), patience);
@@ -167,7 +170,7 @@ test('`Ready` follows the permission, and with the role of an earlier release sa
   const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
   // Each pass takes ten minutes by the keeper's clock, so no answer is kept.
   let nowMs = 0;
-  const keeper = new FenceKeeper({
+  const keeper = new FenceReconciler({
     client: own,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: Date.now,

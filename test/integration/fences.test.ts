@@ -6,16 +6,19 @@ import { parse } from 'yaml';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { fenceProve } from '../../src/commands/cli/fence/prove.ts';
-import { fenceSuggest } from '../../src/commands/cli/fence/suggest.ts';
+import { runFenceProveCommand } from '../../src/commands/cli/fence/prove.ts';
+import { runFenceSuggestCommand } from '../../src/commands/cli/fence/suggest.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { fenceGapsOf } from '../../src/enforcement/fence/gaps.ts';
-import { FenceKeeper } from '../../src/enforcement/fence/keeper.ts';
-import { fenceObjects, fenceObjectsOpenFor } from '../../src/enforcement/fence/objects.ts';
+import { findFenceProtectionGaps } from '../../src/enforcement/fence/gaps.ts';
+import { FenceReconciler } from '../../src/enforcement/fence/keeper.ts';
+import {
+  fencePolicyAndBindings,
+  fenceObjectsWithExpiredRenewTime,
+} from '../../src/enforcement/fence/objects.ts';
 import { builtInResources } from '../../src/enforcement/fence/resources.ts';
 import { readServedResources } from '../../src/enforcement/fence/served.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import { objectsWith } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, textOf } from '../unit/api-server/support/cluster.ts';
 import { RecordingLogger } from '../unit/api-server/support/recorder.ts';
@@ -182,7 +185,7 @@ describe('when the lock changes', () => {
       async () => expect(await deletion()).toContain(`last renewed at ${renewTime}; `),
       patience,
     );
-    await new Applier(client).apply(fenceObjectsOpenFor(own.fence, renewTime)[0] ?? {});
+    await new Applier(client).apply(fenceObjectsWithExpiredRenewTime(own.fence, renewTime)[0] ?? {});
     await vi.waitFor(async () => expect(await deletion()).toBe('passes'), patience);
     await own.hold(first);
     await vi.waitFor(async () => expect(await deletion()).toContain('NotTheHolder'), patience);
@@ -241,7 +244,7 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   };
   const io = testIo({ input: JSON.stringify(manifest), stdout: { write: (text) => outputs.push(text) } });
   const lock = 'lease/operator';
-  expect(await fenceSuggest({ lock, namespace, kubeconfig, auditLog: auditLog ?? '' }, io)).toBe(0);
+  expect(await runFenceSuggestCommand({ lock, namespace, kubeconfig, auditLog: auditLog ?? '' }, io)).toBe(0);
   expect(parse(outputs[0] ?? '')).toEqual({
     ...manifest,
     spec: {
@@ -254,13 +257,13 @@ test('`fence suggest` proposes what the holder writes, and `fence prove` shows t
   // Only now, because `suggest` leaves out what a standby has tried to write.
   await team.hold(first, { leaseDurationSeconds: 600 });
   await untilRejected(standby);
-  expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
+  expect(await runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, io)).toBe(0);
   expect(outputs[1]).toMatch(new RegExp(`${first} +yes +passes +yes\n`));
   expect(outputs[1]).toMatch(new RegExp(`${second} +no +rejected +yes\n`));
   // No object has these labels, so a creation is tried.
   const writes = [{ resources: ['configmaps'], objects: { app: 'none' } }];
   const empty = testIo({ input: JSON.stringify({ ...manifest, spec: { ...spec, writes } }) });
-  expect(await fenceProve({ files: ['-'], kubeconfig, server: [] }, empty)).toBe(0);
+  expect(await runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, empty)).toBe(0);
 });
 
 test('a fence for `*` beside a name rejects a shortened pod name, and lets only the reported writes pass', async () => {
@@ -290,7 +293,9 @@ test('a fence for `*` beside a name rejects a shortened pod name, and lets only 
   expect(await scale('/web/scale')).toBeNull();
 
   const served = await readServedResources(client, [long.fence, team.fence]);
-  expect(fenceGapsOf(long.fence, { served, holder: null })).toMatchObject([{ kind: 'UnlabelledWrites' }]);
+  expect(findFenceProtectionGaps(long.fence, { served, holder: null })).toMatchObject([
+    { kind: 'UnlabelledWrites' },
+  ]);
   for (const group of ['', 'apps'])
     expect(new Set(served.get(group)?.keys())).toEqual(new Set(builtInResources.get(group)?.keys()));
 });
@@ -300,7 +305,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   const { name, namespace, ...spec } = { ...team.fence, name: 'kept' };
   const metadata = { name, namespace };
   const lockFence = { apiVersion: 'lockwarden.dev/v1alpha1', kind: 'LockFence', metadata, spec };
-  const [policy = {}, binding = {}] = fenceObjects({ ...team.fence, name });
+  const [policy = {}, binding = {}] = fencePolicyAndBindings({ ...team.fence, name });
   const needed = /^(Namespace|ServiceAccount|CustomResourceDefinition|ClusterRole(Binding)?)$/;
   for (const object of await objectsWith(['fences']))
     if (needed.test(String(object['kind']))) await applier.apply(object);
@@ -311,7 +316,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
   const stopping = new AbortController();
   // It has the permissions of the manifests, and no others.
   const own = clientFor(await kubeconfigOfServiceAccount(controlPlane, client));
-  const keeper = new FenceKeeper({
+  const keeper = new FenceReconciler({
     client: own,
     clock: systemClock(),
     nowMs: Date.now,
@@ -347,7 +352,7 @@ test('with the component, the leader maintains the policies of LockFences, and l
         async () => expect((await failureOf(applier.get(each)))?.kind).toBe('not-found'),
         patience,
       );
-    for (const each of fenceObjects(team.fence)) expect((await applier.get(each)).status).toBe(200);
+    for (const each of fencePolicyAndBindings(team.fence)) expect((await applier.get(each)).status).toBe(200);
   } finally {
     stopping.abort();
     await running;
@@ -420,7 +425,8 @@ describe.concurrent('with real clients and clocks', () => {
 async function protect({ admin, fence }: FencedTeam, lock: string): Promise<void> {
   await admin.post('configmaps', lock, { metadata: { labels: { lock } }, data: { at: '0' } });
   const writes = [{ resources: ['configmaps'], objects: { lock } }];
-  for (const object of fenceObjects({ ...fence, name: lock, lock, writes })) await install(client, object);
+  for (const object of fencePolicyAndBindings({ ...fence, name: lock, lock, writes }))
+    await install(client, object);
 }
 
 /** Freezes a leader that hands out numbers, until another one does. An `Audit` fence rejects nothing, as if there were none. */
@@ -429,8 +435,8 @@ async function freezeLeader(enforcement: 'Deny' | 'Audit'): Promise<{
   readonly rejections: readonly string[];
 }> {
   const { namespace } = await createFencedTeam(controlPlane.kubeconfig, client, 'numbers', { enforcement });
-  const start = ({ pod, kubeconfig }: PodIdentity, retryPeriodMs: number): DemoElector =>
-    new DemoElector({
+  const start = ({ pod, kubeconfig }: PodIdentity, retryPeriodMs: number): CandidateProcess =>
+    new CandidateProcess({
       binary: inject('elector'),
       kubeconfig,
       identity: pod,
@@ -455,7 +461,7 @@ async function freezeLeader(enforcement: 'Deny' | 'Audit'): Promise<{
     await untilRejected(new Namespace(createKubeClient(oldPod.config), namespace.name));
   old.resume();
   await old.until('stopped-leading');
-  const numbersOf = ({ events }: DemoElector): number[] => events.flatMap(({ number }) => number ?? []);
+  const numbersOf = ({ events }: CandidateProcess): number[] => events.flatMap(({ number }) => number ?? []);
   const others = new Set(numbersOf(next));
   return {
     twice: numbersOf(old).filter((number) => others.has(number)),

@@ -8,13 +8,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { locks, type LocksOptions } from '../../src/commands/cli/locks/locks.ts';
-import { preflight } from '../../src/commands/cli/preflight/preflight.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/cli/locks/locks.ts';
+import { runPreflightCommand } from '../../src/commands/cli/preflight/preflight.ts';
 import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { textAt } from '../../src/core/locks/json.ts';
-import { instantText } from '../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../src/text/print/words.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { DemoElectorOptions } from '../../src/commands/sandbox/demo/elector.ts';
+import type { CandidateProcessOptions } from '../../src/commands/sandbox/demo/elector.ts';
 import { resultOf, testIo } from '../unit/commands/cli/support/io.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { issueServingCertificate } from '../support/serving-certificate.ts';
@@ -101,7 +101,7 @@ async function registerWebhook(): Promise<void> {
   });
 }
 
-async function lead(lock: string, identity = `${lock}-0`, options: Partial<DemoElectorOptions> = {}) {
+async function lead(lock: string, identity = `${lock}-0`, options: Partial<CandidateProcessOptions> = {}) {
   const elector = await electors.start(lock, identity, { ...patient, ...options });
   await elector.until('started-leading');
   return elector;
@@ -116,7 +116,7 @@ async function runPod(name: string, deployment: string, hash: string, ready: boo
     ownerReferences: [{ ...owner, controller: true }],
   };
   await mergePatch(admin, path, { metadata });
-  const state = { running: { startedAt: instantText(Date.now() - 300_000) } };
+  const state = { running: { startedAt: formatRfc3339Seconds(Date.now() - 300_000) } };
   const container = { name: 'candidate', image: 'candidate', imageID: '', restartCount: 0, started: true };
   const status = { phase: 'Running', containerStatuses: [{ ...container, ready, state }] };
   await mergePatch(admin, `${path}/status`, { status });
@@ -170,7 +170,7 @@ function rowsIn(text: string): readonly LockRow[] {
 test('`locks` and `preflight` find each risk, and none in the healthy cases', async () => {
   const common = { kubeconfig: controlPlane.kubeconfig, namespace: namespace.name, output: 'json' } as const;
   const lockwardenNamespace = 'lockwarden-system';
-  const options: LocksOptions = {
+  const options: LocksCommandOptions = {
     ...common,
     lockwardenNamespace,
     allNamespaces: false,
@@ -180,8 +180,8 @@ test('`locks` and `preflight` find each risk, and none in the healthy cases', as
   const stop = Promise.withResolvers<undefined>();
   const interrupted = () => stop.promise;
   const watch = testIo({ interrupted });
-  const watched = locks({ ...options, watch: true }, watch);
-  const report = resultOf((io) => preflight({ ...common, lockwardenNamespace, for: '10m' }, io), {
+  const watched = runLocksCommand({ ...options, watch: true }, watch);
+  const report = resultOf((io) => runPreflightCommand({ ...common, lockwardenNamespace, for: '10m' }, io), {
     interrupted,
   });
   try {
@@ -220,7 +220,7 @@ test('`locks` and `preflight` find each risk, and none in the healthy cases', as
   ).toEqual(['paused-0', 'twins-0', 'twins-0']);
 
   // Without a watch, the near miss and the shared identity come from the replica's Events.
-  const listed = async () => codesIn(rowsIn((await resultOf((io) => locks(options, io))).text));
+  const listed = async () => codesIn(rowsIn((await resultOf((io) => runLocksCommand(options, io))).text));
   await expect.poll(listed, polling).toEqual(expected);
   expect(server.lines().filter(({ msg }) => msg === 'shared identity')).toMatchObject([
     { lock: `lease/${namespace.name}/twins`, isProven: false },

@@ -9,9 +9,9 @@ import { OctetString } from '@peculiar/asn1-schema';
 import * as asn from '@peculiar/asn1-x509';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { readExternal } from '../../src/certificates/read-external.ts';
-import { firstToExpire } from '../../src/certificates/verify.ts';
-import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
+import { parseExternalCertificate } from '../../src/certificates/read-external.ts';
+import { firstToExpireInChain } from '../../src/certificates/verify.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
 import { Random } from '../simulation/random.ts';
 import {
   altNames,
@@ -223,7 +223,7 @@ async function serve(files: ReturnType<typeof filesOf>): Promise<number> {
 async function askGo(calls: readonly object[]): Promise<readonly { refusal: string; endMs: number }[]> {
   const moduleDir = fileURLToPath(new URL('../programs/handshake', import.meta.url));
   const running = promisify(execFile)(
-    await ensureGoProgram({ name: 'handshake', moduleDir, packagePath: '.' }),
+    await buildGoProgramIfNotCached({ name: 'handshake', moduleDir, packagePath: '.' }),
   );
   running.child.stdin?.end(JSON.stringify(calls));
   return JSON.parse((await running).stdout) as { refusal: string; endMs: number }[];
@@ -245,8 +245,12 @@ test.each([
     })),
   );
   const differences = cases.flatMap(({ what, files }, index) => {
-    const { leaf: accepted, caPem, problem } = readExternal(files, { hosts: [calledHost], nowMs });
-    const endMs = accepted === null ? 0 : firstToExpire(accepted, caPem, nowMs).notAfterMs;
+    const {
+      leaf: accepted,
+      caPem,
+      problem,
+    } = parseExternalCertificate(files, { hosts: [calledHost], nowMs });
+    const endMs = accepted === null ? 0 : firstToExpireInChain(accepted, caPem, nowMs).notAfterMs;
     return endMs === results[index]?.endMs
       ? []
       : { what, go: results[index], lockwarden: { problem, endMs } };

@@ -8,8 +8,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { microTime } from '../../src/core/locks/recorded-time.ts';
-import { anchorName } from '../../src/enforcement/cel/anchors.ts';
+import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
+import { leaseWatchAnchorPolicyName } from '../../src/enforcement/cel/anchors.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, Namespace } from '../unit/api-server/support/cluster.ts';
@@ -141,7 +141,7 @@ async function untilUp(): Promise<void> {
 
 /** The anchor stays, as after `helm uninstall`. Without it, the next installation would have no stand-in. */
 function isRemoved(object: JsonObject): boolean {
-  return nameOf(object) !== anchorName;
+  return nameOf(object) !== leaseWatchAnchorPolicyName;
 }
 
 /** Deletes the objects in order. Some may have been deleted with their namespace already. */
@@ -313,7 +313,7 @@ const logs = (): string => (replicas?.replicas ?? []).map(({ process }) => proce
 /** The API server's answer to the theft of a new lock. */
 async function theft(): Promise<string> {
   const path = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
-  const spec = { holderIdentity: 'alice', leaseDurationSeconds: 600, renewTime: microTime(Date.now()) };
+  const spec = { holderIdentity: 'alice', leaseDurationSeconds: 600, renewTime: formatMicroTime(Date.now()) };
   const created = await client.request({
     method: 'POST',
     path,

@@ -4,12 +4,12 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { locks, type LocksOptions } from '../../src/commands/cli/locks/locks.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../src/commands/cli/locks/locks.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import type { LockRow } from '../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import { withRecord } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
@@ -23,7 +23,7 @@ let controlPlane: ControlPlane;
 let admin: KubeClient;
 let namespace: TestNamespace;
 let server: InProcessServer;
-let elector: DemoElector;
+let elector: CandidateProcess;
 const candidates: Candidate[] = [];
 const identity = `orders-0_${randomUUID()}`;
 /** Kubeconfig of a pod that may only read the Leases of its namespace. */
@@ -69,7 +69,7 @@ async function candidate(name: string): Promise<Candidate> {
 async function createLocks(): Promise<void> {
   const { kubeconfig } = await namespace.pod('orders-0', 'candidate');
   const common = { binary: inject('elector'), kubeconfig, namespace: namespace.name };
-  elector = new DemoElector({ ...common, name: 'orders', identity });
+  elector = new CandidateProcess({ ...common, name: 'orders', identity });
   await elector.until('started-leading');
   const [crashed, quiet] = [await candidate('crashed-0'), await candidate('quiet-0')];
   expect(await crashed.create('orphan', 600)).toBeNull();
@@ -91,10 +91,10 @@ interface Listed {
   readonly errors: string;
 }
 
-async function list(options: Partial<LocksOptions> = {}): Promise<Listed> {
+async function list(options: Partial<LocksCommandOptions> = {}): Promise<Listed> {
   let text = '';
   let errors = '';
-  const common: LocksOptions = {
+  const common: LocksCommandOptions = {
     kubeconfig: controlPlane.kubeconfig,
     namespace: namespace.name,
     allNamespaces: false,
@@ -103,7 +103,7 @@ async function list(options: Partial<LocksOptions> = {}): Promise<Listed> {
     sortBy: 'name',
     lockwardenNamespace: 'lockwarden-system',
   };
-  const exitCode = await locks(
+  const exitCode = await runLocksCommand(
     { ...common, ...options },
     {
       ...testIo(),
@@ -122,7 +122,7 @@ function rowsIn(text: string): readonly LockRow[] {
   return (JSON.parse(text) as { locks: LockRow[] }).locks;
 }
 
-async function rowOf(name: string, options: Partial<LocksOptions> = {}): Promise<LockRow> {
+async function rowOf(name: string, options: Partial<LocksCommandOptions> = {}): Promise<LockRow> {
   const row = rowsIn((await list(options)).text).find((each) => each.name === name);
   if (row === undefined) throw new Error(`there is no lock ${name}`);
   return row;

@@ -9,8 +9,8 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
-import { readExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
-import { readStatus } from '../../src/commands/inspect/status/read-status.ts';
+import { readLockExplanation } from '../../src/commands/inspect/explain/read-explanation.ts';
+import { readStatusReport } from '../../src/commands/inspect/status/read-status.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -106,9 +106,9 @@ function untilClaims(state: 'Enforcing' | 'Partial'): Promise<readonly string[]>
     const leader = await replicas.leader();
     const counted = await leader?.process.metric('lockwarden_locks_by_protection', { state: 'Enforcing' });
     expect(Math.sign(counted ?? NaN)).toBe(Number(state === 'Enforcing'));
-    const { protection, gaps } = await readExplanation(scope(), lease('watched'));
+    const { protection, gaps } = await readLockExplanation(scope(), lease('watched'));
     expect(protection).toBe(state);
-    const status = await readStatus(scope());
+    const status = await readStatusReport(scope());
     expect(status.failures.length === 0).toBe(state === 'Enforcing');
     expect(status.protection.locks[state]).toBeGreaterThan(0);
     return [textAt(condition, 'message'), JSON.stringify(gaps), status.why ?? ''];
@@ -158,7 +158,7 @@ test.for(rules)(
     try {
       if (cause === undefined) await sleep(noticeMs);
       else for (const text of await untilClaims('Partial')) expect(text).toMatch(cause);
-      const { gaps } = await readExplanation(scope(), lease('watched'));
+      const { gaps } = await readLockExplanation(scope(), lease('watched'));
       const passed = await steal();
       expect(gaps.flatMap(({ ways }) => ways)).toEqual(expect.arrayContaining([...passed]));
       expect(passed.length > 0).toBe(cause !== undefined);

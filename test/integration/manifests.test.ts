@@ -5,10 +5,10 @@ import { parse } from 'yaml';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { requestToken } from '../../src/api-server/login/identity.ts';
-import { admissionPathOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { admissionObjectPathOf } from '../../src/enforcement/cel/admission-paths.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';
-import { labelledEnforcement } from '../../src/policy/built-in.ts';
+import { defaultEnforcementFromLabels } from '../../src/policy/built-in.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
 import { objectsIn, objectsWith, renderedInstall } from '../../tools/render.ts';
@@ -279,7 +279,7 @@ describe('the installation', () => {
     const objects = await objectsOf('overlays/audit-only');
     expect(objects.map(describeObject)).toEqual(base.map(describeObject));
     const labels = labelsOf(find(objects, 'Namespace/lockwarden-system'));
-    expect(labelledEnforcement(labels)).toBe('Audit');
+    expect(defaultEnforcementFromLabels(labels)).toBe('Audit');
   });
 });
 
@@ -308,7 +308,7 @@ test('a stolen token can do what SECURITY.md says, also in another namespace', a
   expect(await write({ holderIdentity: '', leaseDurationSeconds: 1 })).toBeUndefined();
   await stolen.request({
     method: 'DELETE',
-    path: admissionPathOf(find(objects, 'ValidatingAdmissionPolicyBinding/lockwarden-release-only')),
+    path: admissionObjectPathOf(find(objects, 'ValidatingAdmissionPolicyBinding/lockwarden-release-only')),
   });
   await vi.waitFor(async () => expect(await write({ holderIdentity: 'thief' })).toBeUndefined(), patience);
   stolen.close();

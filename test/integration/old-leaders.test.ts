@@ -6,8 +6,8 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import type { KubeError } from '../../src/api-server/errors.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
-import { factsSelector } from '../../src/stored/fact-shard.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
+import { factsConfigMapLabelSelector } from '../../src/stored/fact-shard.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime } from '../unit/api-server/support/cluster.ts';
 import { files, read } from '../project/style/tree.ts';
@@ -86,7 +86,7 @@ let leader: Writer;
 let thief: Writer;
 let dying: Writer;
 let onHostNetwork: Writer;
-let elector: DemoElector;
+let elector: CandidateProcess;
 
 async function writer(pod: string, host = pod): Promise<Writer> {
   return new Writer((await team.pod(pod, 'candidate')).kubeconfig, host);
@@ -99,7 +99,7 @@ async function install(locks: readonly string[]): Promise<void> {
   await untilInCharge(client);
   const facts = {
     path: `/api/v1/namespaces/${account.namespace}/configmaps`,
-    query: { labelSelector: factsSelector },
+    query: { labelSelector: factsConfigMapLabelSelector },
   };
   await vi.waitFor(
     async () => {
@@ -126,7 +126,7 @@ beforeAll(async () => {
     for (const name of ['kept', 'deleted']) expect(await leader.create(resource, name)).toBeNull();
   expect(await onHostNetwork.create('leases', 'host')).toBeNull();
   expect(await dying.create('leases', 'fast')).toBeNull();
-  elector = new DemoElector({
+  elector = new CandidateProcess({
     binary: inject('elector'),
     kubeconfig: (await team.pod('client-go-0', 'candidate')).kubeconfig,
     namespace: team.name,

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { quotedHeartbeatIn } from '../../src/enforcement/stand-in/frozen-view.ts';
+import { heartbeatRenewTimeInRejection } from '../../src/enforcement/stand-in/frozen-view.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { collectionPath } from '../../src/api-server/paths.ts';
 import { secrets } from '../../src/api-server/resources.ts';
-import { suspensionObject, suspensionPlace } from '../../src/enforcement/judge/suspension.ts';
+import { suspensionRoleBinding, suspensionRoleBindingPlace } from '../../src/enforcement/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { failureOf, Namespace, withMetadata } from '../unit/api-server/support/cluster.ts';
@@ -167,12 +167,16 @@ test('replicas rotate the leaf and the CA', { timeout: 180_000 }, async () => {
 });
 
 test('replicas end a suspension whose time is over', { timeout: 120_000 }, async () => {
-  const body = suspensionObject(ownNamespace, {
+  const body = suspensionRoleBinding(ownNamespace, {
     by: 'test',
     reason: 'rights',
     until: '2020-01-01T00:00:00Z',
   });
-  await client.request({ method: 'POST', path: collectionPath(suspensionPlace(ownNamespace)), body });
+  await client.request({
+    method: 'POST',
+    path: collectionPath(suspensionRoleBindingPlace(ownNamespace)),
+    body,
+  });
   await untilUsed(
     'the suspension deleted',
     ({ verb, resource }) => verb === 'delete' && resource === 'rolebindings',
@@ -262,7 +266,7 @@ test('replicas needed exactly their permissions, and shut down gracefully', asyn
     verb === 'update' && name === 'lockwarden-canary' && uri.includes('dryRun=All');
   expect(rejected.filter((use) => !isCanary(use)).map(({ verb, uri }) => `${verb} ${uri}`)).toEqual([]);
   // The stand-in can answer a question about its heartbeat only with a rejection, so those are no probes.
-  const rejectedProbes = rejected.filter(({ message }) => quotedHeartbeatIn(message) === null);
+  const rejectedProbes = rejected.filter(({ message }) => heartbeatRenewTimeInRejection(message) === null);
   expect(requests.filter((use) => isCanary(use) && use.code === 200).length).toBeGreaterThan(
     rejectedProbes.length,
   );

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
-import { explain } from '../../src/commands/cli/explain/explain.ts';
+import { runExplainCommand } from '../../src/commands/cli/explain/explain.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { startTestCluster, type TestCluster } from './cases/support/test-cluster.ts';
 import { clientGo } from './cases/support/leases.ts';
@@ -198,7 +198,7 @@ describe('explain', () => {
   const explained = async (lock: string): Promise<JsonObject> => {
     const io = testIo();
     const options = { lock, namespace: cluster.namespace, kubeconfig: cluster.kubeconfig };
-    await explain({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io);
+    await runExplainCommand({ ...options, lockwardenNamespace: 'lockwarden-system', output: 'json' }, io);
     return JSON.parse(io.text) as JsonObject;
   };
 

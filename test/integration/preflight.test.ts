@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { preflight, type PreflightOptions } from '../../src/commands/cli/preflight/preflight.ts';
+import { runPreflightCommand, type PreflightOptions } from '../../src/commands/cli/preflight/preflight.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
-import type { LockReport } from '../../src/commands/history/lock-report.ts';
+import type { PreflightLockReport } from '../../src/commands/history/lock-report.ts';
 import type { PreflightReport } from '../../src/commands/history/preflight-report.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { microTime, withRecord, withSpec } from '../unit/api-server/support/cluster.ts';
@@ -72,7 +72,7 @@ function startPreflight(options: Partial<PreflightOptions>): RunningPreflight {
     sleep: () => stopped.promise,
     interrupted: () => stopped.promise,
   });
-  const done = preflight({ ...common, ...options }, io);
+  const done = runPreflightCommand({ ...common, ...options }, io);
   done.catch(() => undefined);
   return {
     done,
@@ -100,7 +100,7 @@ function startPreflight(options: Partial<PreflightOptions>): RunningPreflight {
   };
 }
 
-function lockOf({ locks }: PreflightReport, name: string, kind = 'Lease'): LockReport {
+function lockOf({ locks }: PreflightReport, name: string, kind = 'Lease'): PreflightLockReport {
   const found = locks.find(
     (lock) => lock.namespace === namespace.name && lock.name === name && lock.kind === kind,
   );

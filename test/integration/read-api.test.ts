@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { rejectionMessage } from '../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
@@ -95,7 +95,7 @@ async function rejectedIn(namespace: TestNamespace, name: string): Promise<JsonO
     expect(rejection?.message).toContain('admission webhook');
   }, 10_000);
   for (const each of [alice, rogue]) each.close();
-  return lockwarden.untilLine(rejectionMessage, (line) => line['name'] === name);
+  return lockwarden.untilLine(writeRejectedLogMessage, (line) => line['name'] === name);
 }
 
 test('the API returns the logged record of a rejection, only to readers of its namespace', async () => {

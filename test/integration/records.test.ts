@@ -10,9 +10,9 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { changeMessage, rejectionMessage } from '../../src/reports/records/record.ts';
+import { holderChangedLogMessage, writeRejectedLogMessage } from '../../src/reports/records/record.ts';
 import { rejectionRecordSchema, type RejectionRecord } from '../../src/reports/records/record-schema.ts';
-import { rejectionEvent } from '../../src/reports/records/rejection-event.ts';
+import { kubernetesEventForViolation } from '../../src/reports/records/rejection-event.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { freePorts } from '../../src/commands/sandbox/free-port.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -80,7 +80,7 @@ async function rejectionsFromApi(): Promise<readonly unknown[]> {
 
 /** Extracts the record from a log line, and validates it against its schema. */
 function recordIn({ level, time, msg, ...record }: LogLine): RejectionRecord {
-  expect([level, msg]).toEqual(['warn', rejectionMessage]);
+  expect([level, msg]).toEqual(['warn', writeRejectedLogMessage]);
   expect(Date.parse(time)).not.toBeNaN();
   return rejectionRecordSchema.parse(record);
 }
@@ -130,7 +130,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
   await leader.until('started-leading');
   const rival = await electors.start('orders', impatient, { impatienceMs: 1_000 });
   await rival.until('error', ({ error }) => error?.includes('PrematureTakeover') === true);
-  const line = await lockwarden.untilLine(rejectionMessage, ({ name }) => name === 'orders');
+  const line = await lockwarden.untilLine(writeRejectedLogMessage, ({ name }) => name === 'orders');
   // The rival keeps trying, and its rejections are grouped.
   await vi.waitFor(() => expect(recordsOf('orders').length).toBeGreaterThan(1), patience);
   await rival.stop();
@@ -157,7 +157,7 @@ test('a takeover that client-go attempts is one record in the log, on the lock, 
     expect(events).toHaveLength(1);
     return events;
   }, patience);
-  const { reason, action, note, type } = rejectionEvent(first);
+  const { reason, action, note, type } = kubernetesEventForViolation(first);
   expect(event).toMatchObject({ reason, action, type, message: note, reportingInstance: first.instance });
   expect(note).toContain(first.reviewUid);
 
@@ -199,8 +199,10 @@ test('a change of holder is logged with the evidence that allowed it', async () 
   const bob = await createCandidate(namespace, 'candidate', 'bob');
   expect(await alice.create('handed', 1)).toBeNull();
   await vi.waitFor(async () => expect(await bob.take('handed')).toBeNull(), patience);
-  await lockwarden.untilLine(changeMessage, ({ newHolder }) => newHolder === 'bob');
-  const changes = lockwarden.lines.filter(({ msg, name }) => msg === changeMessage && name === 'handed');
+  await lockwarden.untilLine(holderChangedLogMessage, ({ newHolder }) => newHolder === 'bob');
+  const changes = lockwarden.lines.filter(
+    ({ msg, name }) => msg === holderChangedLogMessage && name === 'handed',
+  );
   expect(changes).toMatchObject([
     { holder: null, newHolder: 'alice', transition: 'create-held', requester: alice.user, pod: 'alice' },
     {

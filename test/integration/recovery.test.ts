@@ -8,13 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 
-import { type AuthorityState } from '../../src/certificates/authority-state.ts';
+import { type CaSecretState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { readAuthority } from '../../src/certificates/read-authority.ts';
+import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { replicasConfigMapName } from '../../src/stored/presence.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import {
@@ -105,8 +105,8 @@ async function killAll(): Promise<void> {
 }
 
 /** What the Secret says; throws while that cannot be used. */
-async function stateOf(): Promise<AuthorityState> {
-  const reading = readAuthority(objectAt(await authority.secret(), 'data'), Date.now());
+async function stateOf(): Promise<CaSecretState> {
+  const reading = parseCaSecret(objectAt(await authority.secret(), 'data'), Date.now());
   if (reading.kind !== 'state') throw new Error(`the Secret is ${JSON.stringify(reading)}`);
   return reading.state;
 }
@@ -119,7 +119,7 @@ async function allIsWell(): Promise<void> {
     retired: [],
     isConfirmed: true,
   });
-  const bundles = bundlesIn(await authority.configuration()) ?? [];
+  const bundles = caBundlesInConfiguration(await authority.configuration()) ?? [];
   expect(bundles.length).toBeGreaterThan(0);
   for (const bundle of bundles) {
     expect(splitBundle(bundle).map(({ fingerprint }) => fingerprint)).toEqual([
@@ -598,7 +598,7 @@ describe.runIf(isTrial)('certificates that live for seconds', () => {
   }
 
   /** When the authorities of a Secret, and so everything that they have signed, have been over for a second. */
-  function endOf({ current, next }: AuthorityState): number {
+  function endOf({ current, next }: CaSecretState): number {
     return Math.max(...[current, next].map((each) => each?.certificate.notAfterMs ?? 0)) + 1_000;
   }
 

@@ -1,19 +1,19 @@
 /** `lockwarden release` on a real API server: what it frees and what it leaves alone, with lockwarden and without. */
 import { afterAll, beforeAll, describe, expect, inject, test, vi } from 'vitest';
 
-import { findOlderKind } from '../../src/commands/inspect/cluster/one-lock.ts';
-import { explain } from '../../src/commands/cli/explain/explain.ts';
-import { release, type ReleaseOptions } from '../../src/commands/cli/release/release.ts';
+import { findLegacyKindOfMultiLock } from '../../src/commands/inspect/cluster/one-lock.ts';
+import { runExplainCommand } from '../../src/commands/cli/explain/explain.ts';
+import { runReleaseCommand, type ReleaseOptions } from '../../src/commands/cli/release/release.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt } from '../../src/core/locks/json.ts';
 import { mergePatch } from '../../src/core/locks/merge-patch.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../src/policy/store.ts';
-import { changeMessage } from '../../src/reports/records/record.ts';
+import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
-import { standInScope } from '../../src/enforcement/stand-in/scope-of-policies.ts';
+import { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
+import { standInScopeFromPolicies } from '../../src/enforcement/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace, withRecord, withSpec } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, holderOf, type Candidate } from './support/candidate.ts';
@@ -41,7 +41,7 @@ beforeAll(async () => {
   namespace = await createTestNamespace(kubeconfig, 'release');
   locks = new Namespace(admin, namespace.name);
   await namespace.serviceAccount('candidate');
-  await installStandIn(admin, standInScope(new PolicyStore(ownNamespace), ownNamespace));
+  await installStandIn(admin, standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace));
   leader = await createCandidate(namespace, 'candidate', 'leader-0');
   next = await createCandidate(namespace, 'candidate', 'next-0');
 });
@@ -63,7 +63,7 @@ async function free(lock: string, options: Partial<ReleaseOptions> = {}): Promis
   let errors = '';
   const common = { force: false, dryRun: false, output: 'text', reason: 'it hangs' } as const;
   const place = { kubeconfig: controlPlane.kubeconfig, namespace: namespace.name };
-  const exitCode = await release(
+  const exitCode = await runReleaseCommand(
     { lock, ...place, ...common, lockwardenNamespace: ownNamespace, ...options },
     {
       ...testIo(),
@@ -107,7 +107,7 @@ describe('with lockwarden', () => {
   test('a live leader loses its lock only with --force, and other releases are rejected', async () => {
     expect(await leader.create('live', longSeconds)).toBeNull();
     const { kubeconfig } = await namespace.pod('waiting-0', 'candidate');
-    const waiting = new DemoElector({
+    const waiting = new CandidateProcess({
       binary: inject('elector'),
       kubeconfig,
       namespace: namespace.name,
@@ -159,7 +159,7 @@ describe('with lockwarden', () => {
     const { user } = JSON.parse((await free('lease/live', { output: 'json' })).text) as { user: string };
     await vi.waitFor(() =>
       expect(
-        server.lines().filter(({ msg, name }) => msg === changeMessage && name === 'live'),
+        server.lines().filter(({ msg, name }) => msg === holderChangedLogMessage && name === 'live'),
       ).toContainEqual(
         expect.objectContaining({
           holder: 'leader-0',
@@ -206,7 +206,7 @@ describe('with lockwarden', () => {
       const io = testIo();
       const about = { lock: 'lease/deleted', namespace: namespace.name, output: 'table' } as const;
       const { kubeconfig } = controlPlane;
-      await explain({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, io);
+      await runExplainCommand({ ...about, kubeconfig, lockwardenNamespace: ownNamespace }, io);
       expect(io.text).toContain('Acquiring it now would be rejected');
     }, 10_000);
   });
@@ -250,9 +250,9 @@ describe('with lockwarden', () => {
     const state = readLock('Lease', await locks.post('leases', 'dual', { spec }));
     const holding = (holderIdentity: string) => withRecord({}, JSON.stringify({ ...spec, holderIdentity }));
     await locks.post('configmaps', 'dual', holding('another-0'));
-    expect(await findOlderKind(admin, lock, state)).toBeNull();
+    expect(await findLegacyKindOfMultiLock(admin, lock, state)).toBeNull();
     await locks.post('endpoints', 'dual', holding('both-0'));
-    expect(await findOlderKind(admin, lock, state)).toBe('Endpoints');
+    expect(await findLegacyKindOfMultiLock(admin, lock, state)).toBe('Endpoints');
   });
 
   test('an expired lock is freed without --force', async () => {

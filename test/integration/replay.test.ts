@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 
-import { replay, type ReplayOptions } from '../../src/commands/cli/replay/replay.ts';
+import { runReplayCommand, type ReplayOptions } from '../../src/commands/cli/replay/replay.ts';
 import type { RejectionRecord } from '../../src/reports/records/record-schema.ts';
 import { rejectionRecordSchema } from '../../src/reports/records/record-schema.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
@@ -56,7 +56,7 @@ async function runReplay(options: Partial<ReplayOptions>): Promise<Report> {
     output: 'json',
     records: false,
   } as const;
-  await replay({ ...defaults, lockwardenNamespace: 'lockwarden-system', ...options }, io);
+  await runReplayCommand({ ...defaults, lockwardenNamespace: 'lockwarden-system', ...options }, io);
   return JSON.parse(text) as Report;
 }
 

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import type { DemoElector } from '../../src/commands/sandbox/demo/elector.ts';
+import type { CandidateProcess } from '../../src/commands/sandbox/demo/elector.ts';
 import { Namespace } from '../unit/api-server/support/cluster.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate, type Candidate } from './support/candidate.ts';
@@ -26,7 +26,7 @@ let controlPlane: ControlPlane;
 let client: KubeClient;
 let namespace: TestNamespace;
 let lockwarden: ServeProcess;
-let leader: DemoElector;
+let leader: CandidateProcess;
 let a: Candidate;
 let b: Candidate;
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { rejectionMessage } from '../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
 import { createCandidate } from './support/candidate.ts';
@@ -41,7 +41,7 @@ test('a rejected takeover appears in the list, in `review show` and in the timel
   const rogue = await createCandidate(namespace, 'candidate', 'rogue');
   expect(await alice.create('orders', 15)).toBeNull();
   expect(await rogue.take('orders')).toMatchObject({ status: 403 });
-  const { reviewUid } = await lockwarden.untilLine(rejectionMessage, ({ name }) => name === 'orders');
+  const { reviewUid } = await lockwarden.untilLine(writeRejectedLogMessage, ({ name }) => name === 'orders');
   const log = join(folder, 'replica.log');
   await writeFile(log, lockwarden.output);
 

@@ -12,7 +12,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, inject, test } from
 
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { recordOf } from '../../src/core/stamps.ts';
+import { lockRecordOf } from '../../src/core/stamps.ts';
 import { parseReview } from '../../src/enforcement/judge/review.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import { readLock } from '../../src/core/locks/registry.ts';
@@ -121,7 +121,7 @@ class Replay {
     if (broken !== null) return;
     const state = await this.#read();
     const stored = state && {
-      holder: recordOf(state)?.holder ?? null,
+      holder: lockRecordOf(state)?.holder ?? null,
       terminating: state.terminating,
       hasStamps: state.stamps.count > 0,
     };

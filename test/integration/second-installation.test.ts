@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { lockPlace } from '../../src/api-server/lock-resources.ts';
+import { lockApiLocation } from '../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../src/api-server/paths.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { frozenViewsIn } from '../../src/enforcement/stand-in/frozen-view.ts';
+import { frozenLeaseViewsNotedIn } from '../../src/enforcement/stand-in/frozen-view.ts';
 import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
 import { isTrial } from '../support/effort.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -22,7 +22,7 @@ const slow = { timeout: 180_000 };
 const found = 'an API server has a frozen view of Leases';
 const byWebhook = 'admission webhook "leases.lockwarden.dev" denied the request';
 const heartbeatPath = objectPath(
-  lockPlace({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
+  lockApiLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
 );
 
 let controlPlane: ControlPlane;
@@ -78,7 +78,9 @@ const untilTheft = (answer: string) =>
   vi.waitFor(async () => expect(await theft()).toContain(answer), patience);
 
 async function noted(): Promise<unknown> {
-  return frozenViewsIn(objectAt(await client.request({ method: 'GET', path: heartbeatPath }), 'body'));
+  return frozenLeaseViewsNotedIn(
+    objectAt(await client.request({ method: 'GET', path: heartbeatPath }), 'body'),
+  );
 }
 
 async function run(...args: readonly string[]): Promise<string> {

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { rejectionMessage } from '../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../src/reports/records/record.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { freePorts } from '../../src/commands/sandbox/free-port.ts';
 import { createTestNamespace, type PodIdentity, type TestNamespace } from '../support/identities.ts';
@@ -193,7 +193,7 @@ describe('serving', () => {
     expect(rejection?.message).toMatch(
       /lease\/\S+\/taken: another identity takes the lock .* held by `alice`.*; last renewed .* ago.*; expires in at most \d+ s; \[lockwarden U15 PrematureTakeover, built-in defaults\]$/,
     );
-    await lockwarden.untilLine(rejectionMessage, ({ name }) => name === 'taken');
+    await lockwarden.untilLine(writeRejectedLogMessage, ({ name }) => name === 'taken');
     const labels = { kind: 'Lease', outcome: 'Deny', reason: 'PrematureTakeover' };
     expect(await lockwarden.metric('lockwarden_admission_decisions_total', labels)).toBe(1);
     expect(

@@ -3,18 +3,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { render } from '../../src/commands/cli/policies/render.ts';
+import { runRenderCommand } from '../../src/commands/cli/policies/render.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { specDrift } from '../../src/enforcement/cel/webhook-drift.ts';
+import { driftedSpecFieldPaths } from '../../src/enforcement/cel/webhook-drift.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import {
-  admissionCollectionOf,
-  describeObject,
+  admissionCollectionPathOf,
+  kindSlashNameOf,
   isAdmissionPolicy,
-  admissionPathOf,
+  admissionObjectPathOf,
 } from '../../src/enforcement/cel/admission-paths.ts';
-import { inertStandInObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
+import { noOpStandInObjects, standInNames } from '../../src/enforcement/stand-in/policies.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
 import { objectsIn } from '../../tools/render.ts';
@@ -31,7 +31,7 @@ import {
 } from './support/serve-process.ts';
 import { testIo } from '../unit/commands/cli/support/io.ts';
 
-const objects = inertStandInObjects;
+const objects = noOpStandInObjects;
 const install = objectsIn(read('manifests/install.yaml'));
 const isStandInObject = (object: JsonObject): boolean =>
   textAt(object, 'kind').startsWith('ValidatingAdmission');
@@ -54,31 +54,34 @@ async function endControlPlane(): Promise<void> {
 beforeAll(beginControlPlane);
 afterAll(endControlPlane);
 
-const found = (object: JsonObject): Promise<JsonObject | null> => findObject(client, admissionPathOf(object));
+const found = (object: JsonObject): Promise<JsonObject | null> =>
+  findObject(client, admissionObjectPathOf(object));
 
 /** The state of each object by name; null if it does not exist. */
 async function states(): Promise<Readonly<Record<string, 'active' | 'inert' | null>>> {
   const entries = objects.map(async (object) => {
     const stored = await found(object);
-    const isInert = stored !== null && specDrift(stored, object).length === 0;
-    return [describeObject(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
+    const isInert = stored !== null && driftedSpecFieldPaths(stored, object).length === 0;
+    return [kindSlashNameOf(object), stored === null ? null : isInert ? 'inert' : 'active'] as const;
   });
   return Object.fromEntries(await Promise.all(entries));
 }
 
 const allAre = (state: 'active' | 'inert' | null): object =>
-  Object.fromEntries(objects.map((object) => [describeObject(object), state]));
+  Object.fromEntries(objects.map((object) => [kindSlashNameOf(object), state]));
 
 async function untilAll(state: 'active' | 'inert' | null): Promise<void> {
   await vi.waitFor(async () => expect(await states()).toEqual(allAre(state)), patience);
 }
 
 const policyNamed = (name: string): JsonObject =>
-  objects.find((object) => admissionPathOf(object).endsWith(`validatingadmissionpolicies/${name}`)) ?? {};
+  objects.find((object) => admissionObjectPathOf(object).endsWith(`validatingadmissionpolicies/${name}`)) ??
+  {};
 
 const bindingNamed = (name: string): JsonObject =>
-  objects.find((object) => admissionPathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`)) ??
-  {};
+  objects.find((object) =>
+    admissionObjectPathOf(object).endsWith(`validatingadmissionpolicybindings/${name}`),
+  ) ?? {};
 
 const versionOf = (object: JsonObject | null): string =>
   textAt(objectAt(object, 'metadata'), 'resourceVersion');
@@ -208,10 +211,10 @@ describe('several replicas, with the manifests and their permissions', () => {
     const before = await Promise.all(objects.map(async (object) => objectAt(await found(object), 'spec')));
     const edits: readonly (readonly [JsonObject, JsonObject])[] = [
       [policyNamed(standInNames.locks), { matchConditions: [{ name: 'nobody', expression: 'false' }] }],
-      [bindingNamed(standInNames.guard), { validationActions: ['Audit'] }],
+      [bindingNamed(standInNames.heartbeat), { validationActions: ['Audit'] }],
     ];
     for (const [object, spec] of edits) {
-      await mergePatch(client, admissionPathOf(object), { spec });
+      await mergePatch(client, admissionObjectPathOf(object), { spec });
       await vi.waitFor(async () => {
         const specs = await Promise.all(objects.map(async (each) => objectAt(await found(each), 'spec')));
         expect(specs).toEqual(before);
@@ -220,7 +223,7 @@ describe('several replicas, with the manifests and their permissions', () => {
       await vi.waitFor(() => {
         const entries = linesOf('switch put back').map((line) => JSON.stringify(line));
         expect(
-          entries.filter((line) => line.includes(field) && line.includes(describeObject(object))),
+          entries.filter((line) => line.includes(field) && line.includes(kindSlashNameOf(object))),
         ).toHaveLength(1);
       }, patience);
     }
@@ -232,7 +235,8 @@ describe('several replicas, with the manifests and their permissions', () => {
     async () => {
       await start();
       await untilAll('active');
-      for (const object of objects) await client.request({ method: 'DELETE', path: admissionPathOf(object) });
+      for (const object of objects)
+        await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
       await vi.waitFor(
         () =>
           expect(JSON.stringify(linesOf('switch missing'))).toContain(
@@ -267,7 +271,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     const io = testIo({ stderr: { write: (line) => expect.fail(line) } });
     const { kubeconfig } = controlPlane;
     const named = { namespace: ownNamespace, serviceAccount: 'lockwarden', output: 'yaml' };
-    await render({ files: [], kubeconfig, ...named }, io);
+    await runRenderCommand({ files: [], kubeconfig, ...named }, io);
     const rendered = objectsIn(io.text);
     for (const object of rendered) await applier.apply(object);
     expect(await states()).toEqual(allAre('active'));
@@ -285,7 +289,7 @@ describe('several replicas, with the manifests and their permissions', () => {
     'a missing permission for the objects is logged once, and everything else works',
     { timeout },
     async () => {
-      const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden') ?? {};
+      const role = install.find((object) => kindSlashNameOf(object) === 'clusterrole/lockwarden') ?? {};
       const rules = (role['rules'] as readonly JsonObject[]).filter(
         (rule) => !JSON.stringify(rule).includes('validatingadmissionpolicies'),
       );
@@ -366,7 +370,7 @@ describe('a standalone process', () => {
       await end();
       // A binding of an inert policy rejects nothing.
       const left = objects.map((object) => [
-        describeObject(object),
+        kindSlashNameOf(object),
         isAdmissionPolicy(object) ? 'inert' : 'active',
       ]);
       expect(await states()).toEqual(Object.fromEntries(left));
@@ -375,7 +379,8 @@ describe('a standalone process', () => {
         thefts += 1;
         expect(await theft(`nobody-stands-in-${thefts}`)).toBeNull();
       }, patience);
-      for (const object of objects) await client.request({ method: 'DELETE', path: admissionPathOf(object) });
+      for (const object of objects)
+        await client.request({ method: 'DELETE', path: admissionObjectPathOf(object) });
     },
   );
 
@@ -397,7 +402,10 @@ describe('a standalone process', () => {
   test('recreates a deleted object', { timeout }, async () => {
     await serve().untilReady();
     await untilAll('active');
-    await client.request({ method: 'DELETE', path: admissionPathOf(policyNamed(standInNames.guard)) });
+    await client.request({
+      method: 'DELETE',
+      path: admissionObjectPathOf(policyNamed(standInNames.heartbeat)),
+    });
     await untilAll('active');
     await end();
     expect(await states()).toEqual(allAre(null));
@@ -405,7 +413,7 @@ describe('a standalone process', () => {
 });
 
 test('the manifests grant access to the resources of all objects', () => {
-  const role = install.find((object) => describeObject(object) === 'clusterrole/lockwarden');
+  const role = install.find((object) => kindSlashNameOf(object) === 'clusterrole/lockwarden');
   for (const object of objects)
-    expect(JSON.stringify(role)).toContain(admissionCollectionOf(object).split('/').at(-1));
+    expect(JSON.stringify(role)).toContain(admissionCollectionPathOf(object).split('/').at(-1));
 });

@@ -10,8 +10,8 @@ import type { KubeError } from '../../src/api-server/errors.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
-import { clockSkewKey } from '../../src/enforcement/stand-in/server-report.ts';
-import type { StandInScope, NamespaceSettings } from '../../src/enforcement/stand-in/scope.ts';
+import { clockSkewAnnotationKey } from '../../src/enforcement/stand-in/server-report.ts';
+import type { StandInScope, StandInNamespaceCoverage } from '../../src/enforcement/stand-in/scope.ts';
 import {
   failureOf,
   microTime,
@@ -26,7 +26,7 @@ import { comparedWithWebhook } from './support/stand-in-table.ts';
 import { bindClusterRole } from './support/requests.ts';
 import { changeStandIn, installStandIn, ownNamespace, scopeOfTenants } from './support/stand-in.ts';
 
-const coverage: NamespaceSettings = {
+const coverage: StandInNamespaceCoverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: ['left-out', 'known-*'],
@@ -500,7 +500,7 @@ describe('the guard Lease', () => {
   test('lengthens the tolerance by the difference between clocks that it notes, if that can be read', async () => {
     const note = (skew: string | null): Promise<unknown> =>
       own.patch('leases', heartbeatLeaseName, 'merge', {
-        metadata: { annotations: { [clockSkewKey]: skew } },
+        metadata: { annotations: { [clockSkewAnnotationKey]: skew } },
       });
     await note('60s');
     await vi.waitFor(async () => expect(await take(await lock(60))).toBeNull(), { timeout: 20_000 });

@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, inject, it, vi } from 'vitest';
 
 import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { formatKubeconfig } from '../../src/commands/sandbox/kubeconfig.ts';
-import { shellWord } from '../../src/text/print/shell.ts';
-import { shippedPath } from '../../src/runtime/version.ts';
+import { quoteForShell } from '../../src/text/print/shell.ts';
+import { packageFilePath } from '../../src/runtime/version.ts';
 import { runPageCommands } from './support/doc-commands.ts';
 import { configurationPath, clientFor } from './support/requests.ts';
 import { runLockwarden, startServe, sourceProgram, type ServeProcess } from './support/serve-process.ts';
@@ -114,7 +114,7 @@ describe('lockwarden start, kept running', { timeout: 180_000 }, () => {
       expect(await page.text()).toMatch(/by sandbox-admin, for thief/);
 
       // The demo's fence goes first, because its policy would keep the API server's view of Leases from freezing.
-      const manifest = shellWord(shippedPath('manifests/install.yaml'));
+      const manifest = quoteForShell(packageFilePath('manifests/install.yaml'));
       const { code, output } = await run(`
         kubectl delete namespace shop
         kubectl delete validatingadmissionpolicybindings,validatingadmissionpolicies --all

@@ -4,14 +4,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, it, onTestFinished, vi } from 'vitest';
 import { parse } from 'yaml';
-import { test, type TestIo, type TestOptions } from '../../src/commands/cli/policies/test.ts';
+import {
+  runTestCommand,
+  type TestCommandIo,
+  type TestCommandOptions,
+} from '../../src/commands/cli/policies/test.ts';
 import { systemClock } from '../../src/runtime/clock.ts';
 import { createKubeClient, type KubeClient } from '../../src/api-server/client.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
 import { LiveCluster } from '../../src/commands/policy-tests/live/cluster.ts';
-import { Session } from '../../src/commands/policy-tests/live/session.ts';
+import { TestClusterConnection } from '../../src/commands/policy-tests/live/session.ts';
 import {
   ApiServerModel,
   type SimulatedLockRequest,
@@ -21,7 +25,7 @@ import { files, read, root } from '../project/style/tree.ts';
 import { FaultyProxy } from '../support/faulty-proxy.ts';
 import { startInProcessServer, type InProcessServer } from './support/in-process-server.ts';
 import { ownNamespace } from './support/requests.ts';
-import { testMarkLabelOf, testMarkValueOf } from '../../src/stored/test-marks.ts';
+import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/stored/test-marks.ts';
 import { isTrial } from '../support/effort.ts';
 
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -69,12 +73,12 @@ interface RunResult {
 }
 
 async function run(
-  options: Partial<TestOptions>,
+  options: Partial<TestCommandOptions>,
   signal = new AbortController().signal,
   onProgress: (line: string) => void = () => undefined,
 ): Promise<RunResult> {
   let [stdout, stderr] = ['', ''];
-  const io: TestIo = {
+  const io: TestCommandIo = {
     stdin: process.stdin,
     stdout: { write: (text) => (stdout += text) },
     stderr: {
@@ -87,7 +91,7 @@ async function run(
     clock: systemClock(),
     signal,
   };
-  const code = await test(
+  const code = await runTestCommand(
     { paths: [], output: 'json', watch: false, cluster: false, scale: '1', ...options },
     io,
   );
@@ -238,10 +242,10 @@ describe('a suite on a cluster', () => {
 
   it('gives a tenant no way to hide a theft: not by a copied mark, nor by one that has expired', async () => {
     const name = 'copied';
-    const key = testMarkLabelOf({ kind: 'Lease', namespace: 'default', name });
-    const labels = { [key]: testMarkValueOf(Date.now() + 600_000) };
+    const key = lockUnderTestLabelKey({ kind: 'Lease', namespace: 'default', name });
+    const labels = { [key]: lockUnderTestLabelValue(Date.now() + 600_000) };
     await label('default', labels);
-    await label(ownNamespace, { [key]: testMarkValueOf(Date.now() - 5_000) });
+    await label(ownNamespace, { [key]: lockUnderTestLabelValue(Date.now() - 5_000) });
     const renewTime = new Date().toISOString().replace('Z', '000Z');
     const spec = { holderIdentity: 'a', leaseDurationSeconds: 600, renewTime };
     await admin.request({
@@ -516,7 +520,11 @@ function sorted(object: JsonObject): readonly unknown[] {
 describe('the model of the API server', () =>
   it('stores, stamps and rejects writes like a real one', async () => {
     const { signal } = new AbortController();
-    const session = new Session(loadKubeconfig({ file: plane.kubeconfig }), systemClock(), signal);
+    const session = new TestClusterConnection(
+      loadKubeconfig({ file: plane.kubeconfig }),
+      systemClock(),
+      signal,
+    );
     onTestFinished(() => session.admin.close());
     await session.measureTime();
     const live = new LiveCluster(lock, session, { clientOf: () => admin });

@@ -5,7 +5,7 @@ import type { KubeClient } from '../../src/api-server/client.ts';
 import { objectPath } from '../../src/api-server/paths.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
+import { parseSummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
 import { objectsIn } from '../../tools/render.ts';
 import { failureOf, microTime, Namespace, withSpec } from '../unit/api-server/support/cluster.ts';
 import { read } from '../project/style/tree.ts';
@@ -51,7 +51,8 @@ afterAll(async () => {
 });
 
 const apply = (object: JsonObject): Promise<unknown> => new Applier(client).apply(object);
-const summary = async () => parseSummary(await getObject(client, objectPath(summaryPlace(ownNamespace))));
+const summary = async () =>
+  parseSummary(await getObject(client, objectPath(summaryConfigMapRef(ownNamespace))));
 const lockwarden = (...args: string[]) => runLockwarden([...args, `--kubeconfig=${controlPlane.kubeconfig}`]);
 
 function setEnforcement(value: string | null): Promise<void> {

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
 import { createKubeClient } from '../../src/api-server/client.ts';
-import { configurationPath } from '../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationApiPath } from '../../src/enforcement/cel/webhook-configuration.ts';
 import type { ClusterStatus } from '../../src/commands/inspect/status/report.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { failureOf, microTime, Namespace } from '../unit/api-server/support/cluster.ts';
@@ -91,7 +91,7 @@ async function expectAllToPass(): Promise<void> {
 test('while takeovers are rejected, every report says so', async () => {
   // Each theft has a new identity. After sixteen, the log would no longer report later ones by themselves.
   await vi.waitFor(async () => {
-    const configuration = await getObject(installation.cluster.client, configurationPath);
+    const configuration = await getObject(installation.cluster.client, ownWebhookConfigurationApiPath);
     expect(JSON.stringify(configuration)).toContain('"fail.leases.lockwarden.dev"');
   }, patience);
   await installation.untilRejected('closed', closed, '"fail.leases.lockwarden.dev" denied');

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { objectsIn } from '../../tools/render.ts';
 import {
   failureOf,
@@ -61,7 +61,7 @@ class Writer {
 
   #object(change: JsonObject): JsonObject {
     const isLease = this.#lock[0] === 'leases';
-    const now = isLease ? microTime() : secondTime(Date.now());
+    const now = isLease ? microTime() : formatMetaV1Time(Date.now());
     const record = {
       holderIdentity: this.#identity,
       leaseDurationSeconds: 3_600,

@@ -12,7 +12,7 @@ import { objectPath } from '../../src/api-server/paths.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import type { ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { parseSummary, summaryPlace } from '../../src/stored/summary.ts';
+import { parseSummary, summaryConfigMapRef } from '../../src/stored/summary.ts';
 import { textOf } from '../unit/api-server/support/cluster.ts';
 import { read, root } from '../project/style/tree.ts';
 import { createTestNamespace, type TestNamespace } from '../support/identities.ts';
@@ -184,7 +184,10 @@ describe.each(available ?? [])('an upgrade from $name', (release) => {
       expect(await Promise.all(exits)).toEqual([0, 0, 0, 0]);
       await expectHealthy();
       // A version that could not read the summary would have started a new one.
-      const stored = await client.request({ method: 'GET', path: objectPath(summaryPlace(ownNamespace)) });
+      const stored = await client.request({
+        method: 'GET',
+        path: objectPath(summaryConfigMapRef(ownNamespace)),
+      });
       const ended = parseSummary(objectAt(stored, 'body'))?.runs.filter(({ hasEnded }) => hasEnded);
       expect(ended).toHaveLength(exits.length);
     });

@@ -3,11 +3,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { systemClock } from '../../src/runtime/clock.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { isObject, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { KeptObject } from '../../src/api-server/kept-object.ts';
+import { ObjectReconciler } from '../../src/api-server/kept-object.ts';
 import {
-  configurationPlace,
+  webhookConfigurationPlace,
   desiredConfiguration,
-  type WebhookCallClasses,
+  type WebhookCallSettingsByNamespace,
   type ConfigurationOptions,
 } from '../../src/enforcement/cel/webhook-configuration.ts';
 import { webhookDrift } from '../../src/enforcement/cel/webhook-drift.ts';
@@ -49,9 +49,9 @@ function options(): ConfigurationOptions {
   };
 }
 
-const inspecting: WebhookCallClasses = { unguarded: [], renewals: 'inspect', special: [] };
+const inspecting: WebhookCallSettingsByNamespace = { unguarded: [], renewals: 'inspect', special: [] };
 /** Every class of namespaces. */
-const classes: WebhookCallClasses = {
+const classes: WebhookCallSettingsByNamespace = {
   unguarded: ['kube-system'],
   renewals: 'skip',
   special: [
@@ -88,7 +88,12 @@ test('two lockwardens with conflicting configurations back off', async () => {
   const { signal } = new AbortController();
   const terms = { signal, writeTimeoutMs: () => 5_000, mayCreate: true };
   const keepers = [options(), { ...options(), leases: inspecting }].map((each) => {
-    const kept = new KeptObject({ client, clock, drift: webhookDrift, place: configurationPlace });
+    const kept = new ObjectReconciler({
+      client,
+      clock,
+      drift: webhookDrift,
+      place: webhookConfigurationPlace,
+    });
     const desired = { ...desiredConfiguration(each) };
     return () => {
       kept.invalidate();

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
-import type { LossCause } from '../../src/reports/diagnosis/evidence.ts';
-import type { Incident } from '../../src/reports/diagnosis/incident.ts';
+import { runDiagnoseCommand } from '../../src/commands/cli/diagnose/diagnose.ts';
+import type { LockLossCause } from '../../src/reports/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../src/reports/diagnosis/incident.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../unit/commands/cli/support/io.ts';
@@ -59,7 +59,7 @@ function evict({ pod }: Leader): Promise<unknown> {
 
 const remove = ({ pod }: Leader) => cluster.kubectl('-n', namespace, 'delete', 'pod', pod, '--wait=false');
 
-const faults: Readonly<Record<string, readonly [LossCause | null, (leader: Leader) => unknown]>> = {
+const faults: Readonly<Record<string, readonly [LockLossCause | null, (leader: Leader) => unknown]>> = {
   healthy: [null, () => undefined],
   released: ['Released', remove],
   deleted: ['PodDeleted', remove],
@@ -93,7 +93,7 @@ async function leaderOf(lock: string): Promise<Leader> {
 }
 
 /** The first cause for each lock. */
-async function causesOf(locks: readonly string[]): Promise<Record<string, LossCause | null>> {
+async function causesOf(locks: readonly string[]): Promise<Record<string, LockLossCause | null>> {
   const { kubeconfig } = cluster.state;
   const options = {
     kubeconfig,
@@ -103,8 +103,8 @@ async function causesOf(locks: readonly string[]): Promise<Record<string, LossCa
     auditLog: [],
     lockwardenNamespace: ownNamespace,
   };
-  const { text } = await resultOf((io) => diagnose({ ...options, output: 'json' }, io));
-  const { incidents } = JSON.parse(text) as { incidents: Incident[] };
+  const { text } = await resultOf((io) => runDiagnoseCommand({ ...options, output: 'json' }, io));
+  const { incidents } = JSON.parse(text) as { incidents: LockLossIncident[] };
   const causeOf = (name: string) => incidents.find(({ lock }) => lock.endsWith(`/${name}`))?.cause ?? null;
   return Object.fromEntries(locks.map((name) => [name, causeOf(name)]));
 }

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { admissionCollectionOf, nameOf } from '../../src/enforcement/cel/admission-paths.ts';
-import { fenceObjects } from '../../src/enforcement/fence/objects.ts';
+import { admissionCollectionPathOf, metadataNameOf } from '../../src/enforcement/cel/admission-paths.ts';
+import { fencePolicyAndBindings } from '../../src/enforcement/fence/objects.ts';
 import { listAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { Applier } from '../integration/support/manifests.ts';
@@ -23,7 +23,7 @@ const termMs = 12_000;
 const polling = { timeout: 120_000, interval: 500 };
 
 const fences = locks.flatMap((lock) =>
-  fenceObjects({
+  fencePolicyAndBindings({
     name: lock,
     namespace,
     lock,
@@ -63,7 +63,7 @@ afterAll(async () => {
   for (const object of fences.toReversed())
     await cluster.client.request({
       method: 'DELETE',
-      path: `${admissionCollectionOf(object)}/${nameOf(object)}`,
+      path: `${admissionCollectionPathOf(object)}/${metadataNameOf(object)}`,
     });
   await cluster.kubectl('delete', 'namespace', namespace, '--ignore-not-found', '--timeout=3m');
   cluster.close();

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 
-import { diagnose } from '../../src/commands/cli/diagnose/diagnose.ts';
-import { at, listAt, textAt } from '../../src/core/locks/json.ts';
+import { runDiagnoseCommand } from '../../src/commands/cli/diagnose/diagnose.ts';
+import { jsonValueAt, listAt, textAt } from '../../src/core/locks/json.ts';
 import { run } from '../../tools/kind/engine.ts';
 import { resultOf } from '../unit/commands/cli/support/io.ts';
 import { Applier } from '../integration/support/manifests.ts';
@@ -64,7 +64,7 @@ async function diagnosis(): Promise<{ readonly text: string; readonly commands: 
     auditLog: [],
   };
   const { text } = await resultOf((io) =>
-    diagnose({ ...options, lockwardenNamespace: ownNamespace, output: 'text' }, io),
+    runDiagnoseCommand({ ...options, lockwardenNamespace: ownNamespace, output: 'text' }, io),
   );
   return {
     text,
@@ -112,7 +112,7 @@ test.runIf(isTrial)(
     // A few renewals show that the Lease is an election.
     await sleep(5_000);
     await outage();
-    await vi.waitFor(async () => expect(at(await statusOf(first), 'restartCount')).toBe(1), polling);
+    await vi.waitFor(async () => expect(jsonValueAt(await statusOf(first), 'restartCount')).toBe(1), polling);
 
     const { text, commands } = await vi.waitFor(async () => {
       const found = await diagnosis();
@@ -133,7 +133,7 @@ test.runIf(isTrial)(
     // For 32 renewals, lockwarden expects another one to be as late as that of the outage.
     await Promise.all([untilRenewed(ownNamespace, 'lockwarden'), sleep(36_000)]);
     expect(await untilRenewed()).toBe(cured);
-    expect(at(await statusOf(cured), 'restartCount')).toBe(0);
+    expect(jsonValueAt(await statusOf(cured), 'restartCount')).toBe(0);
 
     const failoverMs = await kill(cured);
     console.log(`${text}\nThe next leader came after ${failoverMs} ms.`);

@@ -10,7 +10,10 @@ import ts from 'typescript';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 
 import { isObject } from '../../src/core/locks/json.ts';
-import { anchorName, printedAnchorName } from '../../src/enforcement/cel/anchors.ts';
+import {
+  leaseWatchAnchorPolicyName,
+  fenceCommandAnchorPolicyName,
+} from '../../src/enforcement/cel/anchors.ts';
 import { bundle } from '../../tools/image/bundle.ts';
 import { eventOf, linesOf, withTheft } from '../unit/commands/history/support/audit-events.ts';
 import { root } from '../project/style/tree.ts';
@@ -54,7 +57,8 @@ const readers = {
   objects: (text: string) =>
     (JSON.parse(text) as { items: { kind: string; metadata: { name: string } }[] }).items.map(
       // The anchor that `fence` prints had the name of the installation's, and so it conflicted with Helm.
-      ({ kind, metadata }) => `${kind}/${metadata.name.replace(printedAnchorName, anchorName)}`,
+      ({ kind, metadata }) =>
+        `${kind}/${metadata.name.replace(fenceCommandAnchorPolicyName, leaseWatchAnchorPolicyName)}`,
     ),
   junit: (text: string) => text.match(/<[\w/]+|\b(?:name|tests|failures|line)="[^"]*"/g) ?? [],
   none: () => ({}),

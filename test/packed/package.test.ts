@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
-import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
+import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
 import { root } from '../project/style/tree.ts';
 import { isTrial } from '../support/effort.ts';
 import { run, type ExitResult } from './support.ts';
@@ -151,7 +151,7 @@ console.log((await names('lockwarden/election')) === (await names('@lockwarden/e
     const env = { ...process.env, KUBECONFIG: inject('kubeconfig') };
     const example = join(modules, '@lockwarden/election/example.mjs');
     const child = spawn(process.execPath, [example], { env, stdio: ['ignore', 'pipe', 'inherit'] });
-    if (child.pid !== undefined) endWithParent(child.pid);
+    if (child.pid !== undefined) killProcessOnExit(child.pid);
     const ended = once(child, 'exit');
     const lines: string[] = [];
     for await (const line of createInterface({ input: child.stdout })) {

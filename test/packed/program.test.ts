@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, inject, it } from 'vitest';
 import { createKubeClient } from '../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../src/api-server/login/kubeconfig.ts';
 import { startControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { endWithParent } from '../../src/commands/sandbox/parent-watch.ts';
+import { killProcessOnExit } from '../../src/commands/sandbox/parent-watch.ts';
 import { entrypointOf, ownDockerfile } from '../../tools/image/dockerfile.ts';
 import { buildProgram } from '../../tools/image/program.ts';
 import { createOwnNamespace } from '../integration/support/replica-set.ts';
@@ -111,7 +111,7 @@ describe('the program of the image', () => {
       client.close();
       const args = [...nodeArgs(), 'serve', `--kubeconfig=${plane.kubeconfig}`, ...onAnyPort];
       const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-      if (child.pid !== undefined) endWithParent(child.pid);
+      if (child.pid !== undefined) killProcessOnExit(child.pid);
       const ended = once(child, 'exit');
       const messages: string[] = [];
       for await (const line of createInterface({ input: child.stdout })) {

@@ -1,5 +1,10 @@
 /** The API server of the search: one lock object, and what a request does to it. The replay checks this model against a real one. */
-import { stampsAt, type LockKind, type LockState, type RecordReading } from '../../src/core/lock.ts';
+import {
+  syntheticManagedFieldsAt,
+  type LockKind,
+  type LockState,
+  type LockRecordParseResult,
+} from '../../src/core/lock.ts';
 import { serverMs } from '../../src/core/time.ts';
 
 /** The election record. Times are Unix milliseconds. */
@@ -98,13 +103,13 @@ export function stateOf(object: LockObject): LockState {
     uid,
     version,
     reading: readingOf(object),
-    stamps: stampsAt(object.hasStamps ? serverMs(object.stampedAt) : null),
+    stamps: syntheticManagedFieldsAt(object.hasStamps ? serverMs(object.stampedAt) : null),
     createdAt: serverMs(object.createdAt),
     terminating,
   };
 }
 
-function readingOf({ record }: Content): RecordReading {
+function readingOf({ record }: Content): LockRecordParseResult {
   if (record === 'missing') return { kind: 'none' };
   if (record === 'garbled') return { kind: 'unreadable', why: 'two holders' };
   const timeOf = (ms: number | null) => (ms === null ? null : { raw: String(ms), at: serverMs(ms) });

@@ -1,14 +1,14 @@
 /** A replica in the search: the real judge and the real memory, as a value. */
-import type { EndAttribution, Decision } from '../../src/core/decision.ts';
-import { emptyMemory, next, type LockMemory } from '../../src/core/lock-memory.ts';
+import type { LeaseEndedBy, Decision } from '../../src/core/decision.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { missingInputFor } from '../../src/core/missing.ts';
-import type { ProcessState } from '../../src/core/process.ts';
-import { factsFor } from '../../src/core/recall.ts';
+import { decisionInputToWaitFor } from '../../src/core/missing.ts';
+import type { HolderProcessState } from '../../src/core/process.ts';
+import { decisionFactsFromLockMemory } from '../../src/core/recall.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import type { LockFacts } from '../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs, type Interval } from '../../src/core/time.ts';
-import { knownProcessAnswer, Judge, type JudgePorts } from '../../src/enforcement/judge/judge.ts';
+import { resolvedProcessLookup, Judge, type JudgeDependencies } from '../../src/enforcement/judge/judge.ts';
 
 export interface WatchEvent {
   readonly state: LockState;
@@ -21,7 +21,7 @@ export interface Replica {
   readonly lateEvents: readonly WatchEvent[] | null;
   readonly areFactsLate: boolean;
   /** The answer to a lookup that took too long for its review. */
-  readonly lateAnswer: { readonly state: LockState; readonly attribution: EndAttribution } | null;
+  readonly lateAnswer: { readonly state: LockState; readonly attribution: LeaseEndedBy } | null;
   /** It has yet to learn of a write that the other replica has judged. This and the next field are the truth, which the replica cannot know. */
   readonly isBehind: boolean;
   /** Its watch has not shown the last renewal as it happened. */
@@ -29,7 +29,7 @@ export interface Replica {
 }
 
 export const newReplica: Replica = {
-  memory: emptyMemory,
+  memory: emptyLockMemory,
   lateEvents: null,
   areFactsLate: false,
   lateAnswer: null,
@@ -41,7 +41,7 @@ export interface Review {
   readonly write: LockWrite;
   readonly settings: Settings;
   readonly nowMs: number;
-  readonly processOf: (podUid: string) => ProcessState;
+  readonly processOf: (podUid: string) => HolderProcessState;
   /** A lookup answers only after the review. */
   readonly isSlow: boolean;
 }
@@ -60,8 +60,8 @@ export function serverTime(nowMs: number): Interval {
 /** Whether a review waits. `exists` is the API server's answer about the lock's object. */
 export function waits({ memory }: Replica, { write, settings, nowMs }: Review, exists: boolean): boolean {
   const at = monotonicMs(nowMs);
-  const facts = factsFor(memory, write, at, serverTime(at), null);
-  const missing = missingInputFor(memory, { write, facts, settings }, at);
+  const facts = decisionFactsFromLockMemory(memory, write, at, serverTime(at), null);
+  const missing = decisionInputToWaitFor(memory, { write, facts, settings }, at);
   return missing === 'deletion' ? !exists : missing !== null;
 }
 
@@ -69,9 +69,9 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
   const { write, settings, nowMs, isSlow } = given;
   let { memory, lateAnswer } = before;
   let hasLookedUp = false;
-  const memories: JudgePorts['memories'] = {
-    factsFor: (each, at) => factsFor(memory, each, at, serverTime(at), null),
-    admitted: (_, effect, at) => void (memory = next(memory, { kind: 'admitted', effect, at })),
+  const memories: JudgeDependencies['memories'] = {
+    factsFor: (each, at) => decisionFactsFromLockMemory(memory, each, at, serverTime(at), null),
+    admitted: (_, effect, at) => void (memory = nextLockMemory(memory, { kind: 'admitted', effect, at })),
     attributed: (_, state, attribution) => void (lateAnswer = { state, attribution }),
   };
   const judge = new Judge({
@@ -80,7 +80,7 @@ export async function review(before: Replica, given: Review): Promise<Reviewed> 
     settingsFor: () => settings,
     processOf: ({ pod }) => {
       hasLookedUp = true;
-      const answer = knownProcessAnswer(given.processOf(pod.uid));
+      const answer = resolvedProcessLookup(given.processOf(pod.uid));
       return isSlow ? { ...answer, soon: Promise.resolve('unknown') } : answer;
     },
   });
@@ -109,13 +109,17 @@ export function afterList(replica: Replica, state: LockState | null, nowMs: numb
   const event =
     state === null ? ({ kind: 'gone', state } as const) : ({ kind: 'shown', state, source: 'list' } as const);
   const isKnown = state === null && memory.stored === null;
-  return { ...replica, memory: isKnown ? memory : next(memory, { ...event, ...moment }), lateEvents: null };
+  return {
+    ...replica,
+    memory: isKnown ? memory : nextLockMemory(memory, { ...event, ...moment }),
+    lateEvents: null,
+  };
 }
 
 export function afterLateAnswer(replica: Replica, nowMs: number): Replica {
   if (replica.lateAnswer === null) return replica;
   const { state, attribution } = replica.lateAnswer;
-  const memory = next(replica.memory, {
+  const memory = nextLockMemory(replica.memory, {
     kind: 'attributed',
     state,
     by: attribution,
@@ -124,15 +128,15 @@ export function afterLateAnswer(replica: Replica, nowMs: number): Replica {
   return { ...replica, memory, lateAnswer: null };
 }
 
-export function afterSharing(replica: Replica, facts: LockFacts, nowMs: number): Replica {
+export function afterSharing(replica: Replica, facts: SharedLockFacts, nowMs: number): Replica {
   if (replica.areFactsLate) return replica;
-  const memory = next(replica.memory, { kind: 'shared', facts, at: monotonicMs(nowMs) });
+  const memory = nextLockMemory(replica.memory, { kind: 'shared', facts, at: monotonicMs(nowMs) });
   return memory === replica.memory ? replica : { ...replica, memory };
 }
 
 function shown(memory: LockMemory, { state, isDeleted }: WatchEvent, nowMs: number): LockMemory {
   const moment = { state, at: monotonicMs(nowMs), serverNow: serverTime(nowMs) };
-  return next(
+  return nextLockMemory(
     memory,
     isDeleted ? { kind: 'gone', ...moment } : { kind: 'shown', source: 'watch', ...moment },
   );

@@ -1,10 +1,10 @@
 /** One state of the search: a lock, two replicas and the truth. `after` applies a step to it, and checks both properties. */
 import type { Decision } from '../../src/core/decision.ts';
-import { next } from '../../src/core/lock-memory.ts';
+import { nextLockMemory } from '../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../src/core/lock.ts';
-import { deletionDelayMs } from '../../src/core/missing.ts';
+import { deletionResponseDelayMs } from '../../src/core/missing.ts';
 import type { Settings } from '../../src/core/settings.ts';
-import { mergeFacts, noFacts, type LockFacts } from '../../src/core/shared-facts.ts';
+import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { holderPodsOf } from '../../src/core/stored.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { fieldsOf, isSent, outcome, proposed, stateOf, type LockObject } from './object.ts';
@@ -42,7 +42,7 @@ export interface World {
   readonly A: Replica;
   readonly B: Replica;
   /** The facts that the replicas have published. */
-  readonly shared: LockFacts;
+  readonly shared: SharedLockFacts;
   readonly hasLeaderEnded: boolean;
   readonly truth: Truth;
   readonly version: number;
@@ -103,7 +103,7 @@ const nothingYet: World = {
   cached: { first: null, previous: null },
   A: replicas.newReplica,
   B: replicas.newReplica,
-  shared: noFacts,
+  shared: noSharedLockFacts,
   hasLeaderEnded: false,
   truth: noTruth,
   version: firstVersion,
@@ -132,7 +132,7 @@ export async function firstWorld(setup: Setup): Promise<World> {
 
 function installedAfterwards(world: World): World {
   const replica = replicas.afterList(replicas.newReplica, watchedState(world.object), world.nowMs);
-  return withPodFound({ ...world, A: replica, B: replica, shared: noFacts }, 'A');
+  return withPodFound({ ...world, A: replica, B: replica, shared: noSharedLockFacts }, 'A');
 }
 
 /** After a list, a replica looks up the pod that an identity names, unless it is told who stored the holder. */
@@ -142,7 +142,11 @@ function withPodFound(world: World, side: Side): World {
   const isUnknown = stored !== null && holderPodsOf(stored, known.asserted).length === 0;
   const uid = pods.find((each) => stored?.holder?.includes(podNames[each]));
   if (!isUnknown || uid === undefined) return world;
-  const found = next(memory, { kind: 'found', stored, pod: { namespace, name: podNames[uid], uid } });
+  const found = nextLockMemory(memory, {
+    kind: 'found',
+    stored,
+    pod: { namespace, name: podNames[uid], uid },
+  });
   return settled({ ...world, [side]: { ...world[side], memory: found } });
 }
 
@@ -255,7 +259,7 @@ async function answerTo(before: World, step: WriteStep, review: Review | null): 
   const informed = isInTime ? arrivedWhile(before, isWaiting) : before;
   const { replica, decision, hasLookedUp } = await replicas.review(informed[side], review);
   const world = { ...informed, [side]: replica };
-  const isHeldBack = deletionDelayMs(replica.memory, decision, monotonicMs(world.nowMs)) > 0;
+  const isHeldBack = deletionResponseDelayMs(replica.memory, decision, monotonicMs(world.nowMs)) > 0;
   return {
     world: isInTime && isHeldBack ? arrivedWhile(world, () => true) : world,
     decision,

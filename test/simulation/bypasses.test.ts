@@ -1,10 +1,14 @@
 /** Replicas report a stored write that none of them has allowed, and nothing else. */
 import { expect, test } from 'vitest';
 import { objectAt } from '../../src/core/locks/json.ts';
-import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
-import { bypassMessage, bypassReason, describeBypass } from '../../src/reports/records/bypass.ts';
-import { recentBypasses, bypassesConfigMapName } from '../../src/stored/bypasses.ts';
-import { parseSummary, summaryName } from '../../src/stored/summary.ts';
+import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import {
+  webhookBypassLogMessage,
+  webhookBypassEventReason,
+  describeWebhookBypass,
+} from '../../src/reports/records/bypass.ts';
+import { recentWebhookBypasses, webhookBypassesConfigMapName } from '../../src/stored/bypasses.ts';
+import { parseSummary, summaryConfigMapName } from '../../src/stored/summary.ts';
 import type { Cluster } from './cluster.ts';
 import { heldRecord, readingOf, releasedRecord, withRecord } from './dialects.ts';
 import { crash, cutOff, inject, pause } from './faults.ts';
@@ -38,7 +42,7 @@ function bypass(stage: Stage, holder: string | null, leaseMs = stage.leaseMs): v
 
 async function reported(scenario: Scenario): Promise<readonly unknown[]> {
   await scenario.wait(10_000);
-  return scenario.logged(bypassMessage).map(({ fields }) => fields['change']);
+  return scenario.logged(webhookBypassLogMessage).map(({ fields }) => fields['change']);
 }
 
 test.for([1, 2, 3])(
@@ -50,14 +54,17 @@ test.for([1, 2, 3])(
         bypass((await heldLock(scenario)).stage, 'thief');
         expect(await reported(scenario)).toEqual(['takeover']);
         expect(
-          recentBypasses(scenario.own('ConfigMap', bypassesConfigMapName)!, cluster.api.nowMs()),
+          recentWebhookBypasses(
+            scenario.own('ConfigMap', webhookBypassesConfigMapName)!,
+            cluster.api.nowMs(),
+          ),
         ).toMatchObject([{ lock: 'lease/team/work', holder: 'holder', newHolder: 'thief' }]);
-        expect(parseSummary(scenario.own('ConfigMap', summaryName)!)?.dropped).toMatchObject([
+        expect(parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)?.dropped).toMatchObject([
           { of: 'bypasses' },
         ]);
-        expect(cluster.api.etcd.list('Event').filter(({ reason }) => reason === bypassReason)).toHaveLength(
-          1,
-        );
+        expect(
+          cluster.api.etcd.list('Event').filter(({ reason }) => reason === webhookBypassEventReason),
+        ).toHaveLength(1);
         const counts = cluster.replicas.map((each) => each.gauge('lockwarden_bypasses_total'));
         expect((await Promise.all(counts)).reduce((sum, each) => sum + each)).toBe(1);
       },
@@ -110,7 +117,9 @@ test('no replica calls a theft by release an orderly handover', () =>
         node,
       });
       await scenario.wait(50_000);
-      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      const incidents = scenario
+        .logged(leaderLostLogMessage)
+        .filter(({ fields }) => fields['holder'] === holder);
       expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['Unknown', 'Unknown', 'Unknown']);
       for (const { fields } of incidents)
         expect(fields['detail']).toContain('no replica of lockwarden had allowed');
@@ -123,11 +132,11 @@ test('a report comes back if its ConfigMap is deleted', () =>
     const { api } = scenario.cluster;
     bypass((await heldLock(scenario)).stage, 'thief');
     await scenario.wait(30_000);
-    api.etcd.delete(scenario.own('ConfigMap', bypassesConfigMapName)!);
+    api.etcd.delete(scenario.own('ConfigMap', webhookBypassesConfigMapName)!);
     await scenario.wait(13_000);
-    expect(recentBypasses(scenario.own('ConfigMap', bypassesConfigMapName) ?? {}, api.nowMs())).toHaveLength(
-      1,
-    );
+    expect(
+      recentWebhookBypasses(scenario.own('ConfigMap', webhookBypassesConfigMapName) ?? {}, api.nowMs()),
+    ).toHaveLength(1);
     expect(await reported(scenario)).toEqual(['takeover']);
   }));
 
@@ -138,7 +147,7 @@ test('the time between two bypasses counts as seen', () =>
       bypass(stage, thief);
       await scenario.wait(40_000);
     }
-    const { dropped } = parseSummary(scenario.own('ConfigMap', summaryName)!)!;
+    const { dropped } = parseSummary(scenario.own('ConfigMap', summaryConfigMapName)!)!;
     expect(dropped.map(({ fromMs, toMs }) => toMs - fromMs)).toEqual([10_000, 10_000]);
   }));
 
@@ -165,7 +174,7 @@ test('a replica whose watch lags delays the report, because it may have been ask
       if (watch.process === cluster.replicas[0]!.process) watch.hold(4_500);
     bypass(stage, 'thief');
     await scenario.wait(4_000);
-    expect(scenario.logged(bypassMessage)).toEqual([]);
+    expect(scenario.logged(webhookBypassLogMessage)).toEqual([]);
     expect(await reported(scenario)).toEqual(['takeover']);
   }));
 
@@ -219,11 +228,11 @@ test.for(Object.keys(silences) as (keyof typeof silences)[])(
       const { stage } = await heldLock(scenario, 15_000);
       const name = await whileSilent(scenario, how, () => stage.hold(stage.pod('thief'), 'thief', 'passes'));
       expect(await reported(scenario)).toEqual(['takeover']);
-      const found = recentBypasses(
-        scenario.own('ConfigMap', bypassesConfigMapName)!,
+      const found = recentWebhookBypasses(
+        scenario.own('ConfigMap', webhookBypassesConfigMapName)!,
         scenario.cluster.api.nowMs(),
       );
-      expect(found.map(describeBypass)).toEqual([
+      expect(found.map(describeWebhookBypass)).toEqual([
         expect.stringContaining(`${name} did not answer, and might have`),
       ]);
     }),

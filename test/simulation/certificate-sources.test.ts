@@ -1,18 +1,21 @@
 /** External certificates: rollouts from one source to another, and renewals that cannot be used. The invariants check every handshake. */
 import { expect, test } from 'vitest';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
+import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
 import { listAt, objectAt, textAt } from '../../src/core/locks/json.ts';
-import { replicasConfigMapName, readReplicas } from '../../src/stored/presence.ts';
+import { replicasConfigMapName, readReplicaReports } from '../../src/stored/presence.ts';
 import { BroughtCertificates, broughtSecretName } from './brought-certificates.ts';
 import { inject } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';
 
 const configurationIn = ({ cluster }: Scenario) =>
   cluster.api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden');
-const trusted = (scenario: Scenario) => splitBundle(bundlesIn(configurationIn(scenario))?.[0] ?? '');
+const trusted = (scenario: Scenario) =>
+  splitBundle(caBundlesInConfiguration(configurationIn(scenario))?.[0] ?? '');
 const failing = (scenario: Scenario) =>
-  readReplicas(scenario.own('ConfigMap', replicasConfigMapName)).flatMap(({ failures = [] }) => failures);
+  readReplicaReports(scenario.own('ConfigMap', replicasConfigMapName)).flatMap(
+    ({ failures = [] }) => failures,
+  );
 
 async function bring({ cluster }: Scenario, name = broughtSecretName): Promise<BroughtCertificates> {
   const brought = new BroughtCertificates(cluster, name);

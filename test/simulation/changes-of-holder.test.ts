@@ -1,6 +1,6 @@
 /** Admission runs before the API server finds that a name is taken, so a replica also reviews creations that fail. */
 import { expect, test } from 'vitest';
-import { changeMessage } from '../../src/reports/records/record.ts';
+import { holderChangedLogMessage } from '../../src/reports/records/record.ts';
 import { Stage } from './habits/stage.ts';
 import { play } from './scenario.ts';
 
@@ -14,7 +14,9 @@ test('the creation of a lock is logged only if the name is free', () =>
       stage.betweenStepsMs = 0;
       await stage.delete(pod, 'passes');
       await stage.hold(pod, 'third', 'passes');
-      const lines = scenario.logged(changeMessage).filter(({ fields }) => fields['namespace'] === 'team');
+      const lines = scenario
+        .logged(holderChangedLogMessage)
+        .filter(({ fields }) => fields['namespace'] === 'team');
       expect(lines.map(({ fields }) => fields['newHolder'])).toEqual(['first', null, 'third']);
     },
     { replicas: 1 },

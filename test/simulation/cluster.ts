@@ -1,8 +1,8 @@
 /** A simulated cluster: one to three API servers, the replicas of lockwarden, and workloads that elect leaders. */
 import type { KubeRequest } from '../../src/api-server/client.ts';
 import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
-import type { ServeOptions } from '../../src/replica/config.ts';
-import { inertStandInObjects } from '../../src/enforcement/stand-in/policies.ts';
+import type { RawServeFlags } from '../../src/replica/config.ts';
+import { noOpStandInObjects } from '../../src/enforcement/stand-in/policies.ts';
 import { Aims } from './aims.ts';
 import { ApiNode, apiPort, balancerIp, type Exposure } from './api-node.ts';
 import { admit } from './api-server/admission.ts';
@@ -69,7 +69,7 @@ export class Cluster {
   readonly unreadable = new Set<string>();
   /** It is set before the second API server is added. */
   exposure: Exposure = 'each has an address';
-  flags: Partial<ServeOptions> = {};
+  flags: Partial<RawServeFlags> = {};
   #pods = 0;
 
   constructor(seed: number) {
@@ -138,7 +138,7 @@ export class Cluster {
       kind: 'ValidatingWebhookConfiguration',
       metadata: { name: configurationName, labels: { 'app.kubernetes.io/name': 'lockwarden' } },
     };
-    for (const object of [configuration, ...inertStandInObjects] as {
+    for (const object of [configuration, ...noOpStandInObjects] as {
       kind: string;
       metadata: { name: string };
     }[])

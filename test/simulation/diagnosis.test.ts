@@ -1,9 +1,9 @@
 /** Compares the causes that the replicas log with the faults that were injected. The replicas have no log of a candidate to help them. */
 import { expect, test } from 'vitest';
 import { describeLock } from '../../src/core/lock.ts';
-import type { LossCause } from '../../src/reports/diagnosis/evidence.ts';
-import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
-import type { Incident } from '../../src/reports/diagnosis/incident.ts';
+import type { LockLossCause } from '../../src/reports/diagnosis/evidence.ts';
+import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import type { LockLossIncident } from '../../src/reports/diagnosis/incident.ts';
 import { scoreOf } from '../unit/reports/diagnosis/recording/score.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause, type FaultName } from './faults.ts';
@@ -12,7 +12,7 @@ import { play, type Scenario } from './scenario.ts';
 import { clientGoTiming, randomWorkload, type Workload } from './workload.ts';
 
 /** Does something to a leader, and returns the causes that are true for it. */
-type Hit = (leader: Pod, workload: Workload, cluster: Cluster) => readonly LossCause[];
+type Hit = (leader: Pod, workload: Workload, cluster: Cluster) => readonly LockLossCause[];
 
 const hits: Readonly<Record<string, Hit>> = {
   healthy: () => [],
@@ -54,10 +54,12 @@ function addWorkload(
 }
 
 /** Each replica must be right by itself. */
-function check({ cluster }: Scenario, truth: Readonly<Record<string, readonly LossCause[]>>): void {
+function check({ cluster }: Scenario, truth: Readonly<Record<string, readonly LockLossCause[]>>): void {
   for (const { log } of cluster.replicas) {
-    const incidents = log.filter(({ message }) => message === incidentMessage).map(({ fields }) => fields);
-    const { right, unknown, wrong } = scoreOf(truth, incidents as unknown as Incident[]);
+    const incidents = log
+      .filter(({ message }) => message === leaderLostLogMessage)
+      .map(({ fields }) => fields);
+    const { right, unknown, wrong } = scoreOf(truth, incidents as unknown as LockLossIncident[]);
     expect(
       wrong,
       JSON.stringify(
@@ -86,7 +88,7 @@ test.for(seeds)('seed %i: no wrong cause for what happens to single leaders', { 
   ),
 );
 
-const clusterFaults: readonly (readonly [FaultName, ms: number, readonly LossCause[]])[] = [
+const clusterFaults: readonly (readonly [FaultName, ms: number, readonly LockLossCause[]])[] = [
   ['the API server restarts', 25_000, ['ControlPlaneUnavailable']],
   ['etcd stalls', 25_000, ['ControlPlaneUnavailable']],
   ['etcd stalls', 3_000, []],

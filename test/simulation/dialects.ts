@@ -2,7 +2,7 @@
 import type { LockKind } from '../../src/core/lock.ts';
 import { leaderAnnotation } from '../../src/core/locks/annotation.ts';
 import { objectAt, parseJson, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { microTime, secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMicroTime, formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 
 export interface Dialect {
@@ -26,7 +26,7 @@ const clientGo: Dialect = {
   kind: 'Lease',
   waits: 'since seen',
   method: 'PUT',
-  time: microTime,
+  time: formatMicroTime,
   duration: (leaseDurationSeconds) => ({ leaseDurationSeconds }),
   transitions: 'leaseTransitions',
   release: 'empty holder',
@@ -47,8 +47,14 @@ export const leaseDialects: readonly Dialect[] = [
 ];
 
 export const annotationDialects: readonly Dialect[] = [
-  { ...clientGo, ...inAnnotation, recording: 'go23-configmaps', time: secondTime },
-  { ...clientGo, ...inAnnotation, recording: 'go23-endpoints-release', kind: 'Endpoints', time: secondTime },
+  { ...clientGo, ...inAnnotation, recording: 'go23-configmaps', time: formatMetaV1Time },
+  {
+    ...clientGo,
+    ...inAnnotation,
+    recording: 'go23-endpoints-release',
+    kind: 'Endpoints',
+    time: formatMetaV1Time,
+  },
   { ...java, ...inAnnotation, recording: 'java-configmap-release', time: milliTime },
   {
     ...fabric8,
@@ -61,7 +67,7 @@ export const annotationDialects: readonly Dialect[] = [
     ...python,
     recording: 'python-configmap',
     kind: 'ConfigMap',
-    time: (ms) => microTime(ms).replace('T', ' ').replace('Z', ''),
+    time: (ms) => formatMicroTime(ms).replace('T', ' ').replace('Z', ''),
     duration: (seconds) => ({ leaseDurationSeconds: String(seconds) }),
   },
 ];
@@ -69,7 +75,7 @@ export const annotationDialects: readonly Dialect[] = [
 const dual = (recording: string, kind: LockKind): Dialect => ({
   ...clientGo,
   recording,
-  older: { ...clientGo, ...inAnnotation, recording, kind, time: secondTime },
+  older: { ...clientGo, ...inAnnotation, recording, kind, time: formatMetaV1Time },
 });
 
 export const dualDialects: readonly Dialect[] = [

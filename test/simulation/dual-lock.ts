@@ -3,7 +3,7 @@
  * SOURCE: https://github.com/kubernetes/client-go/blob/v0.26.15/tools/leaderelection/resourcelock/multilock.go
  */
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { microTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../src/core/locks/recorded-time.ts';
 import { readingOf, type Dialect } from './dialects.ts';
 import type { Lock, LockClient } from './lock-client.ts';
 
@@ -63,7 +63,7 @@ function combined(older: JsonObject, lease: JsonObject | null): JsonObject {
   const spec = {
     ...record,
     holderIdentity: isAgreed ? holder : unknownHolder,
-    acquireTime: microTime(Date.parse(String(record['acquireTime'])) || 0),
+    acquireTime: formatMicroTime(Date.parse(String(record['acquireTime'])) || 0),
     leaseTransitions: transitions,
     lease: readingOf(lease).record,
   };

@@ -1,7 +1,7 @@
 /** Conditions and metrics stop claiming protection while any replica lacks what it needs, and claim it again afterwards. */
 import { expect, test } from 'vitest';
 import { listAt, textAt } from '../../src/core/locks/json.ts';
-import { replicasConfigMapName, readReplicas } from '../../src/stored/presence.ts';
+import { replicasConfigMapName, readReplicaReports } from '../../src/stored/presence.ts';
 import { Stage } from './habits/stage.ts';
 import { play, type Scenario } from './scenario.ts';
 
@@ -78,7 +78,7 @@ test.for([
       const end = begin(scenario);
       await scenario.wait(30_000);
       expect(await claimsOf(scenario)).toEqual(claims);
-      const stored = readReplicas(scenario.own('ConfigMap', replicasConfigMapName)).flatMap(
+      const stored = readReplicaReports(scenario.own('ConfigMap', replicasConfigMapName)).flatMap(
         ({ failures }) => failures ?? [],
       );
       expect(stored.map(({ task }) => task)).toEqual(expect.arrayContaining([...tasks]));

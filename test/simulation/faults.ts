@@ -1,15 +1,15 @@
 /** Everything that goes wrong. Each fault lasts for `ms`, if it has a duration, and then ends by itself. */
 import { isDeepStrictEqual } from 'node:util';
 import type { KubeRequest } from '../../src/api-server/client.ts';
-import { suspensionName } from '../../src/enforcement/cel/suspension.ts';
+import { suspensionRoleBindingName } from '../../src/enforcement/cel/suspension.ts';
 import { configurationName } from '../../src/enforcement/cel/webhook-configuration.ts';
 import { authoritySecretName, rotateAnnotation } from '../../src/certificates/secret-store.ts';
-import { releaseStopNameOf } from '../../src/enforcement/failover/stop.ts';
-import { suspensionObject } from '../../src/enforcement/judge/suspension.ts';
+import { earlyReleaseStopConfigMapName } from '../../src/enforcement/failover/stop.ts';
+import { suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { standInNames } from '../../src/enforcement/stand-in/policies.ts';
-import { electionName } from '../../src/stored/names.ts';
+import { ownElectionLeaseName } from '../../src/stored/names.ts';
 import type { Moment } from './aims.ts';
 import { configuresMs, type ApiNode } from './api-node.ts';
 import { collectionPath } from './api-server/resources.ts';
@@ -274,7 +274,7 @@ export const disturbances = {
   'the stand-in is emptied': emptyStandIn,
   'an object of lockwarden is deleted': (cluster) => {
     const path = cluster.random.pick([
-      `${collectionPath('Lease', ownNamespace)}/${electionName}`,
+      `${collectionPath('Lease', ownNamespace)}/${ownElectionLeaseName}`,
       `${collectionPath('Lease', ownNamespace)}/lockwarden-canary`,
       `${collectionPath('ConfigMap', ownNamespace)}/lockwarden-replicas`,
     ]);
@@ -465,7 +465,10 @@ export const incidents = {
     scheduler.after(ms, () => workload.applyFence());
   }),
   'early releases are stopped': onWorkload(({ api, scheduler }, workload, ms) => {
-    const metadata = { namespace: ownNamespace, name: releaseStopNameOf(workload.lock.namespace) };
+    const metadata = {
+      namespace: ownNamespace,
+      name: earlyReleaseStopConfigMapName(workload.lock.namespace),
+    };
     const stored = api.store({ kind: 'ConfigMap', metadata, data: { reason: 'a test' } });
     workload.obstructedUntil = Math.max(workload.obstructedUntil, scheduler.now + ms);
     scheduler.after(
@@ -483,10 +486,10 @@ export const incidents = {
   },
   'lockwarden is suspended': ({ api, scheduler, random }, ms) => {
     // Either a replica ends the suspension when its time is over, or somebody resumes.
-    const until = random.chance(0.7) ? secondTime(api.nowMs() + 2 * ms) : null;
-    const stored = api.store(suspensionObject(ownNamespace, { by: 'admin', reason: 'a test', until }));
+    const until = random.chance(0.7) ? formatMetaV1Time(api.nowMs() + 2 * ms) : null;
+    const stored = api.store(suspensionRoleBinding(ownNamespace, { by: 'admin', reason: 'a test', until }));
     const resume = (): void => {
-      const found = api.etcd.get('RoleBinding', ownNamespace, suspensionName);
+      const found = api.etcd.get('RoleBinding', ownNamespace, suspensionRoleBindingName);
       if (found === stored) api.etcd.delete(found);
     };
     if (until === null) scheduler.after(2 * ms, resume);

@@ -1,6 +1,6 @@
 /** The replicas name the fault that cost a lock its leader. */
 import { expect, test } from 'vitest';
-import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
 import type { Cluster } from './cluster.ts';
 import { cutOff, inject, pause } from './faults.ts';
 import type { Pod } from './pod.ts';
@@ -26,7 +26,9 @@ test.for(Object.entries(faults))('each replica logs the cause %s', ([cause, faul
       const holder = leader.candidate!.identity;
       await fault(scenario.cluster, leader);
       await scenario.wait(60_000);
-      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      const incidents = scenario
+        .logged(leaderLostLogMessage)
+        .filter(({ fields }) => fields['holder'] === holder);
       expect(incidents.map(({ fields }) => fields['cause'])).toEqual([cause, cause]);
     },
     { replicas: 2 },
@@ -44,7 +46,7 @@ test('the release of a silent leader is not called a takeover', () =>
       await scenario.wait(60_000);
       expect(scenario.logged('lock released for its dead holder')).toHaveLength(1);
       const incidents = scenario
-        .logged(incidentMessage)
+        .logged(leaderLostLogMessage)
         .filter(({ fields }) => fields['holder'] === identity);
       expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['Unknown', 'Unknown']);
     },
@@ -63,7 +65,9 @@ test('a theft without stamps is not called a handover, although the watches lag'
       for (const watch of cluster.network.watches) watch.hold(5_000);
       expect(await steal(cluster, workload, 'removes the record')).toBe(true);
       await scenario.wait(30_000);
-      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      const incidents = scenario
+        .logged(leaderLostLogMessage)
+        .filter(({ fields }) => fields['holder'] === holder);
       expect(incidents.map(({ fields }) => fields['cause'])).toEqual(['TakenEarly']);
     },
     { replicas: 1 },
@@ -83,7 +87,9 @@ test.for(['releases it for the holder', 'cuts the lease to one second', 'removes
         true,
       );
       await scenario.wait(30_000);
-      const incidents = scenario.logged(incidentMessage).filter(({ fields }) => fields['holder'] === holder);
+      const incidents = scenario
+        .logged(leaderLostLogMessage)
+        .filter(({ fields }) => fields['holder'] === holder);
       expect(incidents.map(({ fields }) => fields['cause'])).toEqual([
         'TakenEarly',
         'TakenEarly',
@@ -104,7 +110,7 @@ test.for([20_000, 45_000])('a replica that was cut off with a leader for %i ms n
       await scenario.wait(ms + 60_000);
       expect(
         scenario
-          .logged(incidentMessage)
+          .logged(leaderLostLogMessage)
           .map(({ fields }) => fields['cause'])
           .join(),
       ).toBe('Unknown,Unknown');
@@ -128,7 +134,7 @@ test('a renewal with the stamp of a slow clock does not make a healthy leader lo
       await ledger.nextRenewal();
       cluster.machine.aheadMs += 20_000;
       await scenario.wait(40_000);
-      expect(scenario.logged(incidentMessage)).toEqual([]);
+      expect(scenario.logged(leaderLostLogMessage)).toEqual([]);
     },
     { replicas: 1 },
   ));

@@ -1,5 +1,5 @@
 /** Compares the cause that lockwarden gives for a lost leader with the faults that were injected. */
-import type { LossCause } from '../../src/reports/diagnosis/evidence.ts';
+import type { LockLossCause } from '../../src/reports/diagnosis/evidence.ts';
 import { textAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Cluster } from './cluster.ts';
 import { excuseAmong } from './excuses.ts';
@@ -7,7 +7,7 @@ import type { Replica } from './replica.ts';
 import type { Workload } from './workload.ts';
 
 interface Happening {
-  readonly causes: readonly LossCause[];
+  readonly causes: readonly LockLossCause[];
   /** The pod or the workload that was hit. Null: the whole cluster. */
   readonly target: string | null;
   readonly until: number;
@@ -17,12 +17,12 @@ interface Happening {
   readonly notFor?: Replica | undefined;
 }
 
-const outage: readonly LossCause[] = ['ControlPlaneUnavailable'];
+const outage: readonly LockLossCause[] = ['ControlPlaneUnavailable'];
 /** A leader whose own requests fail looks like one that is cut off. */
-const lostRequests: readonly LossCause[] = ['ControlPlaneUnavailable', 'HolderStalled'];
+const lostRequests: readonly LockLossCause[] = ['ControlPlaneUnavailable', 'HolderStalled'];
 
 /** The causes that a fault makes right. */
-const causesOfFaults: Readonly<Record<string, readonly LossCause[]>> = {
+const causesOfFaults: Readonly<Record<string, readonly LockLossCause[]>> = {
   'a candidate crashes': ['Crashed'],
   // lockwarden cannot know which container runs the election. Its message names the one that has ended.
   'a sidecar crashes': ['Crashed'],
@@ -69,7 +69,7 @@ export class Incidents {
     this.happened(causesOfFaults[fault] ?? [], pod, ms);
   }
 
-  happened(causes: readonly LossCause[], target: string | null, ms = 0): void {
+  happened(causes: readonly LockLossCause[], target: string | null, ms = 0): void {
     this.#happenings.push({ causes, target, until: this.#cluster.scheduler.now + ms });
   }
 
@@ -124,7 +124,7 @@ export class Incidents {
     const explaining = this.#happenings.filter(
       ({ causes, target, until, notFor }) =>
         notFor !== replica &&
-        causes.includes(cause as LossCause) &&
+        causes.includes(cause as LockLossCause) &&
         until > lostAt - timing.leaseMs - lagMs - jumpMs &&
         (target === null || target === workload.lock.name || isHolder(target)),
     );

@@ -1,8 +1,8 @@
 /** Reads and writes one lock, as candidates and thieves do. Each method resolves to null if the request fails. */
 import type { KubeClient, KubeRequest } from '../../src/api-server/client.ts';
-import { isKind, KubeError } from '../../src/api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../../src/api-server/errors.ts';
 import type { LockRef } from '../../src/core/lock.ts';
-import { at, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
+import { jsonValueAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { withRecord } from './dialects.ts';
 
@@ -28,7 +28,7 @@ export class LockClient {
     const request = { method: 'GET', path: this.#path, timeoutMs: this.#timeoutMs } as const;
     return this.#client.request(request).then(
       ({ body }) => objectAt(body),
-      (error: unknown) => (isKind(error, 'not-found') ? 'missing' : failed(error)),
+      (error: unknown) => (isKubeErrorOfKind(error, 'not-found') ? 'missing' : failed(error)),
     );
   }
 
@@ -46,7 +46,7 @@ export class LockClient {
     const base =
       method === 'PUT'
         ? object
-        : { metadata: { resourceVersion: at(object, 'metadata', 'resourceVersion') } };
+        : { metadata: { resourceVersion: jsonValueAt(object, 'metadata', 'resourceVersion') } };
     return this.#send({ method, path: this.#path, body: withRecord(this.#lock.kind, base, record) });
   }
 

@@ -1,12 +1,12 @@
 /** The way between processes and the API servers, with its delays and faults. */
 import {
-  timeoutMsDefault,
+  defaultRequestTimeoutMs,
   type KubeClient,
   type KubeRequest,
   type KubeResponse,
   type KubeStream,
 } from '../../src/api-server/client.ts';
-import { errorOfStatus, KubeError } from '../../src/api-server/errors.ts';
+import { kubeErrorFromStatus, KubeError } from '../../src/api-server/errors.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Caller } from './api-server/api-server.ts';
 import { failure, type Answer } from './api-server/status.ts';
@@ -150,7 +150,7 @@ export class Network {
   #exchange<T>(exchange: Exchange, serve: Serve<T>): Promise<T> {
     const { peer, request, connection, connections } = exchange;
     const { process } = peer;
-    const { signal, timeoutMs = timeoutMsDefault } = request;
+    const { signal, timeoutMs = defaultRequestTimeoutMs } = request;
     this.requests += 1;
     return new Promise((resolve, reject) => {
       const settle = (result: T | KubeError): void => {
@@ -168,7 +168,7 @@ export class Network {
       else {
         signal?.addEventListener('abort', onAbort);
         const lose = (): void => {
-          if (timeoutMs > timeoutMsDefault && timer.run !== null) this.lostLists.add(exchange);
+          if (timeoutMs > defaultRequestTimeoutMs && timer.run !== null) this.lostLists.add(exchange);
         };
         const reply = (result: T | KubeError): void => {
           const isLost = process.isCutOff;
@@ -194,7 +194,7 @@ export class Network {
     lose: () => void,
   ): void {
     const { process, isRevoked } = exchange.peer;
-    const { path, query, timeoutMs = timeoutMsDefault } = exchange.request;
+    const { path, query, timeoutMs = defaultRequestTimeoutMs } = exchange.request;
     const { node } = exchange.connection;
     const { now } = this.#scheduler;
     const mishap = this.#mishapAt(node);
@@ -232,5 +232,5 @@ export class Network {
 }
 
 function errorOf({ status, body, retryAfterMs }: Answer): KubeError {
-  return errorOfStatus(status, body, retryAfterMs);
+  return kubeErrorFromStatus(status, body, retryAfterMs);
 }

@@ -1,7 +1,7 @@
 /** A pod with one container that runs a candidate, and its kubelet, which reports with some delay what the container does. */
 import { withRetryAfter, type KubeClient } from '../../src/api-server/client.ts';
 import type { JsonObject } from '../../src/core/locks/json.ts';
-import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './api-server/resources.ts';
 import { Candidate } from './candidate.ts';
@@ -62,7 +62,7 @@ export class Pod {
     this.name = name;
     this.uid = cluster.random.uuid();
     this.machine = machine;
-    this.#createdAt = secondTime(cluster.api.nowMs());
+    this.#createdAt = formatMetaV1Time(cluster.api.nowMs());
     cluster.api.etcd.put(this.object());
     cluster.scheduler.after(cluster.random.between(500, 3_000), () => this.#start());
   }
@@ -130,7 +130,7 @@ export class Pod {
   object(): JsonObject {
     const { name, uid, isTerminating } = this;
     const { namespace, name: account } = this.#workload.lock;
-    if (isTerminating) this.#deletionTimestamp ??= secondTime(this.#cluster.api.nowMs());
+    if (isTerminating) this.#deletionTimestamp ??= formatMetaV1Time(this.#cluster.api.nowMs());
     const deletion = isTerminating && { deletionTimestamp: this.#deletionTimestamp };
     const owner = { kind: 'ReplicaSet', name: name.slice(0, name.lastIndexOf('-')), controller: true };
     const owners = this.#workload.spec.isOwned === true && { ownerReferences: [owner] };
@@ -161,7 +161,7 @@ export class Pod {
   }
 
   get #nodeTime(): string {
-    return secondTime(epochMs + this.#cluster.scheduler.now + this.machine.aheadMs);
+    return formatMetaV1Time(epochMs + this.#cluster.scheduler.now + this.machine.aheadMs);
   }
 
   #start(): void {
@@ -247,7 +247,7 @@ export class Pod {
   }
 
   #stamped(object: JsonObject): JsonObject {
-    const time = secondTime(this.#cluster.api.nowMs());
+    const time = formatMetaV1Time(this.#cluster.api.nowMs());
     const fieldsV1 = { 'f:status': { 'f:containerStatuses': {} } };
     return withMetadata(object, {
       managedFields: [{ manager: 'kubelet', subresource: 'status', time, fieldsV1 }],

@@ -1,7 +1,10 @@
 /** The cost and the findings of the prober, among API servers behind a load balancer. */
 import { describe, expect, test, vi } from 'vitest';
 import { heartbeatLeaseName } from '../../src/enforcement/stand-in/policies.ts';
-import { apiServerReportIn, type ApiServerReport } from '../../src/enforcement/stand-in/server-report.ts';
+import {
+  readApiServerReportAnnotation,
+  type ApiServerHealthReport,
+} from '../../src/enforcement/stand-in/server-report.ts';
 import { exposures, type ApiNode, type Exposure } from './api-node.ts';
 import { readingOf } from './dialects.ts';
 import { play, Scenario } from './scenario.ts';
@@ -9,7 +12,7 @@ import { steal } from './thief.ts';
 
 const moved = 'watches moved to new connections';
 const blamed = 'an API server does not call lockwarden';
-const isCut = (report: ApiServerReport | null): boolean => (report?.uncalled.length ?? 0) > 0;
+const isCut = (report: ApiServerHealthReport | null): boolean => (report?.uncalled.length ?? 0) > 0;
 
 class Servers extends Scenario {
   /** The API server that gets the fault. */
@@ -17,8 +20,8 @@ class Servers extends Scenario {
     return this.cluster.nodes.at(-1)!;
   }
 
-  get report(): ApiServerReport | null {
-    return apiServerReportIn(this.own('Lease', heartbeatLeaseName), this.cluster.api.nowMs());
+  get report(): ApiServerHealthReport | null {
+    return readApiServerReportAnnotation(this.own('Lease', heartbeatLeaseName), this.cluster.api.nowMs());
   }
 
   get isAwake(): boolean {
@@ -32,7 +35,7 @@ class Servers extends Scenario {
     return values;
   }
 
-  reports(seconds: number): Promise<(ApiServerReport | null)[]> {
+  reports(seconds: number): Promise<(ApiServerHealthReport | null)[]> {
     return this.eachSecond(seconds, () => this.report);
   }
 

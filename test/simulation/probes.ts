@@ -4,7 +4,7 @@
  */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 import { compareWithClaim } from './checks/claims.ts';
 import type { Actor, Cluster } from './cluster.ts';
@@ -25,7 +25,7 @@ function madeUpStamps(count: number, nowMs: number): readonly JsonObject[] {
     manager: `planted-${index}`,
     operation: 'Apply',
     apiVersion: 'v1',
-    time: secondTime(nowMs),
+    time: formatMetaV1Time(nowMs),
     fieldsType: 'FieldsV1',
     fieldsV1: { 'f:metadata': { 'f:labels': { [`f:planted-${index}`]: {} } } },
   }));

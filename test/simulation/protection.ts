@@ -1,5 +1,5 @@
 /** lockwarden's report about itself, and whether the faults of the run give it reason to be wrong. */
-import type { ReadinessDetail } from '../../src/replica/webhook/readiness.ts';
+import type { InformationalReadyzCheck } from '../../src/replica/webhook/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import type { NodeFault } from './node-faults.ts';
 import type { Process } from './process.ts';
@@ -147,7 +147,7 @@ export class Protection {
   }
 
   /** The problems that the replicas report, as on `/readyz?verbose`. */
-  complaints({ apartFrom }: { readonly apartFrom?: ReadinessDetail } = {}): readonly string[] {
+  complaints({ apartFrom }: { readonly apartFrom?: InformationalReadyzCheck } = {}): readonly string[] {
     const { replicas } = this.#cluster;
     if (this.suspendedAt !== null && apartFrom !== 'suspension') return ['lockwarden is suspended'];
     const leaders = replicas.filter(({ leads }) => leads).length;

@@ -1,13 +1,13 @@
 /** lockwarden recovers from each loss by itself, in the times that docs/operations.md gives. */
 import { describe, expect, test } from 'vitest';
-import { secretData } from '../../src/certificates/authority-state.ts';
+import { encodeCaSecretData } from '../../src/certificates/authority-state.ts';
 import { loadAuthority } from '../../src/certificates/authority.ts';
 import { carryOutRotationStep } from '../../src/certificates/carry-out.ts';
-import { issueLeaf } from '../../src/certificates/leaf.ts';
+import { issueLeafPem } from '../../src/certificates/leaf.ts';
 import { defaultLifetimes } from '../../src/certificates/lifetimes.ts';
 import {
   authoritySecretName,
-  fenceAnnotationIn,
+  leaseTransitionsAnnotatedOn,
   rotateAnnotation,
 } from '../../src/certificates/secret-store.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
@@ -61,13 +61,13 @@ describe('the Secret', () => {
     notAfterMs: number,
   ): Promise<Texts> => {
     const issuer = await loadAuthority(text('ca.crt'), text('ca.key'));
-    const { certPem, keyPem } = await issueLeaf(issuer, [webhookHost], { notBeforeMs, notAfterMs });
+    const { certPem, keyPem } = await issueLeafPem(issuer, [webhookHost], { notBeforeMs, notAfterMs });
     return { 'tls.crt': certPem, 'tls.key': keyPem };
   };
   const ofAnotherCluster: Loss = async (_, nowMs) => {
     const action = { writes: 'secret', kind: 'create', why: '', serveAtOnce: true, token: null } as const;
     const terms = { nowMs, hosts: [webhookHost], lifetimes: defaultLifetimes, cluster: 'another' };
-    const data = Object.entries(secretData(await carryOutRotationStep(action, null, terms)));
+    const data = Object.entries(encodeCaSecretData(await carryOutRotationStep(action, null, terms)));
     return Object.fromEntries(data.map(([key, value]) => [key, atob(value)]));
   };
   const confirmedLater: Loss = (text, nowMs) => ({
@@ -197,12 +197,12 @@ describe('the Lease of the election', () => {
         () => electionOf(scenario).transitions === 1,
       );
       await rotateFully(scenario, 'leaf');
-      expect(fenceAnnotationIn(scenario.secret)).toBe(1);
+      expect(leaseTransitionsAnnotatedOn(scenario.secret)).toBe(1);
       for (const replica of cluster.replicas) crash(cluster, replica, 1_000);
       await scenario.wait(500);
       cluster.api.etcd.delete(scenario.own('Lease', 'lockwarden')!);
       await rotateFully(scenario, 'authority');
-      expect(fenceAnnotationIn(scenario.secret)).toBe(0);
+      expect(leaseTransitionsAnnotatedOn(scenario.secret)).toBe(0);
     }));
 });
 
@@ -217,14 +217,14 @@ test.for(['prepare', 'switch'])(
       const { now, leader: next } = scenario;
       const fences: number[] = [];
       cluster.api.etcd.listen(
-        ({ kind, object }) => kind === 'Secret' && fences.push(fenceAnnotationIn(object)),
+        ({ kind, object }) => kind === 'Secret' && fences.push(leaseTransitionsAnnotatedOn(object)),
       );
       await scenario.untilAllIsWell(rotationMs);
       const said = leader.log.filter(({ at }) => at >= now).map(({ message }) => message);
       expect(said).toContain('candidacy ended');
       expect(said).not.toContain('authority step');
       expect([scenario.leader.name, scenario.authority?.rotatedFor]).toEqual([next.name, token]);
-      expect(new Set([...fences, fenceAnnotationIn(scenario.secret)])).toEqual(new Set([1]));
+      expect(new Set([...fences, leaseTransitionsAnnotatedOn(scenario.secret)])).toEqual(new Set([1]));
     }),
 );
 

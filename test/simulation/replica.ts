@@ -3,17 +3,17 @@ import { withRetryAfter } from '../../src/api-server/client.ts';
 import { KubeError } from '../../src/api-server/errors.ts';
 import { webCryptoIssuer } from '../../src/certificates/issuer.ts';
 import { defaultLifetimes, type Lifetimes } from '../../src/certificates/lifetimes.ts';
-import { serveConfigOf, type ServeOptions } from '../../src/replica/config.ts';
-import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import { parseServeConfig, type RawServeFlags } from '../../src/replica/config.ts';
+import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
 import type { AdmissionReviewResponse } from '../../src/enforcement/judge/response.ts';
 import { parseReview } from '../../src/enforcement/judge/review.ts';
-import { at, type JsonObject } from '../../src/core/locks/json.ts';
+import { jsonValueAt, type JsonObject } from '../../src/core/locks/json.ts';
 import { Metrics } from '../../src/replica/metrics/metrics.ts';
 import type { Log } from '../../src/reports/records/logger.ts';
 import type { Platform, WebhookListener } from '../../src/replica/serve/platform.ts';
 import { Server } from '../../src/replica/serve/server.ts';
-import type { AppOptions } from '../../src/replica/webhook/app.ts';
-import type { Readiness, ReadinessDetail } from '../../src/replica/webhook/readiness.ts';
+import type { AdmissionAppOptions } from '../../src/replica/webhook/app.ts';
+import type { Readiness, InformationalReadyzCheck } from '../../src/replica/webhook/readiness.ts';
 import type { Cluster } from './cluster.ts';
 import { podUser } from './pod.ts';
 import { Process, type Machine } from './process.ts';
@@ -22,7 +22,7 @@ export const ownNamespace = 'lockwarden-system';
 export const webhookHost = 'lockwarden.invalid';
 
 /** The lifetimes are so short that each run sees the certificate and its CA replaced. */
-const flags: ServeOptions = {
+const flags: RawServeFlags = {
   namespace: ownNamespace,
   port: '9443',
   healthPort: '8081',
@@ -77,14 +77,14 @@ export class Replica {
   isListening = false;
   stoppedAt = Infinity;
   readonly #cluster: Cluster;
-  #judge: AppOptions['judge'] | null = null;
+  #judge: AdmissionAppOptions['judge'] | null = null;
 
-  constructor(cluster: Cluster, name: string, options: Partial<ServeOptions>) {
+  constructor(cluster: Cluster, name: string, options: Partial<RawServeFlags>) {
     this.#cluster = cluster;
     this.name = name;
     this.process = new Process(cluster.scheduler, name, this.machine);
     const { clock } = this.process;
-    const config = serveConfigOf({ ...flags, ...options, replicaName: name });
+    const config = parseServeConfig({ ...flags, ...options, replicaName: name });
     this.lifetimes = config.certificates.kind === 'own' ? config.certificates.lifetimes : defaultLifetimes;
     this.isExternal = config.certificates.kind !== 'own';
     this.metrics = new Metrics(clock);
@@ -111,7 +111,7 @@ export class Replica {
   }
 
   /** Whether `/readyz?verbose` calls this detail fine. Undefined if it is not listed. */
-  says(detail: ReadinessDetail): boolean | undefined {
+  says(detail: InformationalReadyzCheck): boolean | undefined {
     return this.server.readiness.details().find(({ name }) => name === detail)?.fine;
   }
 
@@ -194,8 +194,8 @@ export class Replica {
         );
         if (fields['dryRun'] !== true) trace.note(this.name, [message, ...shown].join('; '));
         this.#cluster.invariants.logged(this, line);
-        if (message === incidentMessage) this.#cluster.incidents.check(this, fields);
-        const error = at(fields, 'err');
+        if (message === leaderLostLogMessage) this.#cluster.incidents.check(this, fields);
+        const error = jsonValueAt(fields, 'err');
         const isDefect = error instanceof Error && !(error instanceof KubeError);
         if (isDefect) trace.fail('no replica meets an unhandled error', `${message}: ${error.stack ?? ''}`);
       };

@@ -1,12 +1,12 @@
 /** Tests that play a script in a simulated cluster. The invariants are checked throughout. */
 import { expect } from 'vitest';
-import type { AuthorityState } from '../../src/certificates/authority-state.ts';
+import type { CaSecretState } from '../../src/certificates/authority-state.ts';
 import { splitBundle } from '../../src/certificates/bundle.ts';
-import { chainOf } from '../../src/certificates/certificate.ts';
-import { bundlesIn } from '../../src/certificates/observed-bundle.ts';
-import { readAuthority } from '../../src/certificates/read-authority.ts';
+import { chainPemOfLeaf } from '../../src/certificates/certificate.ts';
+import { caBundlesInConfiguration } from '../../src/certificates/observed-bundle.ts';
+import { parseCaSecret } from '../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../src/certificates/secret-store.ts';
-import type { ServeOptions } from '../../src/replica/config.ts';
+import type { RawServeFlags } from '../../src/replica/config.ts';
 import { objectAt, type JsonObject } from '../../src/core/locks/json.ts';
 import type { Exposure } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
@@ -34,8 +34,8 @@ export class Scenario {
     return this.own('Secret', authoritySecretName) ?? {};
   }
 
-  get authority(): AuthorityState | null {
-    const reading = readAuthority(objectAt(this.secret, 'data'), this.cluster.api.nowMs());
+  get authority(): CaSecretState | null {
+    const reading = parseCaSecret(objectAt(this.secret, 'data'), this.cluster.api.nowMs());
     return reading.kind === 'state' ? reading.state : null;
   }
 
@@ -62,13 +62,15 @@ export class Scenario {
     return this.within(ms, 'all is well', () => {
       const { current, next, retired = [], leaf, confirmedAtMs } = this.authority ?? {};
       if (leaf == null || next !== null || retired.length > 0 || confirmedAtMs === null) return false;
-      const bundles = bundlesIn(api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden')) ?? [''];
+      const bundles = caBundlesInConfiguration(
+        api.etcd.get('ValidatingWebhookConfiguration', '', 'lockwarden'),
+      ) ?? [''];
       const trusted = bundles.map((bundle) =>
         splitBundle(bundle)
           .map(({ pem }) => pem)
           .join(''),
       );
-      const isServed = replicas.every(({ certPem }) => certPem === chainOf(leaf));
+      const isServed = replicas.every(({ certPem }) => certPem === chainPemOfLeaf(leaf));
       return (
         isServed &&
         trusted.every((pem) => pem === current?.certificate.pem) &&
@@ -114,7 +116,7 @@ interface Setting {
   /** The number of API servers. */
   readonly nodes?: number;
   readonly exposure?: Exposure;
-  readonly flags?: Partial<ServeOptions>;
+  readonly flags?: Partial<RawServeFlags>;
   readonly seed?: number;
 }
 

@@ -1,19 +1,21 @@
 /** The summary counts every rejection once, through a rollout, and admits what a killed replica took with it. */
 import { expect, test } from 'vitest';
-import { periodSeen } from '../../src/commands/inspect/logs/period-seen.ts';
+import { logCoverageOfPeriod } from '../../src/commands/inspect/logs/period-seen.ts';
 import { textAt } from '../../src/core/locks/json.ts';
-import { parseSummary, summaryName, type Summary } from '../../src/stored/summary.ts';
+import { parseSummary, summaryConfigMapName, type ReplicaActivitySummary } from '../../src/stored/summary.ts';
 import { crash } from './faults.ts';
 import { play, type Scenario } from './scenario.ts';
 import { steal } from './thief.ts';
 
-function summaryIn(scenario: Scenario): Summary {
-  return parseSummary(scenario.own('ConfigMap', summaryName) ?? {})!;
+function summaryIn(scenario: Scenario): ReplicaActivitySummary {
+  return parseSummary(scenario.own('ConfigMap', summaryConfigMapName) ?? {})!;
 }
 
 function gapsSince(scenario: Scenario, fromMs: number, nowMs: number): readonly string[] {
   const question = { fromMs, nowMs, namespace: null, of: 'violations' } as const;
-  return periodSeen({ summary: summaryIn(scenario), logs: [] }, question).gaps.map(({ cause }) => cause);
+  return logCoverageOfPeriod({ summary: summaryIn(scenario), logs: [] }, question).gaps.map(
+    ({ cause }) => cause,
+  );
 }
 
 test('a rollout of all replicas loses no rejection, and leaves no gap', () =>
@@ -55,7 +57,7 @@ test('a killed replica leaves a gap although the other one watched, and idle rep
       const { cluster } = scenario;
       await scenario.wait(5_000);
       const version = (): string =>
-        textAt(scenario.own('ConfigMap', summaryName), 'metadata', 'resourceVersion');
+        textAt(scenario.own('ConfigMap', summaryConfigMapName), 'metadata', 'resourceVersion');
       const [fromMs, before] = [cluster.api.nowMs(), version()];
       await scenario.wait(40_000);
       expect(version()).toBe(before);

@@ -1,6 +1,6 @@
 /** Each replica learns of a suspension by itself: from a watch, or else by reading. */
 import { expect, test } from 'vitest';
-import { suspensionObject } from '../../src/enforcement/judge/suspension.ts';
+import { suspensionRoleBinding } from '../../src/enforcement/judge/suspension.ts';
 import { cutOff, inject } from './faults.ts';
 import { ownNamespace } from './replica.ts';
 import { play } from './scenario.ts';
@@ -15,7 +15,7 @@ test('a replica that has missed the end of a suspension says that it is suspende
           server.readiness.details().some(({ name, fine }) => name === 'suspension' && !fine),
         );
       const stored = cluster.api.store(
-        suspensionObject(ownNamespace, { by: 'admin', reason: 'a test', until: null }),
+        suspensionRoleBinding(ownNamespace, { by: 'admin', reason: 'a test', until: null }),
       );
       await scenario.wait(1_000);
       cluster.protection.disturb(5_000);
@@ -35,7 +35,9 @@ test('replicas whose watches hang are suspended and resumed within three seconds
       const { cluster } = scenario;
       const workload = await scenario.addWorkload();
       const suspend = () =>
-        cluster.api.store(suspensionObject(ownNamespace, { by: 'admin', reason: 'a test', until: null }));
+        cluster.api.store(
+          suspensionRoleBinding(ownNamespace, { by: 'admin', reason: 'a test', until: null }),
+        );
       for (const watch of cluster.network.watches)
         if (watch.path.endsWith('rolebindings')) watch.hold(15_000);
       const stored = suspend();
@@ -53,7 +55,7 @@ test('replicas whose watches hang are suspended and resumed within three seconds
 test('replicas stay ready while they cannot read the suspension', () =>
   play(async (scenario) => {
     const { cluster } = scenario;
-    cluster.api.store(suspensionObject(ownNamespace, { by: 'admin', reason: 'a test', until: null }));
+    cluster.api.store(suspensionRoleBinding(ownNamespace, { by: 'admin', reason: 'a test', until: null }));
     await scenario.wait(1_000);
     inject(cluster, 'the API server restarts', 60_000);
     await scenario.wait(59_000);

@@ -2,15 +2,21 @@
 import { expect, test } from 'vitest';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import { lockoutMessage } from '../../src/enforcement/judge/lockout.ts';
-import { incidentMessage } from '../../src/reports/diagnosis/incident-record.ts';
-import { bypassMessage } from '../../src/reports/records/bypass.ts';
-import { testMarkLabelOf, testMarkValueOf } from '../../src/stored/test-marks.ts';
+import { leaderLostLogMessage } from '../../src/reports/diagnosis/incident-record.ts';
+import { webhookBypassLogMessage } from '../../src/reports/records/bypass.ts';
+import { lockUnderTestLabelKey, lockUnderTestLabelValue } from '../../src/stored/test-marks.ts';
 import { heldRecord, readingOf, withRecord } from './dialects.ts';
 import { Stage } from './habits/stage.ts';
 import { ownNamespace } from './replica.ts';
 import { play, type Scenario } from './scenario.ts';
 
-const messages = ['lock write rejected', 'shared identity', bypassMessage, incidentMessage, lockoutMessage];
+const messages = [
+  'lock write rejected',
+  'shared identity',
+  webhookBypassLogMessage,
+  leaderLostLogMessage,
+  lockoutMessage,
+];
 const metrics = [
   'lockwarden_admission_decisions_total',
   'lockwarden_shared_identity_locks',
@@ -23,7 +29,9 @@ function mark({ cluster: { api }, namespace, name }: Stage): void {
   const own = api.etcd.get('Namespace', '', ownNamespace);
   const labels = {
     ...objectAt(own, 'metadata', 'labels'),
-    [testMarkLabelOf({ kind: 'Lease', namespace, name })]: testMarkValueOf(api.nowMs() + 600_000),
+    [lockUnderTestLabelKey({ kind: 'Lease', namespace, name })]: lockUnderTestLabelValue(
+      api.nowMs() + 600_000,
+    ),
   };
   api.etcd.put({ ...own, metadata: { ...objectAt(own, 'metadata'), labels } });
 }

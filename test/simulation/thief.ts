@@ -1,6 +1,6 @@
 /** A pod with the ServiceAccount of the candidates that tries to get a live lock, with the steps of test/unit/core/thefts. */
 import { listAt, objectAt, type JsonObject } from '../../src/core/locks/json.ts';
-import { secondTime } from '../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../src/commands/policy-tests/model/json.ts';
 import type { ApiNode } from './api-node.ts';
 import type { Cluster } from './cluster.ts';
@@ -49,7 +49,7 @@ export const preparations = {
   'deletes it and creates it without a holder': async ({ lock }) =>
     (await lock.delete()) && lock.create({ holderIdentity: '' }),
   'back-dates the stamps': (target) => {
-    const time = secondTime(target.nowMs - 3_600_000);
+    const time = formatMetaV1Time(target.nowMs - 3_600_000);
     const stamps = listAt(target.object, 'metadata', 'managedFields');
     return withStamps(
       target,

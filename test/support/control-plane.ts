@@ -2,11 +2,11 @@ import { fileURLToPath } from 'node:url';
 
 import { LockwardenError } from '../../src/runtime/errors.ts';
 import {
-  ensureControlPlane,
+  ensureControlPlaneBinaries,
   type ControlPlaneBinaries,
 } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../src/commands/sandbox/control-plane.ts';
-import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
 import { showProgress, type ProgressOptions } from '../../src/text/print/progress.ts';
 import { isQuick } from './effort.ts';
 
@@ -25,7 +25,7 @@ export async function startIntegration(): Promise<IntegrationEnvironment> {
   const { progress, intervalMs, done } = showProgress(process.stderr);
   const options = { progress, intervalMs };
   try {
-    const binaries = await ensureControlPlane(options);
+    const binaries = await ensureControlPlaneBinaries(options);
     progress(`the tests use kube-apiserver ${binaries.version}`);
     const elector = isQuick ? 'client-go-elector-is-not-built' : await buildElector(options);
     return { controlPlane: await startControlPlane({ binaries, audit: true }), binaries, elector };
@@ -36,7 +36,7 @@ export async function startIntegration(): Promise<IntegrationEnvironment> {
 
 function buildElector(options: ProgressOptions): Promise<string> {
   const program = { name: 'elector', moduleDir: clientGo, packagePath: './elector' };
-  return ensureGoProgram(program, options).catch((error: unknown) => {
+  return buildGoProgramIfNotCached(program, options).catch((error: unknown) => {
     // Most tests do not need it, and `npm run test:all` skips the others.
     if (!(error instanceof LockwardenError) || error.code !== 'ToolMissing') throw error;
     options.progress?.(`tests with client-go's elector cannot run: ${error.message}`);

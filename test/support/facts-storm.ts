@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Registry } from 'prom-client';
 
 import type { LockRef } from '../../src/core/lock.ts';
-import { SharedFacts } from '../../src/replica/serve/facts/shared-facts.ts';
+import { LockFactsConfigMapSyncer } from '../../src/replica/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { testContext, untilListed } from '../unit/replica/serve/context.ts';
 
@@ -92,7 +92,11 @@ function replica(client: KubeClient, namespace: string, onFacts: (lock: LockRef)
   const context = testContext(client, { namespace });
   context.memories.addSharedFacts = onFacts;
   const { registry } = context.metrics;
-  return { shared: new SharedFacts(context), registry, synced: untilListed(context, 'SharedFacts') };
+  return {
+    shared: new LockFactsConfigMapSyncer(context),
+    registry,
+    synced: untilListed(context, 'SharedFacts'),
+  };
 }
 
 function lockAt(index: number): LockRef {

@@ -2,7 +2,7 @@ import type { Decision } from '../../src/core/decision.ts';
 import type { LockWrite } from '../../src/core/lock.ts';
 import { builtInDefaults } from '../../src/core/settings.ts';
 import { monotonicMs } from '../../src/core/time.ts';
-import { Judge, type JudgePorts } from '../../src/enforcement/judge/judge.ts';
+import { Judge, type JudgeDependencies } from '../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import { lock, t0, wholeSecond } from './locks.ts';
 
@@ -12,7 +12,7 @@ export class JudgingReplica {
   readonly #judge: Judge;
 
   /** `clock.nowMs` is the time since `t0`. */
-  constructor(clock: { readonly nowMs: number }, processOf: JudgePorts['processOf']) {
+  constructor(clock: { readonly nowMs: number }, processOf: JudgeDependencies['processOf']) {
     const { memories } = this;
     const monotonicNow = () => monotonicMs(clock.nowMs);
     this.#judge = new Judge({ memories, monotonicNow, settingsFor: () => builtInDefaults, processOf });

@@ -2,17 +2,17 @@
  * Lock states and writes for tests of the core, with a small model of what the API server does to the stamps: the
  * writer's entry takes over every field it changed and is stamped in whole seconds, untouched entries stay as they are.
  */
-import type { Facts, RenewalObservation, Tombstone } from '../../src/core/facts.ts';
-import { emptyFacts } from '../../src/core/facts.ts';
+import type { DecisionFacts, RenewalObservation, LeaseTombstone } from '../../src/core/facts.ts';
+import { emptyDecisionFacts } from '../../src/core/facts.ts';
 import type {
   LockRecord,
   LockRef,
   LockState,
   LockWrite,
   Requester,
-  StampEntry,
+  ManagedFieldsStamp,
 } from '../../src/core/lock.ts';
-import { recordOf } from '../../src/core/stamps.ts';
+import { lockRecordOf } from '../../src/core/stamps.ts';
 import { serverMs, type ServerMs } from '../../src/core/time.ts';
 
 /** The moment at which most tests begin: an arbitrary whole second. */
@@ -55,7 +55,7 @@ export function entry(
   manager: string,
   at: number | null,
   owns: { renewTime?: boolean; holder?: boolean } = {},
-): StampEntry {
+): ManagedFieldsStamp {
   return {
     key: `${manager}|Update`,
     manager,
@@ -65,7 +65,7 @@ export function entry(
   };
 }
 
-export function withEntries(state: LockState, entries: readonly StampEntry[]): LockState {
+export function withEntries(state: LockState, entries: readonly ManagedFieldsStamp[]): LockState {
   return { ...state, stamps: { entries, count: entries.length } };
 }
 
@@ -76,7 +76,7 @@ export function stored(
   manager: string | null = 'client',
   before: LockState | null = null,
 ): LockState {
-  const then = before === null ? null : recordOf(before);
+  const then = before === null ? null : lockRecordOf(before);
   const changedRenew = next.renewTime?.raw !== then?.renewTime?.raw;
   const changedHolder = next.holder !== then?.holder;
   const others = (before?.stamps.entries ?? []).map((each) => ({
@@ -142,13 +142,13 @@ export function remove(before: LockState, requester: Requester = pod('b')): Lock
 
 /** Facts in which everything except `known` is unknown. */
 export function facts(
-  known: Partial<Omit<Facts, 'bindings'>> & { bindings?: Partial<Facts['bindings']> } = {},
-): Facts {
-  return { ...emptyFacts, ...known, bindings: { ...emptyFacts.bindings, ...known.bindings } };
+  known: Partial<Omit<DecisionFacts, 'bindings'>> & { bindings?: Partial<DecisionFacts['bindings']> } = {},
+): DecisionFacts {
+  return { ...emptyDecisionFacts, ...known, bindings: { ...emptyDecisionFacts.bindings, ...known.bindings } };
 }
 
 /** The API server's time, known to a millisecond. */
-export function at(ms: number): Facts['serverNow'] {
+export function at(ms: number): DecisionFacts['serverNow'] {
   return { min: ms, max: ms };
 }
 
@@ -158,7 +158,7 @@ export function observedFor(ageMs: number): RenewalObservation {
 }
 
 /** The tombstone of `heldByA`, which another pod deleted. Its last renewal is 3 s old. */
-export const tombstone: Tombstone = {
+export const tombstone: LeaseTombstone = {
   state: heldByA,
   observation: observedFor(3000),
   attribution: 'other',

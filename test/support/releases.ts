@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFile, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
+import { cacheFolder, ensureCacheEntry } from '../../src/commands/sandbox/cache-entry.ts';
 import { runCommand } from '../../src/commands/sandbox/run-command.ts';
 import { root } from '../project/style/tree.ts';
 
@@ -54,7 +54,7 @@ export function isInHistory({ commit }: Release): boolean {
 export async function buildRelease({ commit }: Release): Promise<BuiltRelease> {
   const program = 'program/lockwarden.js';
   const manifests = 'manifests/install.yaml';
-  const folder = await ensureEntry(
+  const folder = await ensureCacheEntry(
     cacheFolder(process.env),
     {
       name: `release-${commit}`,

@@ -1,6 +1,6 @@
 /** Issues a serving certificate from a throwaway CA. */
 import { createAuthority, loadAuthority } from '../../src/certificates/authority.ts';
-import { issueLeaf } from '../../src/certificates/leaf.ts';
+import { issueLeafPem } from '../../src/certificates/leaf.ts';
 
 /** A leaf with the root to trust (`caBundle`). */
 export interface ServingCertificate {
@@ -25,6 +25,6 @@ export async function issueServingCertificate(
   const { nowMs, validityMs, backdateMs } = request;
   const validity = { notBeforeMs: nowMs - backdateMs, notAfterMs: nowMs + validityMs };
   const { certificate, keyPem } = await createAuthority('lockwarden', validity);
-  const leaf = await issueLeaf(await loadAuthority(certificate.pem, keyPem), request.hosts, validity);
+  const leaf = await issueLeafPem(await loadAuthority(certificate.pem, keyPem), request.hosts, validity);
   return { ...leaf, caPem: certificate.pem, notAfterMs: certificate.notAfterMs };
 }

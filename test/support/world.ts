@@ -2,12 +2,12 @@
  * A simulated cluster with one lock, its replicas and a manual clock. Writes go through the real `Judge` of the first replica, or of the
  * one that `at()` names. The test decides when replicas start, and when watch events and shared facts arrive.
  */
-import { knownProcessAnswer } from '../../src/enforcement/judge/judge.ts';
+import { resolvedProcessLookup } from '../../src/enforcement/judge/judge.ts';
 import type { LockMemories } from '../../src/enforcement/judge/lock-memories.ts';
 import type { Decision } from '../../src/core/decision.ts';
 import type { LockState, Requester } from '../../src/core/lock.ts';
-import type { ProcessState } from '../../src/core/process.ts';
-import type { LockFacts } from '../../src/core/shared-facts.ts';
+import type { HolderProcessState } from '../../src/core/process.ts';
+import type { SharedLockFacts } from '../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../src/core/time.ts';
 import { JudgingReplica } from './judging-replica.ts';
 import { lock, record, stored, t0, wholeSecond, type RecordOptions } from './locks.ts';
@@ -46,9 +46,9 @@ export class World {
   state: LockState | null = null;
   readonly livingPods = new Set<string>();
   /** The answers about pods that neither simply run nor have ended, by uid. */
-  readonly processes = new Map<string, ProcessState>();
+  readonly processes = new Map<string, HolderProcessState>();
   /** The facts that the replicas have published, in order. */
-  readonly published: LockFacts[] = [];
+  readonly published: SharedLockFacts[] = [];
   questions = 0;
   #answers: (() => void)[] = [];
   readonly #options: WorldOptions;
@@ -102,7 +102,7 @@ export class World {
   /** Delivers published facts to a replica. `pick` selects and orders them. */
   share(
     name: string,
-    pick: (published: readonly LockFacts[]) => readonly LockFacts[] = (published) => published,
+    pick: (published: readonly SharedLockFacts[]) => readonly SharedLockFacts[] = (published) => published,
   ): void {
     for (const facts of pick(this.published))
       this.#replica(name).memories.addSharedFacts(lock, facts, monotonicMs(this.nowMs));
@@ -272,8 +272,8 @@ export class World {
     return new JudgingReplica(this, ({ pod }) => {
       this.questions += 1;
       const state = this.processes.get(pod.uid) ?? (this.livingPods.has(pod.uid) ? 'running' : 'ended');
-      if (!this.#isSlow) return knownProcessAnswer(state);
-      const late = new Promise<ProcessState>((resolve) => {
+      if (!this.#isSlow) return resolvedProcessLookup(state);
+      const late = new Promise<HolderProcessState>((resolve) => {
         this.#answers.push(() => resolve(state));
       });
       return { soon: Promise.resolve('unknown'), late };

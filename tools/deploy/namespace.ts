@@ -1,10 +1,10 @@
 /** Chooses the namespace for `npm run deploy`. */
 import type { KubeClient } from '../../src/api-server/client.ts';
 import { findOwnNamespace } from '../../src/commands/inspect/cluster/own-namespace.ts';
-import { nullIf } from '../../src/api-server/errors.ts';
-import { listOnce } from '../../src/api-server/list.ts';
+import { nullOnErrorKind } from '../../src/api-server/errors.ts';
+import { listWithoutPaging } from '../../src/api-server/list.ts';
 import { pods } from '../../src/api-server/resources.ts';
-import { defaultOwnNamespace } from '../../src/commands/cli/command.ts';
+import { defaultLockwardenNamespace } from '../../src/commands/cli/command.ts';
 import { usageError } from '../../src/runtime/errors.ts';
 
 /**
@@ -14,7 +14,7 @@ import { usageError } from '../../src/runtime/errors.ts';
  */
 export async function chooseNamespace(client: KubeClient, wanted: string | null): Promise<string> {
   const installed = await findOwnNamespace(client);
-  const namespace = wanted ?? installed ?? defaultOwnNamespace;
+  const namespace = wanted ?? installed ?? defaultLockwardenNamespace;
   if (installed === namespace) return namespace;
   if (installed !== null)
     throw usageError(
@@ -22,8 +22,8 @@ export async function chooseNamespace(client: KubeClient, wanted: string | null)
     );
   const labelSelector = 'app.kubernetes.io/name!=lockwarden';
   const others =
-    (await listOnce(client, { ...pods, namespace, labelSelector }, { query: { limit: '1' } }).catch(
-      nullIf('not-found'),
+    (await listWithoutPaging(client, { ...pods, namespace, labelSelector }, { query: { limit: '1' } }).catch(
+      nullOnErrorKind('not-found'),
     )) ?? [];
   if (namespace === 'default' || namespace.startsWith('kube-') || others.length > 0)
     throw usageError(

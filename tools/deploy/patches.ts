@@ -1,7 +1,7 @@
 /** What `npm run deploy` changes in the manifests, so that they fit the cluster. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { nullIf } from '../../src/api-server/errors.ts';
-import { listOnce } from '../../src/api-server/list.ts';
+import { nullOnErrorKind } from '../../src/api-server/errors.ts';
+import { listWithoutPaging } from '../../src/api-server/list.ts';
 import { objectAt, textAt } from '../../src/core/locks/json.ts';
 import type { Patch } from '../render.ts';
 
@@ -16,7 +16,7 @@ const prometheuses = { apiVersion: 'monitoring.coreos.com/v1', plural: 'promethe
 
 /** Sets the labels that the cluster's Prometheus selects, and admits its namespace. Null unless there is exactly one. @throws KubeError */
 export async function prometheusPatches(client: KubeClient): Promise<readonly Patch[] | null> {
-  const all = (await listOnce(client, prometheuses).catch(nullIf('not-found'))) ?? [];
+  const all = (await listWithoutPaging(client, prometheuses).catch(nullOnErrorKind('not-found'))) ?? [];
   if (all.length !== 1) return null;
   const labelled = (kind: string, selector: string): readonly Patch[] => {
     const wanted = objectAt(all[0], 'spec', selector, 'matchLabels');

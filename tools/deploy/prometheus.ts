@@ -1,12 +1,12 @@
 /** Checks whether a Prometheus reads the objects that `npm run deploy` has applied. Nothing else would tell: without them, no alert fires. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { nullIf } from '../../src/api-server/errors.ts';
-import { listOnce } from '../../src/api-server/list.ts';
+import { nullOnErrorKind } from '../../src/api-server/errors.ts';
+import { listWithoutPaging } from '../../src/api-server/list.ts';
 import type { Resource } from '../../src/api-server/paths.ts';
 import { get } from '../../src/api-server/requests.ts';
 import { labelsOf } from '../../src/api-server/resource.ts';
 import { namespaces } from '../../src/api-server/resources.ts';
-import { selectorMatches, type PolicySelector } from '../../src/policy/selector.ts';
+import { selectorMatches, type PolicyNamespaceSelector } from '../../src/policy/selector.ts';
 
 const kinds = [
   { kind: 'ServiceMonitor', plural: 'servicemonitors', field: 'serviceMonitor' },
@@ -16,7 +16,7 @@ const kinds = [
 interface Monitoring {
   readonly metadata?: { readonly namespace?: string };
   readonly spec?: Partial<
-    Record<`${(typeof kinds)[number]['field']}${'' | 'Namespace'}Selector`, PolicySelector>
+    Record<`${(typeof kinds)[number]['field']}${'' | 'Namespace'}Selector`, PolicyNamespaceSelector>
   >;
 }
 
@@ -27,7 +27,8 @@ const resourceOf = (plural: string): Resource<Monitoring> => ({
 
 /** One sentence for each object that no Prometheus selects. @throws KubeError */
 export async function prometheusWarnings(client: KubeClient, namespace: string): Promise<readonly string[]> {
-  const all = (await listOnce(client, resourceOf('prometheuses')).catch(nullIf('not-found'))) ?? [];
+  const all =
+    (await listWithoutPaging(client, resourceOf('prometheuses')).catch(nullOnErrorKind('not-found'))) ?? [];
   if (all.length === 0) return [];
   const labels = labelsOf(await get(client, { ...namespaces, name: namespace }));
   const warnings: string[] = [];

@@ -1,11 +1,11 @@
 /** Waits for the new pods. `kubectl rollout status` would wait ten minutes for pods that cannot start, and name no reason. */
 import type { KubeClient } from '../../src/api-server/client.ts';
-import { isRejection, KubeError } from '../../src/api-server/errors.ts';
+import { isPermanentRejection, KubeError } from '../../src/api-server/errors.ts';
 import type { MonotonicClock } from '../../src/runtime/ports.ts';
-import { isOlderVersion } from '../../src/api-server/resource.ts';
-import { listOnce } from '../../src/api-server/list.ts';
+import { isOlderResourceVersion } from '../../src/api-server/resource.ts';
+import { listWithoutPaging } from '../../src/api-server/list.ts';
 import type { Deployment } from '../../src/api-server/objects.ts';
-import type { ObjectPlace } from '../../src/api-server/paths.ts';
+import type { ObjectApiLocation } from '../../src/api-server/paths.ts';
 import { get } from '../../src/api-server/requests.ts';
 import { coreEvents, deployments, pods, replicaSets } from '../../src/api-server/resources.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../src/core/locks/json.ts';
@@ -44,7 +44,7 @@ const stalledMs = 360_000;
 const reasonMax = 2_000;
 const revisionKey = 'deployment.kubernetes.io/revision';
 
-export function deploymentPlace(namespace: string): ObjectPlace<Deployment> {
+export function deploymentPlace(namespace: string): ObjectApiLocation<Deployment> {
   return { ...deployments, namespace, name: 'lockwarden' };
 }
 
@@ -71,7 +71,7 @@ export async function awaitRollout(namespace: string, environment: Environment):
 }
 
 function unknownProgress(error: unknown): Progress {
-  if (!(error instanceof KubeError) || isRejection(error)) throw error;
+  if (!(error instanceof KubeError) || isPermanentRejection(error)) throw error;
   return { isDone: false, ready: 0, obstacle: obstacleOf(null, false, error.message) };
 }
 
@@ -86,15 +86,15 @@ async function readProgress(client: KubeClient, namespace: string): Promise<Prog
 
   // The pods of an earlier, failed run are still there for a while, and must not count.
   const revisionOf = (object: unknown): string => textAt(object, 'metadata', 'annotations', revisionKey);
-  const sets = await listOnce(client, { ...replicaSets, namespace, labelSelector: replicaSelector });
+  const sets = await listWithoutPaging(client, { ...replicaSets, namespace, labelSelector: replicaSelector });
   const newest = objectAt(sets.find((each) => revisionOf(each) === revisionOf(deployment)));
   const hash = textAt(newest, 'metadata', 'labels', 'pod-template-hash');
-  const newPods = await listOnce(client, {
+  const newPods = await listWithoutPaging(client, {
     ...pods,
     namespace,
     labelSelector: `${replicaSelector},pod-template-hash=${hash}`,
   });
-  const events = await listOnce(client, {
+  const events = await listWithoutPaging(client, {
     ...coreEvents,
     namespace,
     fieldSelector: 'involvedObject.kind=Pod',
@@ -127,7 +127,7 @@ function obstacleOfPod(pod: unknown, events: readonly unknown[]): Obstacle | nul
   if (error !== undefined) return obstacleOf(name, true, error);
   const versionOf = (event: unknown): string => textAt(event, 'metadata', 'resourceVersion');
   const last = own.reduce(
-    (one, other) => (isOlderVersion(versionOf(other), versionOf(one)) ? one : other),
+    (one, other) => (isOlderResourceVersion(versionOf(other), versionOf(one)) ? one : other),
     undefined,
   );
   if (textAt(last, 'type') !== 'Warning') return null;

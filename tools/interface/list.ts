@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import type { Argument, Command, Option } from 'commander';
 import { parse } from 'yaml';
 
-import { buildProgram } from '../../src/commands/cli/program.ts';
-import { parametersOf } from '../../src/replica/read-api/query.ts';
+import { buildCommandTree } from '../../src/commands/cli/program.ts';
+import { queryParametersByResource } from '../../src/replica/read-api/query.ts';
 import { readApiRoot } from '../../src/stored/names.ts';
 import { exported } from '../../test/project/monitoring/exported.ts';
 import { files, read, root } from '../../test/project/style/tree.ts';
@@ -25,13 +25,13 @@ export async function publicInterface(): Promise<PublicInterface> {
   const crdFiles = [...files('manifests/crds/lockwarden.dev_*.yaml'), 'manifests/components/fences/crd.yaml'];
   const crds = crdFiles.map((path) => parse(read(path)) as Crd);
   return {
-    commands: commandLines(buildProgram('')),
+    commands: commandLines(buildCommandTree('')),
     metrics: await metricLines(),
     logMessages: [...logMessages(source)]
       .flatMap(([message, keys]) => [message, ...[...keys].map((key) => `${message}: ${key}`)])
       .sort(),
     recordKeys: schemaLines('record', JSON.parse(read('docs/review-record.schema.json')) as Schema),
-    readApi: Object.entries(parametersOf).flatMap(([resource, parameters]) => [
+    readApi: Object.entries(queryParametersByResource).flatMap(([resource, parameters]) => [
       `${readApiRoot}/${resource}`,
       ...parameters.map((parameter) => `${readApiRoot}/${resource}?${parameter}`),
     ]),

@@ -1,7 +1,7 @@
 /** The images of a kind cluster: lockwarden from this checkout, a second version of it to upgrade to, and election clients. */
 import { copyFile, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ensureGoProgram } from '../../src/commands/sandbox/go-program.ts';
+import { buildGoProgramIfNotCached } from '../../src/commands/sandbox/go-program.ts';
 import { pinnedBase } from '../image/dockerfile.ts';
 import { buildArguments, buildProgram, manifest, programFolder } from '../image/program.ts';
 import { root, run, type Engine } from './engine.ts';
@@ -40,7 +40,7 @@ async function buildElector(env: NodeJS.ProcessEnv): Promise<void> {
   const context = join(stateFolder, 'elector');
   await mkdir(context, { recursive: true });
   for (const client of clients)
-    await copyFile(await ensureGoProgram(client, { env }), join(context, client.name));
+    await copyFile(await buildGoProgramIfNotCached(client, { env }), join(context, client.name));
   await writeFile(
     join(context, 'Dockerfile'),
     'FROM scratch\nCOPY elector manager /\nUSER 65532:65532\nENTRYPOINT ["/elector"]\n',

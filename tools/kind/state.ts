@@ -1,7 +1,7 @@
 /** The state that `kind:up` stores for `test:kind` and `kind:down`. */
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { systemCodeOf } from '../../src/runtime/errors.ts';
+import { systemErrorCodeOf } from '../../src/runtime/errors.ts';
 import { root } from './engine.ts';
 
 export interface ClusterState {
@@ -25,7 +25,7 @@ export async function readState(): Promise<ClusterState | null> {
   try {
     return JSON.parse(await readFile(file, 'utf8')) as ClusterState;
   } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return null;
+    if (systemErrorCodeOf(error) === 'ENOENT') return null;
     throw error;
   }
 }

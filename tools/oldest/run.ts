@@ -8,20 +8,20 @@ import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../src/runtime/errors.ts';
-import { cacheFolder, ensureEntry } from '../../src/commands/sandbox/cache-entry.ts';
-import { ensureControlPlane } from '../../src/commands/sandbox/control-plane-binaries.ts';
+import { cacheFolder, ensureCacheEntry } from '../../src/commands/sandbox/cache-entry.ts';
+import { ensureControlPlaneBinaries } from '../../src/commands/sandbox/control-plane-binaries.ts';
 import { goBuild } from '../../src/commands/sandbox/go-program.ts';
-import { oldestKubernetes } from '../../src/commands/sandbox/pins.ts';
-import { showProgress, withElapsed, type ProgressSink } from '../../src/text/print/progress.ts';
+import { minimumKubernetesVersion } from '../../src/commands/sandbox/pins.ts';
+import { showProgress, runShowingElapsedTime, type ProgressSink } from '../../src/text/print/progress.ts';
 
 const moduleDir = fileURLToPath(new URL('kube-apiserver', import.meta.url));
 /** As in kube-apiserver/go.mod: the last release of the oldest minor version. */
-const version = `${oldestKubernetes.major}.${oldestKubernetes.minor}.14`;
+const version = `${minimumKubernetesVersion.major}.${minimumKubernetesVersion.minor}.14`;
 
 /** Returns a folder with the oldest kube-apiserver and the sandbox's usual etcd. */
 async function assets(progress: ProgressSink): Promise<string> {
   const env = { ...process.env, KUBEBUILDER_ASSETS: undefined };
-  const { etcd } = await ensureControlPlane({ env, progress, needsNewest: true });
+  const { etcd } = await ensureControlPlaneBinaries({ env, progress, needsNewest: true });
   const root = cacheFolder(env);
   const name = `control-plane-v${version}`;
   const make = async (folder: string): Promise<string> => {
@@ -32,7 +32,7 @@ async function assets(progress: ProgressSink): Promise<string> {
       // Without `gitVersion` it reports v0.0.0-master, and clients that compare versions reject it.
       linkerFlags: `-s -w -X k8s.io/component-base/version.gitVersion=v${version}`,
     };
-    await withElapsed(
+    await runShowingElapsedTime(
       `building kube-apiserver ${version} from Go modules (once, some minutes)`,
       { progress },
       () => goBuild(program, folder, { env }),
@@ -41,7 +41,7 @@ async function assets(progress: ProgressSink): Promise<string> {
     return 'build';
   };
   const entry = { name, files: ['kube-apiserver', 'etcd'], make };
-  return ensureEntry(root, entry, { progress });
+  return ensureCacheEntry(root, entry, { progress });
 }
 
 async function run(folder: string, args: readonly string[]): Promise<number> {

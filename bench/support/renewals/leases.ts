@@ -1,5 +1,5 @@
 /** Leases as an API server sends them, in JSON and in protobuf. */
-import { microTime, secondTime } from '../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime, formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 
 export interface Lease {
   readonly index: number;
@@ -25,9 +25,9 @@ const holderOf = (lease: Lease): string => `${podOf(lease)}_${uidOf(lease)}`;
 
 /** Written as text, because the feed must cost less than those who read it. */
 export function asJson(lease: Lease): string {
-  const stamp = `{"manager":"elector","operation":"Update","apiVersion":"${apiVersion}","time":"${secondTime(lease.renewedMs)}","fieldsType":"FieldsV1","fieldsV1":${fields}}`;
+  const stamp = `{"manager":"elector","operation":"Update","apiVersion":"${apiVersion}","time":"${formatMetaV1Time(lease.renewedMs)}","fieldsType":"FieldsV1","fieldsV1":${fields}}`;
   const metadata = `{"name":"${nameOf(lease)}","namespace":"${namespaceOf(lease)}","uid":"${uidOf(lease)}","resourceVersion":"${lease.version}","creationTimestamp":"2026-01-01T00:00:00Z","managedFields":[${stamp}]}`;
-  const spec = `{"holderIdentity":"${holderOf(lease)}","leaseDurationSeconds":${lease.seconds},"acquireTime":"${microTime(lease.acquiredMs)}","renewTime":"${microTime(lease.renewedMs)}","leaseTransitions":${lease.term}}`;
+  const spec = `{"holderIdentity":"${holderOf(lease)}","leaseDurationSeconds":${lease.seconds},"acquireTime":"${formatMicroTime(lease.acquiredMs)}","renewTime":"${formatMicroTime(lease.renewedMs)}","leaseTransitions":${lease.term}}`;
   return `{"kind":"Lease","apiVersion":"${apiVersion}","metadata":${metadata},"spec":${spec}}`;
 }
 

@@ -4,12 +4,17 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { termMarksOf } from '../../../src/core/shared-facts.ts';
-import { recordOf } from '../../../src/core/stamps.ts';
+import { acquireTimeAndTransitionsOf } from '../../../src/core/shared-facts.ts';
+import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import { readLease } from '../../../src/core/locks/lease.ts';
-import { shardObject, shardOf, withFacts, type FactsOfLock } from '../../../src/stored/fact-shard.ts';
+import {
+  buildFactsConfigMap,
+  factsConfigMapNameOf,
+  mergeFactsIntoLines,
+  type LockWithSharedFacts,
+} from '../../../src/stored/fact-shard.ts';
 import { review } from '../bodies.ts';
 import type { Feed } from './feed.ts';
 import { asJson, nameOf, namespaceOf, podOf, uidOf, type Lease } from './leases.ts';
@@ -57,21 +62,29 @@ export async function shareFacts(
   namespace: string,
   leases: readonly Lease[],
 ): Promise<void> {
-  for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => shardOf(lock))) {
-    const body = shardObject(name, namespace, withFacts(new Map(), facts, monotonicMs(0)).lines);
+  for (const [name, facts] of Map.groupBy(leases.map(factsOf), ({ lock }) => factsConfigMapNameOf(lock))) {
+    const body = buildFactsConfigMap(
+      name,
+      namespace,
+      mergeFactsIntoLines(new Map(), facts, monotonicMs(0)).lines,
+    );
     await client.request({ method: 'POST', path: `/api/v1/namespaces/${namespace}/configmaps`, body });
   }
 }
 
-function factsOf(lease: Lease): FactsOfLock {
-  const [record, namespace, uid] = [recordOf(readLease(objectOf(lease))), namespaceOf(lease), uidOf(lease)];
+function factsOf(lease: Lease): LockWithSharedFacts {
+  const [record, namespace, uid] = [
+    lockRecordOf(readLease(objectOf(lease))),
+    namespaceOf(lease),
+    uidOf(lease),
+  ];
   const pod = { namespace, name: podOf(lease), uid };
   const assertion = {
     uid,
     version: lease.version,
     holder: record?.holder ?? '',
     pod,
-    ...termMarksOf(record),
+    ...acquireTimeAndTransitionsOf(record),
   };
   return {
     lock: { kind: 'Lease', namespace, name: nameOf(lease) },

@@ -7,40 +7,45 @@ import { getCACertificates } from 'node:tls';
 import { KubeConfig } from '@kubernetes/client-node';
 import { LockwardenError } from '../../runtime/errors.ts';
 import { whyUnreadable } from '../../text/input/files.ts';
-import { impersonationHeaders, trimmedHeaders } from '../client.ts';
-import { credentialOf, loginMs, renewCredential, type ExecPlugin } from './exec-plugin.ts';
-import { asList, asText, fieldsOf, isObject, unchecked, type JsonObject } from '../../core/locks/json.ts';
-import { idTokenOf, type OidcLogin } from './oidc.ts';
-import { addressOf, proxyOf, type Environment } from '../proxy.ts';
+import { impersonationHeaders, trimHeaderValues } from '../client.ts';
 import {
-  checkedExec,
-  checkedOidcSettings,
-  entryName,
+  getExecPluginCredential,
+  interactiveLoginTimeoutMs,
+  discardCachedCredential,
+  type ExecPlugin,
+} from './exec-plugin.ts';
+import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { getOrRefreshIdToken, type OidcLogin } from './oidc.ts';
+import { hostAndPortOfUrl, proxyUrlForServer, type EnvironmentVariables } from '../proxy.ts';
+import {
+  parseExecConfig,
+  parseOidcSettings,
+  kubeconfigEntryName,
   type ClusterEntry,
   type ContextEntry,
   type UserEntry,
 } from './kubeconfig-fields.ts';
 
 /** A context of a kubeconfig with its cluster and its user, as they are written there, but with absolute paths. */
-export interface ChosenContext {
+export interface SelectedKubeconfigContext {
   readonly name: string;
   readonly context: ContextEntry;
   readonly cluster: ClusterEntry;
   readonly user: UserEntry;
   /** The file that defines the user. */
   readonly userFile: string;
-  readonly environment: Environment;
+  readonly environment: EnvironmentVariables;
   /** Whether a person may be there to log in. */
   readonly isAttended: boolean;
 }
 
-export class KubectlConfig extends KubeConfig {
+export class KubectlCompatibleConfig extends KubeConfig {
   readonly loginMs: number | undefined;
   readonly #plugin: ExecPlugin | null;
   readonly #oidc: OidcLogin | null;
   readonly #impersonation: OutgoingHttpHeaders;
 
-  constructor(chosen: ChosenContext) {
+  constructor(chosen: SelectedKubeconfigContext) {
     super();
     const { name, context, cluster, user, isAttended } = chosen;
     // client-node omits the certificate authority if there is no user.
@@ -56,13 +61,14 @@ export class KubectlConfig extends KubeConfig {
         users: [{ name: names.user, user: { ...others, ...provider } }],
       }),
     );
-    const config = isObject(exec) ? checkedExec(exec) : null;
+    const config = isObject(exec) ? parseExecConfig(exec) : null;
     this.#plugin = config && {
       exec: config,
       cluster: config.provideClusterInfo ? clusterInformation(cluster) : null,
       isAttended,
     };
-    this.loginMs = isAttended && (this.#plugin ?? this.#oidc) !== null ? loginMs : undefined;
+    this.loginMs =
+      isAttended && (this.#plugin ?? this.#oidc) !== null ? interactiveLoginTimeoutMs : undefined;
     this.#impersonation = impersonationOf(user);
   }
 
@@ -70,27 +76,28 @@ export class KubectlConfig extends KubeConfig {
   override async applyToHTTPSOptions(options: RequestOptions): Promise<void> {
     const user = this.getCurrentUser();
     if (this.#plugin !== null && user !== null) {
-      const { token, clientCertificateData, clientKeyData } = await credentialOf(this.#plugin);
+      const { token, clientCertificateData, clientKeyData } = await getExecPluginCredential(this.#plugin);
       const given = { certData: base64(clientCertificateData), keyData: base64(clientKeyData) };
       this.users = [{ ...user, token, ...(clientCertificateData !== '' && given) }];
     }
-    if (this.#oidc !== null && user !== null) this.users = [{ ...user, token: await idTokenOf(this.#oidc) }];
+    if (this.#oidc !== null && user !== null)
+      this.users = [{ ...user, token: await getOrRefreshIdToken(this.#oidc) }];
     // client-node keeps its first agent, whose certificates would override those that have been rotated since.
     (Reflect.get(this, 'agentCache') as Map<string, unknown>).clear();
     await super.applyToHTTPSOptions(options);
     adjustProxyAgent(options, this.getCurrentCluster()?.proxyUrl ?? '');
-    options.headers = { ...trimmedHeaders(options.headers), ...this.#impersonation };
+    options.headers = { ...trimHeaderValues(options.headers), ...this.#impersonation };
   }
 
   /** Called after a 401. Discards the exec plugin's cached credential. Returns false if there is no plugin. */
   renewCredentials(sentMs: number): boolean {
-    if (this.#plugin !== null) renewCredential(this.#plugin, sentMs);
+    if (this.#plugin !== null) discardCachedCredential(this.#plugin, sentMs);
     return this.#plugin !== null;
   }
 }
 
 /** The in-cluster config of the pod's ServiceAccount. `server` overrides the address from the pod's environment. */
-export function podConfig(server?: string): KubeConfig {
+export function loadInClusterConfig(server?: string): KubeConfig {
   const config = new KubeConfig();
   config.loadFromCluster();
   if (server !== undefined) config.clusters = config.clusters.map((cluster) => ({ ...cluster, server }));
@@ -104,7 +111,7 @@ function adjustProxyAgent({ agent, ca, rejectUnauthorized }: RequestOptions, pro
   if (proxyUrl.startsWith('socks')) Object.assign(agent, { shouldLookup: false });
   if (!proxyUrl.startsWith('https:')) return;
   const url = new URL(proxyUrl);
-  const { host, port } = addressOf(url);
+  const { host, port } = hostAndPortOfUrl(url);
   const proxyRequestOptions: RequestOptions = {
     // kubectl checks a proxy's certificate as it checks the cluster's.
     ...(ca !== undefined && { ca: [...getCACertificates(), ...[ca].flat()] }),
@@ -121,24 +128,27 @@ function isOidc(user: UserEntry): boolean {
 }
 
 /** The user's OIDC login. Null if the user has no OIDC provider, or has a token, which kubectl prefers. */
-function oidcLoginOf({ context, user, userFile, environment }: ChosenContext): OidcLogin | null {
+function oidcLoginOf({ context, user, userFile, environment }: SelectedKubeconfigContext): OidcLogin | null {
   const hasToken = asText(user.token) !== '' || asText(user.tokenFile) !== '';
   if (!isOidc(user) || hasToken) return null;
   return {
     place: { file: userFile, user: asText(context.user) },
-    settings: checkedOidcSettings(user['auth-provider']?.config),
+    settings: parseOidcSettings(user['auth-provider']?.config),
     routeTo: async (url, settings) => {
       const cluster = {
         server: url.origin,
-        'proxy-url': proxyOf(url, environment) ?? undefined,
+        'proxy-url': proxyUrlForServer(url, environment) ?? undefined,
         'certificate-authority': settings['idp-certificate-authority'] || undefined,
         'certificate-authority-data': settings['idp-certificate-authority-data'] || undefined,
       };
       const anonymous = { context: { cluster: 'provider' }, user: {}, userFile, isAttended: false };
       const options: RequestOptions = {};
-      await new KubectlConfig({ ...anonymous, name: 'provider', cluster, environment }).applyToHTTPSOptions(
-        options,
-      );
+      await new KubectlCompatibleConfig({
+        ...anonymous,
+        name: 'provider',
+        cluster,
+        environment,
+      }).applyToHTTPSOptions(options);
       return options;
     },
   };
@@ -168,13 +178,13 @@ function clusterInformation(cluster: ClusterEntry): JsonObject {
   const file = asText(cluster['certificate-authority']);
   const { extensions, ...fields } = cluster;
   const extension = asList(extensions).find(
-    (each) => entryName(each) === 'client.authentication.k8s.io/exec',
+    (each) => kubeconfigEntryName(each) === 'client.authentication.k8s.io/exec',
   );
   return {
     ...(file !== '' && { 'certificate-authority-data': authorityIn(file) }),
     ...fields,
     'certificate-authority': undefined,
-    ...(isObject(extension) && { config: unchecked<{ extension: unknown }>(extension).extension }),
+    ...(isObject(extension) && { config: asUnchecked<{ extension: unknown }>(extension).extension }),
   };
 }
 

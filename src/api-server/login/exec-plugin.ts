@@ -7,8 +7,8 @@ import { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock } from '../../runtime/clock.ts';
-import { systemCodeOf } from '../../runtime/errors.ts';
-import { isObject, parseJson, textsOf, unchecked, type JsonObject } from '../../core/locks/json.ts';
+import { systemErrorCodeOf } from '../../runtime/errors.ts';
+import { isObject, parseJson, stringFieldsOf, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import type { ExecConfig } from './kubeconfig-fields.ts';
 
 /** The `exec` fields of a kubeconfig, and the cluster information to pass to the command, if any. */
@@ -33,7 +33,7 @@ interface Run {
 }
 
 /** LIMIT: kubectl waits for ever, but the codes of a login in a browser usually expire within this time. */
-export const loginMs = 15 * 60_000;
+export const interactiveLoginTimeoutMs = 15 * 60_000;
 /** LIMIT: all requests of a server wait for the same run, so a plugin that hangs is killed. */
 const unattendedMs = 60_000;
 /** LIMIT: a person who has cancelled a login is not asked again by the command's next requests. */
@@ -46,7 +46,7 @@ const clock = systemClock();
 const runs = new Map<string, Run>();
 
 /** The plugin's credential, cached until it expires. @throws Error with one sentence */
-export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential> {
+export async function getExecPluginCredential(plugin: ExecPlugin): Promise<PluginCredential> {
   const key = JSON.stringify(plugin);
   const cached = runs.get(key);
   if (cached !== undefined) {
@@ -70,7 +70,7 @@ export async function credentialOf(plugin: ExecPlugin): Promise<PluginCredential
 }
 
 /** Discards the cached credential, unless the plugin has run since the rejected request was sent. */
-export function renewCredential(plugin: ExecPlugin, sentMs: number): void {
+export function discardCachedCredential(plugin: ExecPlugin, sentMs: number): void {
   const key = JSON.stringify(plugin);
   if ((runs.get(key)?.startedMs ?? 0) < sentMs) runs.delete(key);
 }
@@ -87,9 +87,9 @@ async function runPlugin(plugin: ExecPlugin): Promise<PluginCredential> {
     spec: { ...(cluster !== null && { cluster }), interactive },
   };
   const output = await outputOf(plugin, interactive, JSON.stringify(information));
-  const { status } = unchecked<{ status: PluginCredential }>(parseJson(output));
+  const { status } = asUnchecked<{ status: PluginCredential }>(parseJson(output));
   if (!isObject(status)) throw new Error(`\`${command}\` did not print an ExecCredential as JSON`);
-  return textsOf(status, ['token', 'clientCertificateData', 'clientKeyData', 'expirationTimestamp']);
+  return stringFieldsOf(status, ['token', 'clientCertificateData', 'clientKeyData', 'expirationTimestamp']);
 }
 
 async function outputOf(plugin: ExecPlugin, interactive: boolean, information: string): Promise<string> {
@@ -98,7 +98,7 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
   const env = exec.env.map(({ name, value }) => [name, value] as const);
   const child = spawn(command, exec.args, {
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'pipe'],
-    timeout: isAttended || interactive ? loginMs : unattendedMs,
+    timeout: isAttended || interactive ? interactiveLoginTimeoutMs : unattendedMs,
     env: { ...process.env, ...Object.fromEntries(env), KUBERNETES_EXEC_INFO: information },
   });
   // Plugins print login prompts to stderr.
@@ -117,7 +117,7 @@ async function outputOf(plugin: ExecPlugin, interactive: boolean, information: s
     const how = code === null ? `was ended by ${String(child.signalCode)}` : `ended with exit code ${code}`;
     throw new Error(last === '' ? `\`${command}\` ${how}` : last);
   } catch (error) {
-    if (systemCodeOf(error) !== 'ENOENT') throw error;
+    if (systemErrorCodeOf(error) !== 'ENOENT') throw error;
     const hint = exec.installHint.trim().replaceAll(/\s+/g, ' ');
     const advice = hint === '' ? 'install it, or correct the kubeconfig' : hint;
     throw new Error(`\`${command}\` is not installed: ${advice}`, { cause: error });

@@ -13,8 +13,8 @@ import {
 } from '../resources.ts';
 import { create } from '../requests.ts';
 import type { KubeClient } from '../client.ts';
-import { nullIf } from '../errors.ts';
-import { ownUser } from '../own-user.ts';
+import { nullOnErrorKind } from '../errors.ts';
+import { readOwnUserInfo } from '../own-user.ts';
 import { pollUntil } from '../../runtime/until.ts';
 
 export interface NamespacedName {
@@ -33,14 +33,17 @@ export type RbacSubject =
   | { readonly kind: 'User'; readonly apiGroup: 'rbac.authorization.k8s.io'; readonly name: string };
 
 /** A pod with the uid that its tokens carry. */
-export interface BoundPod extends NamespacedName {
+export interface TokenBoundPod extends NamespacedName {
   readonly uid: string;
 }
 
 /** LIMIT: the API server looks pods up in a cache, which catches up within moments. */
 const authenticatedMs = 10_000;
 
-export async function createAccount(admin: KubeClient, { namespace, name }: NamespacedName): Promise<void> {
+export async function createServiceAccount(
+  admin: KubeClient,
+  { namespace, name }: NamespacedName,
+): Promise<void> {
   await create(admin, { ...serviceAccounts, namespace }, { metadata: { name } });
 }
 
@@ -63,11 +66,11 @@ export async function grantRole(
 }
 
 /** Creates a pod of a ServiceAccount. It is never scheduled. */
-export async function createPod(
+export async function createUnscheduledPod(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
   account: string,
-): Promise<BoundPod> {
+): Promise<TokenBoundPod> {
   const pod = await create(
     admin,
     { ...pods, namespace },
@@ -97,7 +100,7 @@ export async function createPod(
 export async function requestToken(
   admin: KubeClient,
   { namespace, name }: NamespacedName,
-  { pod, expirationSeconds }: { readonly pod: BoundPod | null; readonly expirationSeconds: number },
+  { pod, expirationSeconds }: { readonly pod: TokenBoundPod | null; readonly expirationSeconds: number },
 ): Promise<string> {
   const boundObjectRef =
     pod === null ? {} : { boundObjectRef: { apiVersion: 'v1', kind: 'Pod', name: pod.name, uid: pod.uid } };
@@ -114,7 +117,7 @@ export async function requestToken(
 }
 
 /** A config for the same cluster that authenticates with `token`. */
-export function withToken(config: KubeConfig, token: string): KubeConfig {
+export function kubeConfigWithToken(config: KubeConfig, token: string): KubeConfig {
   const cluster = config.getCurrentCluster();
   const other = new KubeConfig();
   if (cluster !== null) other.loadFromClusterAndUser(cluster, { name: 'token', token });
@@ -127,7 +130,7 @@ export async function untilAuthenticated(
   who: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const check = () => ownUser(client).catch(nullIf('unauthorized'));
+  const check = () => readOwnUserInfo(client).catch(nullOnErrorKind('unauthorized'));
   await pollUntil(check, { what: `the API server knows ${who}`, timeoutMs: authenticatedMs, signal });
 }
 
@@ -139,7 +142,7 @@ export interface ResourceAccess {
 }
 
 /** Whether RBAC grants `access` to the user of `client`. @throws KubeError */
-export async function isAllowed(client: KubeClient, access: ResourceAccess): Promise<boolean> {
+export async function isAllowedByRbac(client: KubeClient, access: ResourceAccess): Promise<boolean> {
   const review = await create(client, selfSubjectAccessReviews, {
     apiVersion: 'authorization.k8s.io/v1',
     kind: 'SelfSubjectAccessReview',
@@ -149,14 +152,14 @@ export async function isAllowed(client: KubeClient, access: ResourceAccess): Pro
 }
 
 /** Resolves once the API server accepts the credentials of `client`, which are those of `who`, and RBAC grants it `access`. */
-export async function untilAllowed(
+export async function waitUntilRbacAllows(
   client: KubeClient,
   access: ResourceAccess,
   who: string,
   signal: AbortSignal,
 ): Promise<void> {
   const check = async (): Promise<true | null> =>
-    (await isAllowed(client, access).catch(nullIf('unauthorized'))) === true ? true : null;
+    (await isAllowedByRbac(client, access).catch(nullOnErrorKind('unauthorized'))) === true ? true : null;
   const what = `the API server lets ${who} ${access.verb} ${access.resource}`;
   await pollUntil(check, { what, timeoutMs: authenticatedMs, signal });
 }

@@ -3,7 +3,7 @@
  * plugins read their other fields. The settings that only lockwarden reads are checked here.
  * SOURCE: https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
  */
-import { asList, textsOf, type Unchecked } from '../../core/locks/json.ts';
+import { asList, stringFieldsOf, type Unchecked } from '../../core/locks/json.ts';
 
 export type KubeconfigFile = Unchecked<
   Record<'current-context' | 'contexts' | 'clusters' | 'users', unknown>
@@ -32,8 +32,8 @@ export type UserEntry = Unchecked<{
 }>;
 
 /** The name of an item in the lists of a kubeconfig. */
-export function entryName(item: unknown): string {
-  return textsOf(item, ['name']).name;
+export function kubeconfigEntryName(item: unknown): string {
+  return stringFieldsOf(item, ['name']).name;
 }
 
 export interface ExecConfig {
@@ -46,11 +46,11 @@ export interface ExecConfig {
   readonly provideClusterInfo: boolean;
 }
 
-export function checkedExec(exec: Unchecked<ExecConfig>): ExecConfig {
+export function parseExecConfig(exec: Unchecked<ExecConfig>): ExecConfig {
   return {
-    ...textsOf(exec, ['apiVersion', 'command', 'installHint', 'interactiveMode']),
+    ...stringFieldsOf(exec, ['apiVersion', 'command', 'installHint', 'interactiveMode']),
     args: asList(exec.args).map(String),
-    env: asList(exec.env).map((each) => textsOf(each, ['name', 'value'])),
+    env: asList(exec.env).map((each) => stringFieldsOf(each, ['name', 'value'])),
     provideClusterInfo: exec.provideClusterInfo === true,
   };
 }
@@ -68,6 +68,6 @@ const oidcKeys = [
 /** The `config` of the auth provider `oidc`. A setting that is missing is empty. */
 export type OidcSettings = Readonly<Record<(typeof oidcKeys)[number], string>>;
 
-export function checkedOidcSettings(config: unknown): OidcSettings {
-  return textsOf(config, oidcKeys);
+export function parseOidcSettings(config: unknown): OidcSettings {
+  return stringFieldsOf(config, oidcKeys);
 }

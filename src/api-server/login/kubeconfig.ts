@@ -10,12 +10,12 @@ import { LockwardenError } from '../../runtime/errors.ts';
 import { decodeText } from '../../text/input/decode.ts';
 import { whyUnreadable } from '../../text/input/files.ts';
 import { readYaml } from '../../text/input/yaml.ts';
-import { KubectlConfig, podConfig } from './client-node.ts';
-import { withoutCredentials } from '../errors.ts';
-import { asList, asText, fieldsOf, isObject, unchecked, type JsonObject } from '../../core/locks/json.ts';
-import { proxyOf, type Environment } from '../proxy.ts';
+import { KubectlCompatibleConfig, loadInClusterConfig } from './client-node.ts';
+import { redactUrlCredentials } from '../errors.ts';
+import { asList, asText, fieldsOf, isObject, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
+import { proxyUrlForServer, type EnvironmentVariables } from '../proxy.ts';
 import {
-  entryName,
+  kubeconfigEntryName,
   type ClusterEntry,
   type ContextEntry,
   type ExecConfig,
@@ -33,7 +33,7 @@ export interface KubeconfigSource {
   readonly server?: string;
   /** False for a server, which must not wait for a person to log in. Default: true. */
   readonly isAttended?: boolean;
-  readonly environment?: Environment;
+  readonly environment?: EnvironmentVariables;
   readonly home?: string;
 }
 
@@ -53,10 +53,10 @@ export function loadKubeconfig(source: KubeconfigSource = {}): KubeConfig {
     throw missing(
       'no cluster is given: neither --kubeconfig nor KUBECONFIG nor ~/.kube/config names one, and this is not a pod; give --kubeconfig',
     );
-  return podConfig(source.server);
+  return loadInClusterConfig(source.server);
 }
 
-function kubeconfigFiles(source: KubeconfigSource, environment: Environment): readonly string[] {
+function kubeconfigFiles(source: KubeconfigSource, environment: EnvironmentVariables): readonly string[] {
   if (source.file !== undefined) {
     if (existsSync(source.file)) return [source.file];
     throw missing(`the kubeconfig \`${source.file}\` does not exist; check --kubeconfig`);
@@ -101,8 +101,8 @@ function readKubeconfig(file: string): Kubeconfig {
 function chooseContext(
   files: readonly Kubeconfig[],
   source: KubeconfigSource,
-  environment: Environment,
-): KubectlConfig {
+  environment: EnvironmentVariables,
+): KubectlCompatibleConfig {
   const current = files.map(({ content }) => asText(content['current-context']));
   const name = source.context ?? current.find((each) => each !== '');
   const where = files.map(({ file }) => `\`${file}\``).join(', ');
@@ -110,7 +110,7 @@ function chooseContext(
   const context: ContextEntry | null = findEntry(files, 'context', name);
   if (context === null) {
     const known = files.flatMap(({ content }) => asList(content.contexts));
-    const names = known.map((each) => `\`${entryName(each)}\``).join(', ');
+    const names = known.map((each) => `\`${kubeconfigEntryName(each)}\``).join(', ');
     throw missing(`the kubeconfig has no context \`${name}\`; it has ${names === '' ? 'none' : names}`);
   }
   const clusterName = asText(context.cluster);
@@ -127,12 +127,12 @@ function chooseContext(
   // Credentials go over plain http only with `insecure-skip-tls-verify`. kubectl never sends them that way.
   const isSafe = url.protocol === 'https:' || cluster['insecure-skip-tls-verify'] === true;
   const ownProxy = asText(cluster['proxy-url']);
-  const proxy = ownProxy === '' ? proxyOf(url, environment) : ownProxy;
+  const proxy = ownProxy === '' ? proxyUrlForServer(url, environment) : ownProxy;
   checkProxy(
     proxy,
     ownProxy === '' ? 'the environment has the proxy' : `the cluster \`${clusterName}\` has the proxy-url`,
   );
-  return new KubectlConfig({
+  return new KubectlCompatibleConfig({
     name,
     context,
     cluster: { ...cluster, server, 'proxy-url': proxy ?? undefined },
@@ -150,7 +150,7 @@ function findEntry(
   name: string,
 ): JsonObject | null {
   for (const { file, content } of files) {
-    const found = asList(content[`${kind}s`]).find((each) => entryName(each) === name);
+    const found = asList(content[`${kind}s`]).find((each) => kubeconfigEntryName(each) === name);
     if (found !== undefined) return withAbsolutePaths(fieldsOf(fieldsOf(found)[kind]), dirname(file));
   }
   return null;
@@ -161,7 +161,7 @@ const pathKeys = ['certificate-authority', 'client-certificate', 'client-key', '
 /** Paths are relative to the file that has them. A command without a slash is looked for on the PATH. */
 function withAbsolutePaths(value: JsonObject, folder: string): JsonObject {
   const absolute = Object.entries(value).map(([key, each]) => {
-    const command = key === 'exec' ? asText(unchecked<ExecConfig>(each).command) : '';
+    const command = key === 'exec' ? asText(asUnchecked<ExecConfig>(each).command) : '';
     if (/[/\\]/.test(command)) return [key, { ...fieldsOf(each), command: resolve(folder, command) }];
     const isPath = typeof each === 'string' && each !== '' && pathKeys.includes(key);
     return [key, isPath ? resolve(folder, each) : each];
@@ -186,7 +186,7 @@ function serverUrl(server: string, cluster: string): URL {
 
 function checkProxy(proxy: string | null, origin: string): void {
   if (proxy === null || (/^(https?|socks5h?):\/\/[^/]/.test(proxy) && URL.canParse(proxy))) return;
-  const shown = withoutCredentials(proxy);
+  const shown = redactUrlCredentials(proxy);
   throw unsupported(
     `${origin} \`${shown}\`; write http://HOST:PORT, https://HOST:PORT or socks5://HOST:PORT`,
   );

@@ -9,12 +9,17 @@ import { text } from 'node:stream/consumers';
 import { decodeJwt } from 'jose/jwt/decode';
 import { systemClock } from '../../runtime/clock.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { parseJson, textsOf } from '../../core/locks/json.ts';
-import { storedLogin, storeTokens, type LoginPlace, type OidcTokens } from './stored-login.ts';
+import { parseJson, stringFieldsOf } from '../../core/locks/json.ts';
+import {
+  readStoredOidcSettings,
+  storeTokens,
+  type KubeconfigUserLocation,
+  type OidcTokens,
+} from './stored-login.ts';
 import type { OidcSettings } from './kubeconfig-fields.ts';
 
 export interface OidcLogin {
-  readonly place: LoginPlace;
+  readonly place: KubeconfigUserLocation;
   /** The provider's `config`, as it was when the kubeconfig was loaded. */
   readonly settings: OidcSettings;
   /** The certificate authority and the proxy for an address of the provider. */
@@ -43,7 +48,7 @@ const clock = systemClock();
 const tokens = new Map<string, Promise<string>>();
 
 /** An ID token that has not expired. @throws Error with one sentence */
-export async function idTokenOf(login: OidcLogin): Promise<string> {
+export async function getOrRefreshIdToken(login: OidcLogin): Promise<string> {
   const key = JSON.stringify(login.place);
   const cached = tokens.get(key);
   const token = cached === undefined ? login.settings['id-token'] : await cached;
@@ -69,7 +74,7 @@ function isFresh(token: string): boolean {
 
 async function refresh({ place, routeTo }: OidcLogin): Promise<string> {
   // kubectl may have used up the refresh token since the kubeconfig was loaded.
-  const settings = storedLogin(place);
+  const settings = readStoredOidcSettings(place);
   if (isFresh(settings['id-token'])) return settings['id-token'];
   for (const key of ['refresh-token', 'idp-issuer-url', 'client-id'] as const)
     if (settings[key] === '')
@@ -135,7 +140,7 @@ async function send(url: URL, route: https.RequestOptions, post: Parameters<Ask>
         .on('error', reject)
         .end(new URLSearchParams(post?.form).toString());
     });
-    const body = textsOf(parseJson(await text(response)), answerKeys);
+    const body = stringFieldsOf(parseJson(await text(response)), answerKeys);
     return { status: response.statusCode ?? 0, location: response.headers.location, body };
   } catch (cause) {
     const why = signal.aborted ? `it did not answer within ${answerMs} ms` : messageOf(cause);

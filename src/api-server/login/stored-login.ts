@@ -2,17 +2,17 @@
 import { accessSync, constants, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isMap, parseDocument, Scalar, type Document, type YAMLMap } from 'yaml';
-import { messageOf, systemCodeOf } from '../../runtime/errors.ts';
+import { messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 import { decodeText } from '../../text/input/decode.ts';
 import { asList, fieldsOf, parseJson } from '../../core/locks/json.ts';
 import {
-  checkedOidcSettings,
-  entryName,
+  parseOidcSettings,
+  kubeconfigEntryName,
   type KubeconfigFile,
   type OidcSettings,
 } from './kubeconfig-fields.ts';
 
-export interface LoginPlace {
+export interface KubeconfigUserLocation {
   /** The first file that defines the user. */
   readonly file: string;
   readonly user: string;
@@ -30,18 +30,18 @@ const lockPauseMs = 50;
  *
  * @throws Error if new tokens could not be stored
  */
-export function storedLogin(place: LoginPlace): OidcSettings {
+export function readStoredOidcSettings(place: KubeconfigUserLocation): OidcSettings {
   try {
     accessSync(place.file, constants.W_OK);
     const { document, settings } = open(place);
-    return checkedOidcSettings(settings.toJS(document));
+    return parseOidcSettings(settings.toJS(document));
   } catch (cause) {
     throw new Error(`its OIDC token has expired, and ${unstorable(place, cause)}`, { cause });
   }
 }
 
 /** Writes in place, as kubectl does, so that links and permissions stay. Comments stay too. @throws Error */
-export async function storeTokens(place: LoginPlace, tokens: OidcTokens): Promise<void> {
+export async function storeTokens(place: KubeconfigUserLocation, tokens: OidcTokens): Promise<void> {
   const unlock = await lock(place.file);
   try {
     const { document, settings, isJson } = open(place);
@@ -56,20 +56,24 @@ export async function storeTokens(place: LoginPlace, tokens: OidcTokens): Promis
   }
 }
 
-function open({ file, user }: LoginPlace): { document: Document; settings: YAMLMap; isJson: boolean } {
+function open({ file, user }: KubeconfigUserLocation): {
+  document: Document;
+  settings: YAMLMap;
+  isJson: boolean;
+} {
   const text = decodeText(readFileSync(file));
   const isJson = parseJson(text) !== undefined;
   // `failsafe` takes every value for a text, so each is written back as it was spelled.
   const document = parseDocument(text, { schema: isJson ? 'json' : 'failsafe', uniqueKeys: false });
   const content: KubeconfigFile = fieldsOf(document.toJS());
-  const index = asList(content.users).findIndex((each) => entryName(each) === user);
+  const index = asList(content.users).findIndex((each) => kubeconfigEntryName(each) === user);
   const settings = document.getIn(['users', index, 'user', 'auth-provider', 'config']);
   if (document.errors.length > 0 || !isMap(settings)) throw new Error('the user is not written out there');
   return { document, settings, isJson };
 }
 
-function unstorable({ file }: LoginPlace, cause: unknown): string {
-  return `a new token cannot be stored in \`${file}\` (${systemCodeOf(cause) ?? messageOf(cause)})`;
+function unstorable({ file }: KubeconfigUserLocation, cause: unknown): string {
+  return `a new token cannot be stored in \`${file}\` (${systemErrorCodeOf(cause) ?? messageOf(cause)})`;
 }
 
 /**
@@ -83,7 +87,7 @@ async function lock(file: string): Promise<() => void> {
       writeFileSync(path, '', { flag: 'wx' });
       return () => rmSync(path, { force: true });
     } catch (error) {
-      if (systemCodeOf(error) !== 'EEXIST') break;
+      if (systemErrorCodeOf(error) !== 'EEXIST') break;
       await delay(lockPauseMs);
     }
   }

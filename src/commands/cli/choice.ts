@@ -1,18 +1,18 @@
 /** Flags that take one of a few words. */
 import { usageError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { listed } from '../../text/print/words.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
 
 /** Parses one of `choices`. @throws LockwardenError that lists them */
-export function choiceOf<T extends string>(flag: string, text: string, choices: readonly T[]): T {
+export function parseFlagChoice<T extends string>(flag: string, text: string, choices: readonly T[]): T {
   const found = choices.find((each) => each === text);
   if (found !== undefined) return found;
-  const advice = `give ${listed(choices, 'or')}${didYouMean(text, choices)}`;
+  const advice = `give ${joinAsEnglishList(choices, 'or')}${didYouMean(text, choices)}`;
   throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
 }
 
 /** Parses an optional comma-separated list of `choices`. `any` expands to `all`. @throws LockwardenError that lists them */
-export function choicesOf<T extends string>(
+export function parseFlagChoiceList<T extends string>(
   flag: string,
   text: string | undefined,
   choices: readonly (T | 'any')[],
@@ -20,7 +20,7 @@ export function choicesOf<T extends string>(
 ): readonly T[] {
   const given = text?.split(',') ?? [];
   return given.flatMap((each) => {
-    const choice = choiceOf(flag, each, choices);
+    const choice = parseFlagChoice(flag, each, choices);
     return choice === 'any' ? all : [choice];
   });
 }

@@ -9,14 +9,14 @@ import {
   type Help,
   type ParseOptionsResult,
 } from 'commander';
-import { shortLockForms } from '../../core/kind-names.ts';
-import { FittingHelp, withWrappedProse } from './help.ts';
-import { withCommandFirst } from './leading-flags.ts';
-import { withVariableNames, withoutFlagOfVariable } from './variables.ts';
+import { lockArgumentFormsText } from '../../core/kind-names.ts';
+import { TerminalWidthHelp, wrapHelpParagraphs } from './help.ts';
+import { moveCommandBeforeFlags } from './leading-flags.ts';
+import { nameEnvVariablesInError, rewordInvalidEnvVariableError } from './variables.ts';
 
-export const defaultOwnNamespace = 'lockwarden-system';
+export const defaultLockwardenNamespace = 'lockwarden-system';
 
-export const lockForms = `${shortLockForms}, also KIND/NAMESPACE/NAME`;
+export const lockArgumentHelp = `${lockArgumentFormsText}, also KIND/NAMESPACE/NAME`;
 
 /** `-o text` and `-o table` both select a command's default output, so that nobody has to remember which word it uses. */
 const usualOutputs = ['text', 'table'];
@@ -39,7 +39,7 @@ export class CliCommand extends Command {
   }
 
   override createHelp(): Help {
-    return Object.assign(new FittingHelp(), this.configureHelp());
+    return Object.assign(new TerminalWidthHelp(), this.configureHelp());
   }
 
   override addHelpText(
@@ -47,7 +47,7 @@ export class CliCommand extends Command {
     text: string | ((context: AddHelpTextContext) => string),
   ): this {
     return super.addHelpText(position, (context) =>
-      withWrappedProse(typeof text === 'string' ? text : text(context)),
+      wrapHelpParagraphs(typeof text === 'string' ? text : text(context)),
     );
   }
 
@@ -67,7 +67,7 @@ export class CliCommand extends Command {
       try {
         program.exitCode = await run(this.given() as never);
       } catch (error) {
-        throw withVariableNames(error, this);
+        throw nameEnvVariablesInError(error, this);
       }
     });
   }
@@ -84,7 +84,7 @@ export class CliCommand extends Command {
   override error(message: string, options?: ErrorOptions): never {
     const hint = options?.code === 'commander.excessArguments' ? this.#argumentHint : null;
     const next = hint ?? `see \`${this.fullName} --help\``;
-    return super.error(`${withoutFlagOfVariable(message)}\n(${next})`, options);
+    return super.error(`${rewordInvalidEnvVariableError(message)}\n(${next})`, options);
   }
 
   /** What to tell a user who gives an argument that the command does not take. */
@@ -95,7 +95,7 @@ export class CliCommand extends Command {
 
   /** Arguments that name one lock, in any form that lockwarden or kubectl prints. */
   lockArguments(): this {
-    return this.argument('<lock>', lockForms).argument(
+    return this.argument('<lock>', lockArgumentHelp).argument(
       '[name]',
       'the name, if only the kind comes before it: lease NAME',
     );
@@ -113,7 +113,7 @@ export class CliCommand extends Command {
   /** Adds the files of `-f` before commander counts the arguments. */
   override parseOptions(args: string[]): ParseOptionsResult {
     const commands = this.commands.map((each) => each.name());
-    const parsed = super.parseOptions(this.#withoutEqualsSigns(withCommandFirst(args, commands)));
+    const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandBeforeFlags(args, commands)));
     const { filename = [] } = this.opts<{ readonly filename?: readonly string[] }>();
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }
@@ -133,14 +133,17 @@ export class CliCommand extends Command {
 
   /** Adds `--kubeconfig` and `--context`. `when` is a prefix for their descriptions in the help. */
   clusterFlags(when = ''): this {
-    return this.addOption(flag('--kubeconfig <file>', `${when}kubeconfig of the cluster`)).addOption(
-      flag('--context <name>', `${when}context of the kubeconfig`),
+    return this.addOption(envFlag('--kubeconfig <file>', `${when}kubeconfig of the cluster`)).addOption(
+      envFlag('--context <name>', `${when}context of the kubeconfig`),
     );
   }
 
   /** `-n` for commands that are about lockwarden itself. */
   ownNamespaceFlag(readsCluster: ReadsCluster = () => true): this {
-    return this.#namespaceOption(flag('-n, --namespace <name>', 'lockwarden’s own namespace'), readsCluster);
+    return this.#namespaceOption(
+      envFlag('-n, --namespace <name>', 'lockwarden’s own namespace'),
+      readsCluster,
+    );
   }
 
   /** The flag for lockwarden's own namespace, for commands whose `-n` is the namespace of a lock. */
@@ -155,10 +158,10 @@ export class CliCommand extends Command {
    */
   #namespaceOption(option: Option, readsCluster: ReadsCluster): this {
     if (!this.options.some(({ long }) => long === '--kubeconfig'))
-      return this.addOption(option.default(defaultOwnNamespace));
+      return this.addOption(option.default(defaultLockwardenNamespace));
     this.#ownNamespace = { key: option.attributeName(), readsCluster };
-    const description = `where it is installed, else ${defaultOwnNamespace}`;
-    return this.addOption(option.default(defaultOwnNamespace, description));
+    const description = `where it is installed, else ${defaultLockwardenNamespace}`;
+    return this.addOption(option.default(defaultLockwardenNamespace, description));
   }
 
   /** Asks the cluster for lockwarden's namespace, unless the user has named it. */
@@ -166,7 +169,8 @@ export class CliCommand extends Command {
     if (this.#ownNamespace === null) return;
     const { key, readsCluster } = this.#ownNamespace;
     if (this.getOptionValueSource(key) !== 'default' || !readsCluster(this.given())) return;
-    const { ownNamespaceFor } = await import('../inspect/cluster/own-namespace.ts');
+    const { findOwnNamespaceIfReachable: ownNamespaceFor } =
+      await import('../inspect/cluster/own-namespace.ts');
     const found = await ownNamespaceFor(this.opts());
     if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }
@@ -188,7 +192,7 @@ export class CliCommand extends Command {
 }
 
 /** A flag that can also be set by an environment variable: `--health-port` by LOCKWARDEN_HEALTH_PORT. */
-export function flag(flags: string, description: string): Option {
+export function envFlag(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(`LOCKWARDEN_${option.name().toUpperCase().replaceAll('-', '_')}`);
 }
@@ -200,7 +204,7 @@ export function withSuggestedValues(option: Option, words: readonly string[]): O
 
 /** A flag that is given without a value, or with `true` or `false`. */
 export function booleanFlag(name: string, description: string): Option {
-  return flag(`${name} [boolean]`, description).preset('true').argParser(booleanOf);
+  return envFlag(`${name} [boolean]`, description).preset('true').argParser(booleanOf);
 }
 
 /** For a flag without a value, commander would treat any environment value as true, even `false`. */

@@ -5,7 +5,7 @@ import { wrapText } from './shared/wrap.ts';
 /** LIMIT: longer lines are hard to read, also in a wider window. */
 const helpWidthMax = 100;
 
-export class FittingHelp extends Help {
+export class TerminalWidthHelp extends Help {
   /** Commander does not wrap at all if a long flag leaves fewer columns than this for the descriptions. */
   override minWidthToWrap = 10;
 
@@ -16,7 +16,7 @@ export class FittingHelp extends Help {
 }
 
 /** Wraps the paragraphs of `text`. Those with indented lines are examples or lists, and stay as they are. */
-export function withWrappedProse(text: string): string {
+export function wrapHelpParagraphs(text: string): string {
   return text
     .split('\n\n')
     .map((part) => (/^ /m.test(part) ? part : wrapText(part.replaceAll('\n', ' '), helpWidthMax).join('\n')))

@@ -1,12 +1,12 @@
 /** The input, output and time of a command. Tests replace them. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
-import type { Printed } from '../../text/print/terminal.ts';
-import { untilSignalled } from './signals.ts';
+import type { TextOutputStream } from '../../text/print/terminal.ts';
+import { listenForShutdownSignals } from './signals.ts';
 
-export interface Io {
-  readonly stdout: Printed;
-  readonly stderr: Printed;
+export interface CommandIo {
+  readonly stdout: TextOutputStream;
+  readonly stderr: TextOutputStream;
   readonly stdin: () => AsyncIterable<Buffer>;
   readonly env: Readonly<Partial<Record<string, string>>>;
   readonly clock: Clock;
@@ -16,7 +16,7 @@ export interface Io {
   readonly interrupted: () => Promise<unknown>;
 }
 
-export function processIo(): Io {
+export function processIo(): CommandIo {
   return {
     stdout: process.stdout,
     stderr: process.stderr,
@@ -24,9 +24,9 @@ export function processIo(): Io {
     env: process.env,
     clock: systemClock(),
     sleep: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
-    interrupted: () => untilSignalled().first,
+    interrupted: () => listenForShutdownSignals().first,
   };
 }
 
 /** The exit code of a command that found what it was asked to look for. */
-export const exitCodeIfFound = 3;
+export const exitCodeForFindings = 3;

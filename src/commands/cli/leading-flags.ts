@@ -6,16 +6,19 @@ export const allNamespacesFlags: readonly string[] = ['-A', '--all-namespaces'];
 const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
 
 /** Turns `-n team locks -A` into `locks -n team -A`. If no command follows the flags, the words stay as they are. */
-export function withCommandFirst(words: readonly string[], commands: readonly string[]): readonly string[] {
+export function moveCommandBeforeFlags(
+  words: readonly string[],
+  commands: readonly string[],
+): readonly string[] {
   let end = 0;
-  while (lengthOfFlag(words[end]) > 0) end += lengthOfFlag(words[end]);
+  while (wordCountOfLeadingFlag(words[end]) > 0) end += wordCountOfLeadingFlag(words[end]);
   const command = words[end];
   if (command === undefined || !commands.includes(command)) return words;
   return [command, ...words.slice(0, end), ...words.slice(end + 1)];
 }
 
 /** The number of words that a leading flag and its value take, or 0 if `word` is no such flag. */
-export function lengthOfFlag(word = ''): number {
+export function wordCountOfLeadingFlag(word = ''): number {
   if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;
   if (parts === undefined) return 0;

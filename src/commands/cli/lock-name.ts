@@ -1,23 +1,23 @@
 /** Parses lock names in every form that lockwarden and kubectl print. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { contextNamespace } from '../../api-server/login/kubeconfig.ts';
-import { shortLockForms } from '../../core/kind-names.ts';
+import { lockArgumentFormsText } from '../../core/kind-names.ts';
 import { parseNamespace } from '../../replica/config.ts';
-import { kindTraits, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
+import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
 import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { kubeconfigOf, type ClusterFlags } from '../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../inspect/cluster/connect.ts';
 
 /** The names that kubectl accepts: singular, plural and short. */
 const kinds: ReadonlyMap<string, LockKind> = new Map(
   lockKinds.flatMap((kind) => {
-    const { resource, aliases } = kindTraits[kind];
+    const { resource, aliases } = lockKindApiInfo[kind];
     return [kind.toLowerCase(), resource, ...aliases].map((name) => [name, kind] as const);
   }),
 );
 
 /** Options of commands that take one lock. */
-export interface LockOptions extends ClusterFlags {
+export interface LockArgumentOptions extends KubeconfigFlags {
   /** `lease/NAME` or `lease/NAMESPACE/NAME`; only the kind if `name` is given. */
   readonly lock: string;
   readonly name?: string;
@@ -25,16 +25,19 @@ export interface LockOptions extends ClusterFlags {
 }
 
 /** A lock as the user has named it. The parts that were not given are null. */
-export interface NamedLock {
+export interface ParsedLockArgument {
   readonly kind: LockKind | null;
   readonly namespace: string | null;
   readonly name: string;
 }
 
 /** Parses the lock and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError */
-export function lockAndConfig(options: LockOptions): { readonly lock: LockRef; readonly config: KubeConfig } {
+export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
+  readonly lock: LockRef;
+  readonly config: KubeConfig;
+} {
   const text = options.name === undefined ? options.lock : `${options.lock}/${options.name}`;
-  const { kind, namespace, name } = parseLock(text, options.namespace);
+  const { kind, namespace, name } = parseLockArgument(text, options.namespace);
   if (kind === null) throw noLock(text, text);
   const config = kubeconfigOf(options);
   return { lock: { kind, namespace: namespace ?? parseNamespace(contextNamespace(config)), name }, config };
@@ -46,7 +49,7 @@ export function lockAndConfig(options: LockOptions): { readonly lock: LockRef; r
  * @param flagged the value of -n
  * @throws LockwardenError also if the lock is in another namespace than -n names
  */
-export function parseLock(text: string, flagged: string | undefined): NamedLock {
+export function parseLockArgument(text: string, flagged: string | undefined): ParsedLockArgument {
   const { kind, namespace, name } = partsOf(text.trim());
   if (namespace !== null && flagged !== undefined && namespace !== flagged)
     throw usageError(`\`${text}\` is not in namespace \`${flagged}\`: leave out -n`);
@@ -54,7 +57,7 @@ export function parseLock(text: string, flagged: string | undefined): NamedLock 
   return { kind, namespace: chosen === undefined ? null : parseNamespace(chosen), name };
 }
 
-function partsOf(text: string): NamedLock {
+function partsOf(text: string): ParsedLockArgument {
   if (text !== '' && !text.includes('/')) return { kind: null, namespace: null, name: text };
   const [word = '', ...names] = text.replace(/\/([^/ ]+) in ([^/ ]+)$/, '/$2/$1').split('/');
   const kind = kinds.get(word.toLowerCase());
@@ -65,5 +68,5 @@ function partsOf(text: string): NamedLock {
 
 function noLock(text: string, kind: string): LockwardenError {
   const hint = kinds.has(kind.toLowerCase()) ? '' : didYouMean(kind, kinds.keys());
-  return usageError(`\`${text}\` names no lock: give ${shortLockForms}${hint}`);
+  return usageError(`\`${text}\` names no lock: give ${lockArgumentFormsText}${hint}`);
 }

@@ -1,21 +1,21 @@
 /** The list of commands. Each declares its flags and help in its own folder. Cluster and server flags can also be set by environment variables. */
 import { Help } from 'commander';
-import { addCerts } from './certs/flags.ts';
+import { addCertsCommands } from './certs/flags.ts';
 import { CliCommand } from './command.ts';
-import { addCompletion } from './completion/command.ts';
-import { addDiagnose } from './diagnose/flags.ts';
-import { addExplain } from './explain/flags.ts';
-import { addFence } from './fence/flags.ts';
-import { addLocks } from './locks/flags.ts';
-import { addLint, addTest, addRender } from './policies/flags.ts';
-import { addPreflight } from './preflight/flags.ts';
-import { addRelease } from './release/flags.ts';
-import { addReplay } from './replay/flags.ts';
-import { addReview } from './review/flags.ts';
-import { addServing } from './serve/flags.ts';
-import { addStatus } from './status/flags.ts';
-import { addSuspension } from './suspend/flags.ts';
-import { addUi } from './ui/flags.ts';
+import { addCompletionCommands } from './completion/command.ts';
+import { addDiagnoseCommand } from './diagnose/flags.ts';
+import { addExplainCommand } from './explain/flags.ts';
+import { addFenceCommands } from './fence/flags.ts';
+import { addLocksCommand } from './locks/flags.ts';
+import { addLintCommand, addTestCommand, addRenderCommand } from './policies/flags.ts';
+import { addPreflightCommand } from './preflight/flags.ts';
+import { addReleaseCommand } from './release/flags.ts';
+import { addReplayCommand } from './replay/flags.ts';
+import { addReviewCommands } from './review/flags.ts';
+import { addServeAndStartCommands } from './serve/flags.ts';
+import { addStatusCommand } from './status/flags.ts';
+import { addSuspendAndResumeCommands } from './suspend/flags.ts';
+import { addUiCommand } from './ui/flags.ts';
 
 /** The commands in the order of `--help`, each with a summary that fits a line. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
@@ -68,7 +68,7 @@ Both -o text and -o table give a command’s usual output.
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
 /** Builds the tree of commands. No command's code is loaded or run before the arguments are parsed. */
-export function buildProgram(version: string): CliCommand {
+export function buildCommandTree(version: string): CliCommand {
   const program = new CliCommand('lockwarden')
     .description(
       'Makes the Kubernetes API server reject takeovers that break leader-election lease semantics.',
@@ -78,23 +78,23 @@ export function buildProgram(version: string): CliCommand {
     .enablePositionalOptions()
     .exitOverride()
     .addHelpText('after', examples);
-  addServing(program);
-  addStatus(program);
-  addSuspension(program);
-  addPreflight(program);
-  addReplay(program);
-  addLocks(program);
-  addDiagnose(program);
-  addUi(program);
-  addExplain(program);
-  addRelease(program);
-  addLint(program);
-  addTest(program);
-  addRender(program);
-  addFence(program);
-  addReview(program);
-  addCerts(program);
-  addCompletion(program);
+  addServeAndStartCommands(program);
+  addStatusCommand(program);
+  addSuspendAndResumeCommands(program);
+  addPreflightCommand(program);
+  addReplayCommand(program);
+  addLocksCommand(program);
+  addDiagnoseCommand(program);
+  addUiCommand(program);
+  addExplainCommand(program);
+  addReleaseCommand(program);
+  addLintCommand(program);
+  addTestCommand(program);
+  addRenderCommand(program);
+  addFenceCommands(program);
+  addReviewCommands(program);
+  addCertsCommands(program);
+  addCompletionCommands(program);
   program
     .command('version')
     .description('Print the version of this command; `lockwarden status` shows those of the replicas.')

@@ -1,7 +1,7 @@
 /** Signal handling for a graceful shutdown. */
 
 /** Promises for the first and the second SIGTERM or SIGINT. The signals themselves no longer end the process. */
-export interface Signalled {
+export interface ShutdownSignalPromises {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }
@@ -10,7 +10,7 @@ export interface Signalled {
 const parentCheckMs = 500;
 
 /** Installs the signal handlers. */
-export function untilSignalled(): Signalled {
+export function listenForShutdownSignals(): ShutdownSignalPromises {
   const first = Promise.withResolvers<NodeJS.Signals>();
   const second = Promise.withResolvers<NodeJS.Signals>();
   let count = 0;
@@ -39,7 +39,7 @@ function onNpmExit(listener: () => void): void {
  * A second one exits the process at once, which ends anything still running.
  */
 export function abortOnSignal(): AbortSignal {
-  const { first, second } = untilSignalled();
+  const { first, second } = listenForShutdownSignals();
   const interrupt = new AbortController();
   void first.then(() => interrupt.abort());
   void second.then(() => process.exit(1));

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { LockwardenError } from '../../runtime/errors.ts';
 
 /** Replaces the flags in a usage error with the environment variables that set them. Other errors are returned unchanged. */
-export function withVariableNames(error: unknown, command: Command): unknown {
+export function nameEnvVariablesInError(error: unknown, command: Command): unknown {
   if (!(error instanceof LockwardenError) || !['UsageInvalid', 'ListenFailed'].includes(error.code))
     return error;
   const variables = new Map<string | undefined, string | undefined>();
@@ -21,7 +21,7 @@ export function withVariableNames(error: unknown, command: Command): unknown {
 }
 
 /** Removes the flag with which Commander begins its message about an invalid environment variable. */
-export function withoutFlagOfVariable(message: string): string {
+export function rewordInvalidEnvVariableError(message: string): string {
   return message.replace(
     /^error: option '[^']*' value '([^']*)' from env '(\w+)' is invalid/,
     'error: $2 does not take `$1`',

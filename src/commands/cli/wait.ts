@@ -1,16 +1,16 @@
 /** `--wait` and `--timeout`: waits for something in a cluster, and shows what it waits for. */
 import type { Clock } from '../../runtime/clock.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { span } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/span.ts';
 import { usageError } from '../../runtime/errors.ts';
-import { durationMs } from '../../policy/duration.ts';
+import { parseDurationToMs } from '../../policy/duration.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ShownProgress } from '../../text/print/progress.ts';
+import type { ProgressPrinter } from '../../text/print/progress.ts';
 
 export interface WaitOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly sleep: (ms: number) => Promise<unknown>;
-  readonly shown: ShownProgress;
+  readonly shown: ProgressPrinter;
   readonly timeoutMs: number;
 }
 
@@ -37,7 +37,7 @@ export async function waitUntil(
     const line = `waiting for ${printable(missing, lineMax)}`;
     const isNew = missing !== last.missing;
     if (isNew || atMs - last.atMs >= shown.intervalMs) {
-      shown.progress(isNew ? line : `${line} (${span(atMs - startedMs)})`);
+      shown.progress(isNew ? line : `${line} (${formatTimeSpan(atMs - startedMs)})`);
       last = { missing, atMs };
     }
     await sleep(Math.min(waitMs, Math.max(pollMs, startedMs + timeoutMs - atMs)));
@@ -51,8 +51,8 @@ function unreachable(error: unknown): { readonly missing: string; readonly waitM
 }
 
 /** @throws LockwardenError if `text` is not a duration */
-export function timeoutOf(text: string): number {
-  const ms = durationMs(text);
+export function parseTimeoutFlagMs(text: string): number {
+  const ms = parseDurationToMs(text);
   if (ms !== null) return ms;
   throw usageError(`--timeout does not take \`${text}\`: give a duration such as 30s or 5m`);
 }

@@ -2,21 +2,21 @@
  * The type of an audit event, and the one place that checks its fields. Never throws, because a log file may contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
-import { requesterKeys, type LockRequest } from '../../core/locks/write.ts';
+import { requesterUserExtraKeys, type LockAdmissionRequest } from '../../core/locks/write.ts';
 import {
   asText,
-  asTexts,
+  asStringList,
   fieldsOf,
   isObject,
   type JsonObject,
   type Unchecked,
 } from '../../core/locks/json.ts';
-import type { LockFields } from '../../core/locks/fields.ts';
+import type { LockObjectFields } from '../../core/locks/fields.ts';
 
-type User = LockRequest['userInfo'];
+type User = LockAdmissionRequest['userInfo'];
 
 /** The fields that tell whether an event is of interest. */
-export interface CheckedRequest {
+export interface ValidatedAuditRequest {
   readonly verb: string;
   readonly user: User;
   readonly objectRef: Readonly<
@@ -27,7 +27,7 @@ export interface CheckedRequest {
 }
 
 /** The fields that lockwarden reads. A text that is missing or has another type is empty. */
-export interface AuditEvent extends CheckedRequest {
+export interface AuditEvent extends ValidatedAuditRequest {
   readonly level: string;
   readonly auditID: string;
   readonly stage: string;
@@ -35,19 +35,26 @@ export interface AuditEvent extends CheckedRequest {
   readonly impersonatedUser: User | null;
   readonly sourceIPs: readonly string[];
   readonly userAgent: string;
-  readonly requestObject: AuditedObject | null;
-  readonly responseObject: AuditedObject | null;
+  readonly requestObject: AuditRequestOrResponseBody | null;
+  readonly responseObject: AuditRequestOrResponseBody | null;
   readonly requestReceivedTimestamp: string;
   readonly stageTimestamp: string;
   readonly annotations: JsonObject;
 }
 
 /** A body may be an object of any kind, a list, a patch, DeleteOptions or a Status. `readLock` checks those that are locks. */
-export type AuditedObject = Unchecked<LockFields & Record<'items' | 'dryRun' | 'message', unknown>>;
+export type AuditRequestOrResponseBody = Unchecked<
+  LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>
+>;
 
-export type UncheckedEvent = Unchecked<AuditEvent & Record<'kind' | 'apiVersion', string>>;
+export type UnvalidatedAuditEvent = Unchecked<AuditEvent & Record<'kind' | 'apiVersion', string>>;
 
-export function checkedRequest({ verb, user, objectRef, responseStatus }: UncheckedEvent): CheckedRequest {
+export function validateAuditRequestFields({
+  verb,
+  user,
+  objectRef,
+  responseStatus,
+}: UnvalidatedAuditEvent): ValidatedAuditRequest {
   const code = responseStatus?.code;
   return {
     verb: asText(verb),
@@ -66,7 +73,10 @@ export function checkedRequest({ verb, user, objectRef, responseStatus }: Unchec
   };
 }
 
-export function checkedEvent(event: UncheckedEvent, request = checkedRequest(event)): AuditEvent {
+export function validateAuditEventFields(
+  event: UnvalidatedAuditEvent,
+  request = validateAuditRequestFields(event),
+): AuditEvent {
   const { impersonatedUser, requestObject, responseObject } = event;
   return {
     level: asText(event.level),
@@ -76,7 +86,7 @@ export function checkedEvent(event: UncheckedEvent, request = checkedRequest(eve
     verb: request.verb,
     user: request.user,
     impersonatedUser: isObject(impersonatedUser) ? checkedUser(impersonatedUser) : null,
-    sourceIPs: asTexts(event.sourceIPs),
+    sourceIPs: asStringList(event.sourceIPs),
     userAgent: asText(event.userAgent),
     objectRef: request.objectRef,
     responseStatus: request.responseStatus,
@@ -91,6 +101,6 @@ export function checkedEvent(event: UncheckedEvent, request = checkedRequest(eve
 function checkedUser({ username, groups, extra }: Unchecked<User>): User {
   const given = fieldsOf(extra);
   const lists: Record<string, readonly string[]> = {};
-  for (const key of requesterKeys) if (key in given) lists[key] = asTexts(given[key]);
-  return { username: asText(username), groups: asTexts(groups), extra: lists };
+  for (const key of requesterUserExtraKeys) if (key in given) lists[key] = asStringList(given[key]);
+  return { username: asText(username), groups: asStringList(groups), extra: lists };
 }

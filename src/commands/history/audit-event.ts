@@ -2,24 +2,24 @@
 import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
-import { instantOf as millisecondsOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs as millisecondsOf } from '../../core/locks/recorded-time.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { requesterOf } from '../../core/locks/write.ts';
 import type { AuditRequestFields } from './audit-line.ts';
 import { memoizeLast } from './last-result.ts';
-import type { AuditedRequest, SeenWrite } from './seen-write.ts';
+import type { AuditedRequest, ObservedLockWrite } from './seen-write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
-import type { AuditedObject, AuditEvent, UncheckedEvent } from './audit-check.ts';
+import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
 /**
  * Why an event has no write to judge. `other`: it is not a write to a lock kind. `unfinished`: it is from a stage before the response,
  * which has its own event. The last three are writes that failed.
  */
-export type SkipReason =
+export type AuditEventSkipReason =
   'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
 /** A write whose content is not in the log, because the audit level is too low or the event was truncated. */
-export interface UnseenWrite {
+export interface WriteLoggedWithoutContent {
   readonly shows: 'nothing';
   /** The resource and the audit level, for example `leases at Metadata`. */
   readonly loggedAs: string;
@@ -27,21 +27,21 @@ export interface UnseenWrite {
   readonly lock: LockRef | null;
 }
 
-export type LoggedWrite = SeenWrite | UnseenWrite;
+export type AuditLoggedLockWrite = ObservedLockWrite | WriteLoggedWithoutContent;
 
-type Content = Pick<SeenWrite, 'shows' | 'object'>;
+type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
 const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
 /** Events in a list may omit `kind` and `apiVersion`. */
-export function isAuditEvent({ kind, apiVersion, auditID, stage }: UncheckedEvent): boolean {
+export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
   if (kind === undefined) return auditID !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
 /** Whether an event is about a write to a kind of lock, in any stage and with any result. */
 export function isLockWrite(event: AuditEvent): boolean {
-  return auditedLockKindOf(event) !== null && isWriteVerb(event.verb);
+  return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
 }
 
 export function isWriteVerb(verb: string): boolean {
@@ -54,19 +54,19 @@ export function isTruncated(event: AuditEvent): boolean {
 }
 
 /** The writes to locks in an event, or why it has none. `event` must be as an API server writes it, which `AuditReader` ensures. */
-export const readAuditEvent = memoizeLast(writesOf);
+export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
 
-function writesOf(event: AuditEvent): readonly LoggedWrite[] | SkipReason {
-  const kind = auditedLockKindOf(event);
+function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
+  const kind = lockKindOfAuditEvent(event);
   const { verb, stage, responseStatus, requestReceivedTimestamp, stageTimestamp } = event;
   if (kind === null || !verbs.includes(verb)) return 'other';
   if (stage !== 'ResponseComplete') return 'unfinished';
   const status = responseStatus.code;
   if (status === null) return 'notEvents';
   if (status < 200 || status >= 300) return failureOf(event, status);
-  const arrivedAt = instantOf(requestReceivedTimestamp);
+  const arrivedAt = parseAuditTimestampMs(requestReceivedTimestamp);
   if (arrivedAt === null) return 'notEvents';
-  const storedAt = instantOf(stageTimestamp) ?? arrivedAt;
+  const storedAt = parseAuditTimestampMs(stageTimestamp) ?? arrivedAt;
 
   const isCreate = verb === 'create' || status === 201;
   const operation = verb.startsWith('delete') ? 'DELETE' : isCreate ? 'CREATE' : 'UPDATE';
@@ -78,19 +78,19 @@ function writesOf(event: AuditEvent): readonly LoggedWrite[] | SkipReason {
   });
 }
 
-export function auditedLockKindOf({ objectRef }: AuditEvent): LockKind | null {
-  return lockKindIn(objectRef);
+export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null {
+  return lockKindOfObjectRef(objectRef);
 }
 
 /** The kind of lock that a request is for, or null. */
-export function lockKindIn(
+export function lockKindOfObjectRef(
   target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
 ): LockKind | null {
   const kind = kindOfResource(target.resource);
   return kind === null || target.subresource !== '' ? null : lockKindOf({ group: target.apiGroup, kind });
 }
 
-function failureOf(event: AuditEvent, status: number): SkipReason {
+function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
   if (status === 409 || status === 404) return 'conflict';
   const isOwn = /admission webhook "[^"]*lockwarden\.dev" denied/.test(event.responseStatus.message);
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
@@ -125,7 +125,7 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
 }
 
 /** An API server writes a spec for every Lease, and its keys in camel case. A shipper may have removed or renamed them. */
-function hasLeaseSpec({ spec }: AuditedObject): boolean {
+function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
   return (
     isObject(spec) &&
     Object.keys(spec).every((key) => key === 'strategy' || /^[a-z]+[A-Z][A-Za-z]*$/.test(key))
@@ -142,7 +142,7 @@ function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): read
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
-function unseenWrite(event: AuditEvent, kind: LockKind, level: string): UnseenWrite {
+function unseenWrite(event: AuditEvent, kind: LockKind, level: string): WriteLoggedWithoutContent {
   const lock = lockOf(event, kind, null);
   const affectsLock = (event.verb !== 'create' || lock.name !== '') && !isDryRun(event);
   const loggedAs = `${event.objectRef.resource} at ${level}`;
@@ -169,7 +169,7 @@ function hasDirectives(value: unknown): boolean {
 }
 
 /** Whether an object waits for its finalizers. Deleting such an object only marks it. */
-function isTerminating({ metadata }: AuditedObject): boolean {
+function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 
@@ -188,7 +188,7 @@ function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): L
 }
 
 /** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */
-export function instantOf(text: string): MonotonicMs | null {
+export function parseAuditTimestampMs(text: string): MonotonicMs | null {
   const ms = millisecondsOf(text);
   if (ms === null) return null;
   const fraction = /\.\d+/.exec(text)?.[0] ?? '0';

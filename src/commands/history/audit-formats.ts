@@ -1,20 +1,20 @@
 /** Recognises audit events in the forms in which they are exported, and converts them to `audit.k8s.io/v1`. Never throws. */
 import { csvCellsOf } from '../../text/input/csv.ts';
-import { numberOf } from '../../text/input/spellings.ts';
+import { parseNumberOrNumericText } from '../../text/input/spellings.ts';
 import {
   asList,
   asText,
   fieldsOf,
   isObject,
-  textsOf,
+  stringFieldsOf,
   type JsonObject,
   type Unchecked,
 } from '../../core/locks/json.ts';
 import { isAuditEvent } from './audit-event.ts';
-import type { AuditedObject, AuditEvent, UncheckedEvent } from './audit-check.ts';
+import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
 /** The events that a record holds: one, or the rows of a table. Null if it is something else. */
-export function eventsOfRecord(value: JsonObject): readonly UncheckedEvent[] | null {
+export function auditEventsFromExportedJson(value: JsonObject): readonly UnvalidatedAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
   const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
   return event === null ? fromTable(value) : [event];
@@ -56,28 +56,30 @@ function namesEvents(columns: readonly string[]): boolean {
 }
 
 /** A row of a table, such as Azure's AKSAudit. */
-function fromRow(row: UncheckedEvent): UncheckedEvent | null {
+function fromRow(row: UnvalidatedAuditEvent): UnvalidatedAuditEvent | null {
   if (row.kind !== undefined || !namesEvents(Object.keys(row))) return null;
   const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
   return Object.fromEntries(cells);
 }
 
-function rowOf(columns: readonly string[], cells: readonly unknown[]): UncheckedEvent {
+function rowOf(columns: readonly string[], cells: readonly unknown[]): UnvalidatedAuditEvent {
   return Object.fromEntries(columns.map((column, index) => [fieldOf(column) ?? column, cells[index]]));
 }
 
 /** SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format */
-function fromTable(table: Unchecked<Record<'columns' | 'rows', unknown>>): readonly UncheckedEvent[] | null {
-  const columns = asList(table.columns).map((column) => textsOf(column, ['name']).name);
+function fromTable(
+  table: Unchecked<Record<'columns' | 'rows', unknown>>,
+): readonly UnvalidatedAuditEvent[] | null {
+  const columns = asList(table.columns).map((column) => stringFieldsOf(column, ['name']).name);
   if (!namesEvents(columns)) return null;
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
 /** Reads the lines that follow the header of a CSV file. Null for a line with another number of cells. */
-export type CsvReader = (line: string) => UncheckedEvent | null;
+export type CsvAuditRowParser = (line: string) => UnvalidatedAuditEvent | null;
 
 /** A reader for the rows of a CSV file. Null unless the line is the header of a table of audit events. */
-export function csvReaderFor(header: string): CsvReader | null {
+export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
   const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
   if (separator === undefined) return null;
@@ -89,7 +91,7 @@ export function csvReaderFor(header: string): CsvReader | null {
 }
 
 /** Marks the events that were converted from Cloud Logging. */
-export const googleApiVersion = 'google.cloud.audit';
+export const cloudLoggingApiVersionMarker = 'google.cloud.audit';
 
 /** SOURCE: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */
 const statusByGrpcCode = [
@@ -112,21 +114,21 @@ interface GoogleEntry {
     readonly status: { readonly code: number; readonly message: string };
     readonly authenticationInfo: { readonly principalEmail: string };
     readonly requestMetadata: { readonly callerIp: string; readonly callerSuppliedUserAgent: string };
-    readonly request: AuditedObject;
-    readonly response: AuditedObject;
+    readonly request: AuditRequestOrResponseBody;
+    readonly response: AuditRequestOrResponseBody;
   };
 }
 
-function fromGoogle(entry: Unchecked<GoogleEntry>): UncheckedEvent | null {
+function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null {
   const payload = entry.protoPayload;
   if (payload?.serviceName !== 'k8s.io') return null;
   const [, group, namespace, resource, name, subresource] =
     googleResource.exec(asText(payload.resourceName)) ?? [];
   const verb = asText(payload.methodName).split('.').at(-1);
-  const status = statusByGrpcCode[numberOf(payload.status?.code) ?? 0] ?? 500;
+  const status = statusByGrpcCode[parseNumberOrNumericText(payload.status?.code) ?? 0] ?? 500;
   const isUnfinished = entry.operation?.first === true && entry.operation.last !== true;
   return {
-    apiVersion: googleApiVersion,
+    apiVersion: cloudLoggingApiVersionMarker,
     auditID: asText(entry.operation?.id) || asText(entry.insertId),
     stage: isUnfinished ? 'ResponseStarted' : 'ResponseComplete',
     verb,
@@ -147,9 +149,9 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UncheckedEvent | null {
 /** The short format of this project's client recordings. */
 type Recording = Pick<AuditEvent, 'objectRef'> &
   Record<'at' | 'done' | 'uri' | 'code', unknown> &
-  Record<'request' | 'response', AuditedObject>;
+  Record<'request' | 'response', AuditRequestOrResponseBody>;
 
-function fromRecording(value: Unchecked<Recording>): UncheckedEvent | null {
+function fromRecording(value: Unchecked<Recording>): UnvalidatedAuditEvent | null {
   const { objectRef, uri, code, request, response, ...rest } = value;
   const [arrived, done] = [asText(value.at), asText(value.done)];
   if ('kind' in value || arrived === '' || done === '' || !isObject(objectRef)) return null;

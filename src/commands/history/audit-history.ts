@@ -1,40 +1,45 @@
 /** Turns the stored writes in an audit log into events, and keeps the history of each lock. They must come in time order. Never throws. */
 import { isIdentityOfOnePod } from '../../core/identity.ts';
-import { describeLock, emptyRecord, type LockRef } from '../../core/lock.ts';
+import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
 import { asText } from '../../core/locks/json.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey, podUidKey } from '../../core/locks/write.ts';
-import { recordOf } from '../../core/stamps.ts';
-import { isHeartbeat } from '../../reports/diagnosis/elections.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { isNodeOrApiServerLease } from '../../reports/diagnosis/elections.ts';
 import {
-  strangerKindOf,
-  type AuditedClient,
-  type TokenPod,
-  type WriteEvent,
+  classifyNonHolderFieldManager,
+  type ClientInAuditLog,
+  type PodBoundToToken,
+  type LockWriteEvent,
 } from '../../reports/history/event.ts';
-import { next, noHistory, openTermsOf, type TermHistory } from '../../reports/history/history.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  termsOfPossibleLeaders,
+  type LockLeadershipHistory,
+} from '../../reports/history/history.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
-import { stateAfter, type KnownLockState } from './seen-write.ts';
+import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
+import { lockStateAfterWrite, type KnownLockState } from './seen-write.ts';
 
-export interface AuditedLock {
+export interface LockHistoryFromAuditLog {
   readonly lock: LockRef;
   /** `lease/NAMESPACE/NAME`. */
   readonly key: string;
-  history: TermHistory;
+  history: LockLeadershipHistory;
   /** The latest terms that have ended, oldest first. */
-  past: readonly LockTerm[];
+  past: readonly LeadershipTerm[];
   /** The lock's last known state. The audit log shows a patch only as its changes to this. */
   state: KnownLockState | null;
 }
 
 /** One write. `followed.history` includes it. */
-export interface AuditedStep {
-  readonly followed: AuditedLock;
-  readonly write: WriteEvent;
+export interface AuditedWriteWithLockHistory {
+  readonly followed: LockHistoryFromAuditLog;
+  readonly write: LockWriteEvent;
 }
 
 /** LIMIT: as many locks as `replay` follows. Of each, only the latest terms matter. */
@@ -42,66 +47,73 @@ const [locksMax, pastMax] = [20_000, 32];
 /** LIMIT: a healthy API server stores a write within a few milliseconds. */
 const promptMs = 100;
 
-export class AuditHistory {
-  readonly #locks = new Map<string, AuditedLock>();
-  #last: { readonly event: AuditEvent; readonly steps: readonly AuditedStep[] } | null = null;
+export class AuditLogLockHistories {
+  readonly #locks = new Map<string, LockHistoryFromAuditLog>();
+  #last: { readonly event: AuditEvent; readonly steps: readonly AuditedWriteWithLockHistory[] } | null = null;
 
-  get(key: string): AuditedLock | undefined {
+  get(key: string): LockHistoryFromAuditLog | undefined {
     return this.#locks.get(key);
   }
 
-  all(): Iterable<AuditedLock> {
+  all(): Iterable<LockHistoryFromAuditLog> {
     return this.#locks.values();
   }
 
   /** The latest terms of a lock, oldest first. */
-  termsOf(key: string): readonly LockTerm[] {
-    const { past = [], history = noHistory } = this.#locks.get(key) ?? {};
-    return [...past, ...openTermsOf(history)];
+  termsOf(key: string): readonly LeadershipTerm[] {
+    const { past = [], history = emptyLeadershipHistory } = this.#locks.get(key) ?? {};
+    return [...past, ...termsOfPossibleLeaders(history)];
   }
 
   /** Adds the writes of an event to the history. Several readers share one history, so each may pass the same event. */
-  read(event: AuditEvent): readonly AuditedStep[] {
+  read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
     if (event === this.#last?.event) return this.#last.steps;
-    const writes = readAuditEvent(event);
+    const writes = extractLockWritesFromAuditEvent(event);
     const added = typeof writes === 'string' ? [] : writes.map((each) => this.#add(event, each));
     const steps = added.filter((step) => step !== null);
     this.#last = { event, steps };
     return steps;
   }
 
-  #add(event: AuditEvent, logged: LoggedWrite): AuditedStep | null {
+  #add(event: AuditEvent, logged: AuditLoggedLockWrite): AuditedWriteWithLockHistory | null {
     const { lock } = logged;
-    if (lock === null || lock.name === '' || isHeartbeat(lock)) return null;
+    if (lock === null || lock.name === '' || isNodeOrApiServerLease(lock)) return null;
     if (logged.shows !== 'nothing' && logged.request?.dryRun === true) return null;
     const key = describeLock(lock);
-    const followed = this.#locks.get(key) ?? { lock, key, history: noHistory, past: [], state: null };
-    const state = logged.shows === 'nothing' ? null : stateAfter(logged, followed.state);
+    const followed = this.#locks.get(key) ?? {
+      lock,
+      key,
+      history: emptyLeadershipHistory,
+      past: [],
+      state: null,
+    };
+    const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
     // Only its record shows that a ConfigMap or an Endpoints object is a lock.
-    if (lock.kind !== 'Lease' && !this.#locks.has(key) && recordOf(state?.state ?? null) === null)
+    if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
       return null;
     const write = writeEventOf(event, logged, followed.state, state);
     followed.state = state;
-    followed.history = next(followed.history, write);
+    followed.history = applyWriteToLeadershipHistory(followed.history, write);
     for (const { from } of followed.history.changes)
       if (from.endedMs !== Infinity) followed.past = [...followed.past, from].slice(-pastMax);
-    setNewest(this.#locks, followed.key, followed, locksMax);
+    setInLruMap(this.#locks, followed.key, followed, locksMax);
     return { followed, write };
   }
 }
 
 function writeEventOf(
   event: AuditEvent,
-  logged: LoggedWrite,
+  logged: AuditLoggedLockWrite,
   before: KnownLockState | null,
   after: KnownLockState | null,
-): WriteEvent {
+): LockWriteEvent {
   const { verb } = event;
   const isShown = logged.shows !== 'nothing';
-  const client = auditedClientOf(event);
+  const client = clientOfAuditEvent(event);
   // lockwarden patches a lock only to release it, so that content is known even if the log lacks it.
-  const isRelease = verb === 'patch' && strangerKindOf(client.agent) === 'lockwarden';
-  const record = after === null && !isRelease ? null : (recordOf(after?.state ?? null) ?? emptyRecord);
+  const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
+  const record =
+    after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
   const basedOn = isShown ? (logged.request?.basedOn ?? '') : '';
   const version = before?.isSent === false ? asText(metadataOf(before.object).resourceVersion) : '';
   const { pod } = client;
@@ -126,25 +138,32 @@ function writeEventOf(
  * The time of a write as replicas see it in managedFields. A slow write gets that time long before it is stored: after its queue, and
  * before admission.
  */
-function storedMs(event: AuditEvent, logged: LoggedWrite): number {
+function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
   const isShown = logged.shows !== 'nothing';
-  const arrivedMs = isShown ? logged.arrivedAt : (instantOf(event.requestReceivedTimestamp) ?? 0);
-  const doneMs = isShown ? logged.storedAt : (instantOf(event.stageTimestamp) ?? arrivedMs);
-  return Math.floor(doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + spentMs(event, 'apf-queue-wait'));
+  const arrivedMs = isShown ? logged.arrivedAt : (parseTimestampMs(event.requestReceivedTimestamp) ?? 0);
+  const doneMs = isShown ? logged.storedAt : (parseTimestampMs(event.stageTimestamp) ?? arrivedMs);
+  return Math.floor(
+    doneMs - arrivedMs < promptMs ? doneMs : arrivedMs + apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
+  );
 }
 
 /**
  * The time that a slow request has spent in one stage. Go writes less than a second with other units, which count as nothing here.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go
  */
-export function spentMs({ annotations }: AuditEvent, stage: string): number {
+export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: string): number {
   const written = asText(annotations[`apiserver.latency.k8s.io/${stage}`]);
   const [, minutes = 0, seconds = 0] = /^(?:(\d+)m)?([\d.]+)s$/.exec(written) ?? [];
   return 60_000 * Number(minutes) + 1_000 * Number(seconds) || 0;
 }
 
 /** A controller that impersonates a tenant still works as its own pod, which only `user` names. */
-export function auditedClientOf({ impersonatedUser, user, sourceIPs, userAgent }: AuditEvent): AuditedClient {
+export function clientOfAuditEvent({
+  impersonatedUser,
+  user,
+  sourceIPs,
+  userAgent,
+}: AuditEvent): ClientInAuditLog {
   const [asked, own] = [impersonatedUser && tokenPodOf(impersonatedUser), tokenPodOf(user)];
   const actor = asked === null && own !== null ? user : (impersonatedUser ?? user);
   return {
@@ -155,7 +174,7 @@ export function auditedClientOf({ impersonatedUser, user, sourceIPs, userAgent }
   };
 }
 
-function tokenPodOf({ username, extra }: AuditEvent['user']): TokenPod | null {
+function tokenPodOf({ username, extra }: AuditEvent['user']): PodBoundToToken | null {
   const name = extra[podNameKey]?.[0] ?? '';
   const namespace = name === '' ? undefined : /^system:serviceaccount:([^:]+):/.exec(username)?.[1];
   if (namespace === undefined) return null;

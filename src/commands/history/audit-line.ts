@@ -3,10 +3,10 @@
  * their type, and a quote inside a string is escaped, so a key and its punctuation cannot be imitated by a value.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/apis/audit/v1/types.go (Event, ObjectReference)
  */
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 /** The fields of an event that filters and the sort order depend on. Absent text is empty. */
-export interface AuditLineOutline extends AuditRequestFields {
+export interface AuditLineKeyFields extends AuditRequestFields {
   readonly level: string;
   readonly requestReceivedTimestamp: string;
   readonly stageTimestamp: string;
@@ -35,7 +35,7 @@ const anotherEvent = /auditID\\*"/g;
  * Reads the main fields of a line without parsing it. Null unless the line is exactly one whole event about an object, without a message in
  * its status. Other lines need the tolerant reader.
  */
-export function outlineOf(line: string): AuditLineOutline | null {
+export function scanAuditLineKeyFields(line: string): AuditLineKeyFields | null {
   const head = matchAt(start, line, 0);
   if (head === null || hasAnotherEvent(line, start.lastIndex)) return null;
   // A search is fastest if it begins with a rare character.
@@ -47,7 +47,7 @@ export function outlineOf(line: string): AuditLineOutline | null {
   const [, level = '', verb = '', username = ''] = head;
   const [, resource = '', apiGroup = '', subresource = '', code] = target;
   const [, requestReceivedTimestamp = '', stageTimestamp = ''] = tail;
-  if (instantOf(stageTimestamp) === null) return null;
+  if (parseTimestampMs(stageTimestamp) === null) return null;
   return {
     level,
     verb,

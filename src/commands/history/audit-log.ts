@@ -2,13 +2,17 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
-import { inputNameOf, readLog, unreadableFileError } from '../../text/input/files.ts';
-import { piecesByChunk } from '../../text/input/log-pieces.ts';
+import { displayNameOfInputFile, streamLogAsUtf8, unreadableFileError } from '../../text/input/files.ts';
+import { splitLogIntoLinesOrObjects } from '../../text/input/log-pieces.ts';
 import { isWriteVerb } from './audit-event.ts';
-import { requestIn, type EventFilter } from './audit-filters.ts';
-import { inStorageOrder, UnparsedLine, type AuditEntry } from './audit-order.ts';
-import { AuditReader, ReadCounts } from './audit-reader.ts';
-import { maxLineDisorderIn, type SizedFile } from './audit-scan.ts';
+import { filterFieldsOfAuditRequest, type EventFilter } from './audit-filters.ts';
+import {
+  emitAuditEventsInStorageOrder,
+  UnparsedAuditLine,
+  type AuditEventOrUnparsedLine,
+} from './audit-order.ts';
+import { AuditReader, AuditLogReadStatistics } from './audit-reader.ts';
+import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
 /** LIMIT: about 500 events per read. Smaller reads cost time, and larger ones gain nothing. */
@@ -16,7 +20,7 @@ const highWaterMark = 2 ** 20;
 /** LIMIT: enough writes to include every Lease of a small cluster. An audit policy may give namespaces different levels. */
 const sampleSize = 500;
 
-export interface AuditSource {
+export interface AuditLogSource {
   /** `-` is standard input. */
   readonly files: readonly string[];
   readonly stdin: () => AsyncIterable<Buffer>;
@@ -33,17 +37,17 @@ export interface AuditSource {
  * @throws LockwardenError if a file cannot be read, or if none is an audit log
  */
 export async function readAuditLogs(
-  source: AuditSource,
+  source: AuditLogSource,
   filter: EventFilter,
   onEvent: (event: AuditEvent) => void,
-  counts = new ReadCounts(),
-): Promise<ReadCounts> {
+  counts = new AuditLogReadStatistics(),
+): Promise<AuditLogReadStatistics> {
   const work = await Work.begin(source);
   const late = new AuditReader(counts, filter);
   try {
-    const reach = await maxLineDisorderIn(work.files);
+    const reach = await maxLinesOutOfTimeOrder(work.files);
     work.isStreamed = reach !== null;
-    await inStorageOrder(entriesOf(source, work, counts, filter), reach, {
+    await emitAuditEventsInStorageOrder(entriesOf(source, work, counts, filter), reach, {
       parse: (text, lineNumber) => late.eventsInLine(text, lineNumber),
       onRepeated: () => (counts.skipped.repeated += 1),
       onEvent: (event) => {
@@ -58,16 +62,16 @@ export async function readAuditLogs(
 }
 
 export function unusableLogError(files: readonly string[], why: string): LockwardenError {
-  const names = files.map((file) => `\`${inputNameOf(file)}\``).join(', ');
+  const names = files.map((file) => `\`${displayNameOfInputFile(file)}\``).join(', ');
   return new LockwardenError('StorageFailed', `the audit log ${names} cannot be used: ${why}`);
 }
 
 async function* entriesOf(
-  { files, stdin, onMetadataOnly }: AuditSource,
+  { files, stdin, onMetadataOnly }: AuditLogSource,
   work: Work,
-  counts: ReadCounts,
+  counts: AuditLogReadStatistics,
   filter: EventFilter,
-): AsyncGenerator<readonly AuditEntry[], void, void> {
+): AsyncGenerator<readonly AuditEventOrUnparsedLine[], void, void> {
   const { wrongFiles } = counts;
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
@@ -75,8 +79,8 @@ async function* entriesOf(
     // Lines that were appended after the scan may be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
-    for await (const pieces of piecesByChunk(readLog(file, work.counted(chunks)))) {
-      const entries: AuditEntry[] = [];
+    for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
+      const entries: AuditEventOrUnparsedLine[] = [];
       for (const piece of pieces) for (const entry of reader.entriesIn(piece)) entries.push(entry);
       work.found += entries.length;
       if (levels.length < sampleSize) {
@@ -86,32 +90,35 @@ async function* entriesOf(
       yield entries;
     }
     const { whyNothing } = reader.format;
-    if (whyNothing !== null) wrongFiles.push(`\`${inputNameOf(file)}\` holds no audit events: ${whyNothing}`);
+    if (whyNothing !== null)
+      wrongFiles.push(`\`${displayNameOfInputFile(file)}\` holds no audit events: ${whyNothing}`);
   }
   if (wrongFiles.length === files.length) throw new LockwardenError('StorageFailed', wrongFiles.join('; '));
 }
 
-function levelOfLeaseWrite(entry: AuditEntry): readonly string[] {
+function levelOfLeaseWrite(entry: AuditEventOrUnparsedLine): readonly string[] {
   const { resource, verb, level } =
-    entry instanceof UnparsedLine ? entry.outline : { ...requestIn(entry), level: entry.level };
+    entry instanceof UnparsedAuditLine
+      ? entry.outline
+      : { ...filterFieldsOfAuditRequest(entry), level: entry.level };
   return resource === 'leases' && isWriteVerb(verb) ? [level] : [];
 }
 
 /** How far the reading has come. Unless they are streamed, events are checked after all files were read, because the last may be the oldest. */
 class Work {
-  readonly files: readonly SizedFile[];
+  readonly files: readonly FilePathAndSize[];
   isStreamed = false;
   found = 0;
   checked = 0;
   #bytes = 0;
   readonly #bytesTotal: number;
 
-  private constructor(files: readonly SizedFile[]) {
+  private constructor(files: readonly FilePathAndSize[]) {
     this.files = files;
     this.#bytesTotal = files.reduce((sum, { size }) => sum + size, 0);
   }
 
-  static async begin({ files, progress }: AuditSource): Promise<Work> {
+  static async begin({ files, progress }: AuditLogSource): Promise<Work> {
     if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
     const work = new Work(await Promise.all(files.map(async (path) => ({ path, size: await sizeOf(path) }))));
     progress?.begin(() => work.#describe());

@@ -2,14 +2,14 @@
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
-import { readVersion } from '../../core/locks/version.ts';
-import { isTruncated, auditedLockKindOf } from './audit-event.ts';
-import type { AuditLineOutline } from './audit-line.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { readResourceVersion } from '../../core/locks/version.ts';
+import { isTruncated, lockKindOfAuditEvent } from './audit-event.ts';
+import type { AuditLineKeyFields } from './audit-line.ts';
 import { auditLevels } from './audit-repair.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
-import type { AuditedObject, AuditEvent } from './audit-check.ts';
+import type { AuditRequestOrResponseBody, AuditEvent } from './audit-check.ts';
 
 /** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
 const windowMs = 5_000;
@@ -18,12 +18,12 @@ const windowEventsMax = 4_096;
 const ringLength = windowEventsMax + 1;
 
 /** A line with one event about a Lease, which is parsed only after sorting. */
-export class UnparsedLine {
+export class UnparsedAuditLine {
   readonly text: string;
-  readonly outline: AuditLineOutline;
+  readonly outline: AuditLineKeyFields;
   readonly lineNumber: number;
 
-  constructor(text: string, outline: AuditLineOutline, lineNumber: number) {
+  constructor(text: string, outline: AuditLineKeyFields, lineNumber: number) {
     this.text = text;
     this.outline = outline;
     this.lineNumber = lineNumber;
@@ -31,9 +31,9 @@ export class UnparsedLine {
 }
 
 /** An event must have been repaired, so that its times sort as text. */
-export type AuditEntry = AuditEvent | UnparsedLine;
+export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
 
-export interface OrderSink {
+export interface SortedAuditEventCallbacks {
   /** Returns the repaired events of an `UnparsedLine`. */
   readonly parse: (text: string, lineNumber: number) => readonly AuditEvent[];
   readonly onEvent: (event: AuditEvent) => void;
@@ -45,10 +45,10 @@ export interface OrderSink {
  *
  * @throws LockwardenError if the disk is needed and fails
  */
-export async function inStorageOrder(
-  batches: AsyncIterable<readonly AuditEntry[]>,
+export async function emitAuditEventsInStorageOrder(
+  batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
   reach: number | null,
-  { parse, onEvent, onRepeated }: OrderSink,
+  { parse, onEvent, onRepeated }: SortedAuditEventCallbacks,
 ): Promise<void> {
   const window = new VersionWindow(onEvent);
   const seen = new Copies();
@@ -113,33 +113,35 @@ function rankOfLevel(level: string): number {
  * Lines of the form `TIMES RANK POSITION#NUMBER{…}`. So between events with the same times, the rank decides, and then the position in the
  * input. Only an unparsed line has a number.
  */
-async function* linesOf(batches: AsyncIterable<readonly AuditEntry[]>): AsyncGenerator<readonly string[]> {
+async function* linesOf(
+  batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
+): AsyncGenerator<readonly string[]> {
   let position = 0;
   for await (const entries of batches)
     yield entries.map((entry) => {
       position += 1;
       const place = String(position).padStart(12, '0');
-      if (entry instanceof UnparsedLine) {
+      if (entry instanceof UnparsedAuditLine) {
         const { stageTimestamp, requestReceivedTimestamp, level } = entry.outline;
         return `${stageTimestamp}${requestReceivedTimestamp} ${rankOfLevel(level)}${place}#${entry.lineNumber}${entry.text}`;
       }
       const times = `${entry.stageTimestamp}${entry.requestReceivedTimestamp}`;
       const { requestObject, responseObject } = entry;
-      const reduced = auditedLockKindOf(entry) === null ? withoutContent : withoutData;
+      const reduced = lockKindOfAuditEvent(entry) === null ? withoutContent : withoutData;
       const bodies = { requestObject: reduced(requestObject), responseObject: reduced(responseObject) };
       return `${times} ${rankOf(entry)}${place}#${JSON.stringify({ ...entry, ...bodies })}`;
     });
 }
 
 /** The data of ConfigMaps is large and may be confidential, so it is kept off the disk. */
-function withoutData(object: AuditedObject | null): AuditedObject | null {
+function withoutData(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const items = 'items' in object ? asList(object.items).filter(isObject).map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
 /** Keeps only what identifies a write to an object that is no lock, because it may be a Secret. */
-function withoutContent(object: AuditedObject | null): AuditedObject | null {
+function withoutContent(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
   return { metadata: { name, resourceVersion }, dryRun: object.dryRun };
@@ -152,7 +154,9 @@ function objectKeyOf({ objectRef, responseObject }: AuditEvent): string {
 
 /** The version that a write stored. Zero for any other event. */
 function versionOf({ verb, responseObject }: AuditEvent): ResourceVersion {
-  return verb === 'create' || verb === 'update' || verb === 'patch' ? (readVersion(responseObject) ?? 0) : 0;
+  return verb === 'create' || verb === 'update' || verb === 'patch'
+    ? (readResourceVersion(responseObject) ?? 0)
+    : 0;
 }
 
 interface Slot {
@@ -179,7 +183,7 @@ class VersionWindow {
 
   push(event: AuditEvent): void {
     const [key, version] = [objectKeyOf(event), versionOf(event)];
-    const atMs = instantOf(event.stageTimestamp) ?? NaN;
+    const atMs = parseTimestampMs(event.stageTimestamp) ?? NaN;
     const added: Slot = { event, version, key, atMs, previous: undefined };
     this.#slots[this.#added % ringLength] = added;
     this.#added += 1;

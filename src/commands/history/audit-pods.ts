@@ -4,22 +4,22 @@
  */
 import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { podNameKey } from '../../core/locks/write.ts';
 import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
-import { isHeartbeat } from '../../reports/diagnosis/elections.ts';
+import { isNodeOrApiServerLease } from '../../reports/diagnosis/elections.ts';
 import {
-  podTermOf,
-  roleOf,
-  type PodRequest,
-  type PodTerm,
-  type PodRole,
+  leadershipTermWithPod,
+  podElectionRoleAtRequest,
+  type PodRequestInAuditLog,
+  type LeadershipTermOfPod,
+  type PodElectionRole,
 } from '../../reports/diagnosis/work/role.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { isDryRun, isWriteVerb, auditedLockKindOf } from './audit-event.ts';
-import { auditedClientOf, AuditHistory } from './audit-history.ts';
+import { isDryRun, isWriteVerb, lockKindOfAuditEvent } from './audit-event.ts';
+import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
 
 /** LIMIT: the slowest usual leaders renew twice in this time, which shows who held a lock at its beginning. */
 const lookAheadMs = 60_000;
@@ -28,18 +28,21 @@ const waitingMax = 20_000;
 /** LIMIT: as many pods as `replay` follows locks. Of each, only the latest locks matter. */
 const [writersMax, locksMax] = [20_000, 32];
 
-export class PodAudit {
-  readonly #onRequest: (request: PodRequest, role: () => PodRole) => void;
-  readonly #history: AuditHistory;
+export class AuditLogPodRequestReader {
+  readonly #onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void;
+  readonly #history: AuditLogLockHistories;
   /** By the id of a pod, and by its user, the locks that it has written. */
   readonly #locks = new Map<string, Map<string, true>>();
   /** Caches each term with its pod. Readers keep the terms of many requests, which should share their memory. */
-  readonly #podTerms = new WeakMap<LockTerm, PodTerm | null>();
+  readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
   readonly #fencedMs = new Map<string, number>();
-  #waiting: PodRequest[] = [];
+  #waiting: PodRequestInAuditLog[] = [];
 
   /** `onRequest` gets every request, in order. `role` may be called only during that call. */
-  constructor(onRequest: (request: PodRequest, role: () => PodRole) => void, history = new AuditHistory()) {
+  constructor(
+    onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
+    history = new AuditLogLockHistories(),
+  ) {
     this.#onRequest = onRequest;
     this.#history = history;
   }
@@ -50,7 +53,7 @@ export class PodAudit {
     if (request === null) return;
     const { pod, user, result, doneMs } = request;
     if (pod !== null) for (const { followed } of steps) this.#index([pod.id, user], followed.key);
-    if (result === 'fenced') setNewest(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
+    if (result === 'fenced') setInLruMap(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
     this.#waiting.push(request);
     // Requests leave in batches, because taking the first of a long array is slow.
     if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
@@ -66,8 +69,8 @@ export class PodAudit {
   #index(writers: readonly string[], lock: string): void {
     for (const writer of writers) {
       const locks = this.#locks.get(writer) ?? new Map<string, true>();
-      setNewest(locks, lock, true, locksMax);
-      setNewest(this.#locks, writer, locks, writersMax);
+      setInLruMap(locks, lock, true, locksMax);
+      setInLruMap(this.#locks, writer, locks, writersMax);
     }
   }
 
@@ -76,30 +79,30 @@ export class PodAudit {
       this.#onRequest(request, () => this.#roleOf(request));
   }
 
-  #roleOf(request: PodRequest): PodRole {
+  #roleOf(request: PodRequestInAuditLog): PodElectionRole {
     const writers = [request.user, request.pod?.id ?? ''];
     const locks = new Set(writers.flatMap((writer) => [...(this.#locks.get(writer)?.keys() ?? [])]));
     const terms = [...locks].flatMap((lock) =>
       this.#history.termsOf(lock).flatMap((term) => {
-        if (!this.#podTerms.has(term)) this.#podTerms.set(term, podTermOf(lock, term));
+        if (!this.#podTerms.has(term)) this.#podTerms.set(term, leadershipTermWithPod(lock, term));
         return this.#podTerms.get(term) ?? [];
       }),
     );
-    return roleOf(request, terms, this.#fencedMs.get(fenceKeyOf(request)) ?? -Infinity);
+    return podElectionRoleAtRequest(request, terms, this.#fencedMs.get(fenceKeyOf(request)) ?? -Infinity);
   }
 }
 
-function fenceKeyOf({ pod, target: { apiGroup, resource, namespace } }: PodRequest): string {
+function fenceKeyOf({ pod, target: { apiGroup, resource, namespace } }: PodRequestInAuditLog): string {
   return `${pod?.id ?? ''} ${apiGroup} ${resource} ${namespace}`;
 }
 
-function requestOf(event: AuditEvent, history: AuditHistory): PodRequest | null {
+function requestOf(event: AuditEvent, history: AuditLogLockHistories): PodRequestInAuditLog | null {
   const { impersonatedUser: asked, verb, objectRef, responseStatus } = event;
-  const arrivedMs = instantOf(event.requestReceivedTimestamp);
+  const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp);
   if (arrivedMs === null) return null;
-  const { user, pod, agent } = auditedClientOf(event);
+  const { user, pod, agent } = clientOfAuditEvent(event);
   const target = { ...objectRef, name: objectRef.name || asText(event.responseObject?.metadata?.name) };
-  const kind = target.name === '' || isHeartbeat(target) ? null : auditedLockKindOf(event);
+  const kind = target.name === '' || isNodeOrApiServerLease(target) ? null : lockKindOfAuditEvent(event);
   const key = kind && describeLock({ kind, namespace: target.namespace, name: target.name });
   const isLock = kind !== null && (!hasRecordInAnnotation(kind) || history.get(key ?? '') !== undefined);
   return {
@@ -115,11 +118,11 @@ function requestOf(event: AuditEvent, history: AuditHistory): PodRequest | null 
     lock: isLock ? key : null,
     possibleLock: !isLock && event.level === 'Metadata' ? key : null,
     arrivedMs,
-    doneMs: instantOf(event.stageTimestamp) ?? arrivedMs,
+    doneMs: parseTimestampMs(event.stageTimestamp) ?? arrivedMs,
   };
 }
 
-function resultOf({ code, message }: AuditEvent['responseStatus']): PodRequest['result'] {
+function resultOf({ code, message }: AuditEvent['responseStatus']): PodRequestInAuditLog['result'] {
   if (code === 403 && message.includes(fenceRejectionSuffix)) return 'fenced';
   return code !== null && code < 300 ? 'succeeded' : code === 409 ? 'conflict' : 'failed';
 }

@@ -1,17 +1,22 @@
 /** Extracts events and writes to locks from the pieces of an audit log, and counts unusable input. Never throws, whatever the log contains. */
 import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
-import type { Piece } from '../../text/input/log-pieces.ts';
-import { recordsIn } from '../../text/input/log-records.ts';
+import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
+import { findJsonRecordsInText } from '../../text/input/log-records.ts';
 import { FormatDetector } from '../../text/input/looks-like.ts';
-import { timeOf } from '../../text/input/spellings.ts';
-import { readAuditEvent, type LoggedWrite } from './audit-event.ts';
-import { requestIn, type EventFilter } from './audit-filters.ts';
-import { csvReaderFor, eventsOfRecord, googleApiVersion, type CsvReader } from './audit-formats.ts';
-import { outlineOf } from './audit-line.ts';
-import { UnparsedLine, type AuditEntry } from './audit-order.ts';
-import { repairedAuditEvent, withRequestRepaired } from './audit-repair.ts';
-import { checkedRequest, type AuditEvent, type UncheckedEvent } from './audit-check.ts';
+import { parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { extractLockWritesFromAuditEvent, type AuditLoggedLockWrite } from './audit-event.ts';
+import { filterFieldsOfAuditRequest, type EventFilter } from './audit-filters.ts';
+import {
+  csvAuditRowParserForHeader,
+  auditEventsFromExportedJson,
+  cloudLoggingApiVersionMarker,
+  type CsvAuditRowParser,
+} from './audit-formats.ts';
+import { scanAuditLineKeyFields } from './audit-line.ts';
+import { UnparsedAuditLine, type AuditEventOrUnparsedLine } from './audit-order.ts';
+import { repairedAuditEvent, repairAuditRequestFields } from './audit-repair.ts';
+import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent } from './audit-check.ts';
 
 /** SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/ */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
@@ -21,7 +26,7 @@ const levelsMax = 32;
 const fencedMax = 50_000;
 
 /** Statistics of the input, shared by the readers of all files. */
-export class ReadCounts {
+export class AuditLogReadStatistics {
   /** The number of lines, each of which may hold several events. */
   lines = 0;
   /** Skipped lines and events. `cut` counts incomplete last lines, as in a log that is still being written. */
@@ -56,7 +61,7 @@ export class ReadCounts {
   }
 
   /** Most late writes are not to locks, so they never reach the step that drops repeated events. */
-  addFenced({ auditID, requestReceivedTimestamp }: UncheckedEvent): void {
+  addFenced({ auditID, requestReceivedTimestamp }: UnvalidatedAuditEvent): void {
     const request = JSON.stringify([auditID, requestReceivedTimestamp]);
     if (!this.#fencedRequests.has(request)) this.fenced += 1;
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
@@ -83,12 +88,12 @@ function stageTimeIn(line: string): string | undefined {
 /** Reads the pieces of one file. */
 export class AuditReader {
   readonly format = new FormatDetector('an audit log of an API server');
-  readonly #counts: ReadCounts;
+  readonly #counts: AuditLogReadStatistics;
   readonly #filter: EventFilter;
-  #csv: CsvReader | null = null;
+  #csv: CsvAuditRowParser | null = null;
   #hasBinaryPart = false;
 
-  constructor(counts: ReadCounts, filter: EventFilter) {
+  constructor(counts: AuditLogReadStatistics, filter: EventFilter) {
     this.#counts = counts;
     this.#filter = filter;
   }
@@ -97,10 +102,10 @@ export class AuditReader {
    * Like `eventsIn`, with a short way for lines in the API server's own layout. Those of no interest are only counted. Those about
    * Leases are passed on unparsed, because they would be written as text again for sorting.
    */
-  entriesIn(piece: Piece): readonly AuditEntry[] {
+  entriesIn(piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
     if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
     const text = piece.bytes.toString('utf8');
-    const outline = text.includes(fenceRejectionSuffix) ? null : outlineOf(text);
+    const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
     if (outline === null) return this.#eventsInText(text, true);
     const isWanted = this.#filter.matches(outline);
     // The data of other kinds must be removed before it reaches the disk.
@@ -108,11 +113,11 @@ export class AuditReader {
     this.#counts.addTime(outline.stageTimestamp);
     if (!isWanted) return this.#skipLine('other');
     this.#counts.lines += 1;
-    return [new UnparsedLine(text, outline, this.#counts.lines)];
+    return [new UnparsedAuditLine(text, outline, this.#counts.lines)];
   }
 
   /** The events that match the filter, as an API server writes them, whatever the export has made of them. */
-  eventsIn(piece: Piece): readonly AuditEvent[] {
+  eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
     if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
     this.format.skippedLongLine();
     return this.#skipLine('tooLong');
@@ -133,7 +138,7 @@ export class AuditReader {
     this.format.found();
     if (text.includes(fenceRejectionSuffix))
       for (const event of events.filter(isFenced)) this.#counts.addFenced(event);
-    return flatMapped(events, (event) => this.#select(withRequestRepaired(event), lineNumber));
+    return flatMapped(events, (event) => this.#select(repairAuditRequestFields(event), lineNumber));
   }
 
   #eventsInText(text: string, complete: boolean): readonly AuditEvent[] {
@@ -153,7 +158,7 @@ export class AuditReader {
   }
 
   #addTime(written: unknown): void {
-    const time = timeOf(written);
+    const time = parseTimestampInAnyFormat(written);
     if (time !== null) this.#counts.addTime(time.text);
   }
 
@@ -164,24 +169,25 @@ export class AuditReader {
     return this.#hasBinaryPart;
   }
 
-  #parse(text: string): readonly UncheckedEvent[] | 'torn' | 'none' {
+  #parse(text: string): readonly UnvalidatedAuditEvent[] | 'torn' | 'none' {
     const row = this.#csv?.(text) ?? null;
     if (row !== null) return [row];
-    const found = recordsIn(text, (value) => eventsOfRecord(value) !== null);
-    if (typeof found !== 'string') return flatMapped(found, ({ value }) => eventsOfRecord(value) ?? []);
-    const csv = csvReaderFor(text);
+    const found = findJsonRecordsInText(text, (value) => auditEventsFromExportedJson(value) !== null);
+    if (typeof found !== 'string')
+      return flatMapped(found, ({ value }) => auditEventsFromExportedJson(value) ?? []);
+    const csv = csvAuditRowParserForHeader(text);
     this.#csv = csv ?? this.#csv;
     return csv === null ? found : [];
   }
 
-  #select(given: UncheckedEvent, lineNumber: number): readonly AuditEvent[] {
+  #select(given: UnvalidatedAuditEvent, lineNumber: number): readonly AuditEvent[] {
     const { skipped } = this.#counts;
-    this.#counts.isFromGke ||= given.apiVersion === googleApiVersion;
+    this.#counts.isFromGke ||= given.apiVersion === cloudLoggingApiVersionMarker;
     this.#addTime(given.stageTimestamp ?? given.requestReceivedTimestamp);
     const isFlat =
       !isObject(given.objectRef) && Object.keys(given).some((key) => /^objectRef[._]/i.test(key));
-    const request = checkedRequest(given);
-    if (!isFlat && !this.#filter.matches(requestIn(request))) {
+    const request = validateAuditRequestFields(given);
+    if (!isFlat && !this.#filter.matches(filterFieldsOfAuditRequest(request))) {
       skipped.other += 1;
       return [];
     }
@@ -194,7 +200,7 @@ export class AuditReader {
     return [];
   }
 
-  #skipLine(reason: keyof ReadCounts['skipped']): [] {
+  #skipLine(reason: keyof AuditLogReadStatistics['skipped']): [] {
     this.#counts.lines += 1;
     this.#counts.skipped[reason] += 1;
     return [];
@@ -221,15 +227,18 @@ function brokenLine(text: string): string {
  * Whether a fence objected to a request. The fence's mark alone is not enough, because a controller may quote the rejection in an Event or
  * a condition.
  */
-function isFenced({ annotations = '' }: UncheckedEvent): boolean {
+function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
   const text = JSON.stringify(annotations);
   return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
 }
 
 /** The writes to locks in an event of `AuditReader.eventsIn`. Counts the event if it has none that can be judged. */
-export function writesIn(event: AuditEvent, counts: ReadCounts): readonly LoggedWrite[] {
+export function extractLockWritesAndCountSkips(
+  event: AuditEvent,
+  counts: AuditLogReadStatistics,
+): readonly AuditLoggedLockWrite[] {
   const { skipped, failed, withoutObjects } = counts;
-  const result = readAuditEvent(event);
+  const result = extractLockWritesFromAuditEvent(event);
   if (typeof result === 'string') {
     if (result === 'other' || result === 'unfinished' || result === 'notEvents') skipped[result] += 1;
     else failed[result] += 1;

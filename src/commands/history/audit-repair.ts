@@ -1,23 +1,23 @@
 /** Undoes what log shippers and databases do to the values of an audit event. Never throws. */
 import { hasRecordInAnnotation, kindOfResource } from '../../core/lock.ts';
-import { quotedValue } from '../../text/input/manifests.ts';
-import { numberOf, timeOf } from '../../text/input/spellings.ts';
-import { asList, asText, isObject, parseJson, unchecked } from '../../core/locks/json.ts';
+import { quoteValueForMessage } from '../../text/input/manifests.ts';
+import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
+import { asList, asText, isObject, parseJson, asUnchecked } from '../../core/locks/json.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { isLockWrite } from './audit-event.ts';
 import {
   metadataOf,
-  type LockFields,
+  type LockObjectFields,
   type ManagedFieldsEntry,
   type MetadataFields,
-  type RecordFields,
+  type ElectionRecordFields,
 } from '../../core/locks/fields.ts';
 import {
-  checkedEvent,
-  type AuditedObject,
+  validateAuditEventFields,
+  type AuditRequestOrResponseBody,
   type AuditEvent,
-  type CheckedRequest,
-  type UncheckedEvent,
+  type ValidatedAuditRequest,
+  type UnvalidatedAuditEvent,
 } from './audit-check.ts';
 
 type Repair = (value: unknown) => unknown;
@@ -44,15 +44,17 @@ const each =
   (value) =>
     Array.isArray(value) && value.some((item) => repair(item) !== item) ? value.map(repair) : value;
 
-const number: Repair = (value) => numberOf(value) ?? value;
+const number: Repair = (value) => parseNumberOrNumericText(value) ?? value;
 const text: Repair = (value) => (typeof value === 'number' || value === true ? String(value) : value);
 const list: Repair = (value) => (typeof value === 'string' ? [value] : value);
 const hasLength = (time: unknown, length: number): boolean =>
   typeof time === 'string' && time.length === length && time[10] === 'T' && time.endsWith('Z');
 const microTime: Repair = (value) =>
-  hasLength(value, 27) && String(value)[19] === '.' ? value : (timeOf(value)?.text ?? value);
+  hasLength(value, 27) && String(value)[19] === '.'
+    ? value
+    : (parseTimestampInAnyFormat(value)?.text ?? value);
 const secondTime: Repair = (value) =>
-  hasLength(value, 20) ? value : (timeOf(value)?.text.replace(/\.\d+/, '') ?? value);
+  hasLength(value, 20) ? value : (parseTimestampInAnyFormat(value)?.text.replace(/\.\d+/, '') ?? value);
 
 /** Shippers replace the dots in keys for Elasticsearch. The prefix of a key is a DNS name, so it had no underscores. */
 const prefixedKeys =
@@ -66,7 +68,7 @@ const prefixedKeys =
     return Object.fromEntries(Object.entries(value).map(([key, entry]) => [restore(key), repair(entry)]));
   };
 
-const objectFields: Repairs<LockFields> = {
+const objectFields: Repairs<LockObjectFields> = {
   metadata: fields<MetadataFields>({
     name: text,
     namespace: text,
@@ -76,7 +78,7 @@ const objectFields: Repairs<LockFields> = {
     annotations: prefixedKeys(text),
     managedFields: each(fields<ManagedFieldsEntry>({ time: secondTime })),
   }),
-  spec: fields<RecordFields>({
+  spec: fields<ElectionRecordFields>({
     holderIdentity: text,
     leaseDurationSeconds: number,
     leaseTransitions: number,
@@ -84,44 +86,50 @@ const objectFields: Repairs<LockFields> = {
     renewTime: microTime,
   }),
 };
-const body = fields<AuditedObject>({ ...objectFields, items: each(fields<LockFields>(objectFields)) });
+const body = fields<AuditRequestOrResponseBody>({
+  ...objectFields,
+  items: each(fields<LockObjectFields>(objectFields)),
+});
 const user = fields<AuditEvent['user']>({ groups: list, extra: prefixedKeys(list) });
 
 /** The fields that tell whether an event is of interest. */
-export const withRequestRepaired = fields<AuditEvent>({
+export const repairAuditRequestFields = fields<AuditEvent>({
   user,
   impersonatedUser: user,
   objectRef: fields<AuditEvent['objectRef']>({ name: text, namespace: text }),
   responseStatus: fields<AuditEvent['responseStatus']>({ code: number }),
-}) as (event: UncheckedEvent) => UncheckedEvent;
+}) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
 
 const withContentRepaired = fields<AuditEvent>({
   requestObject: body,
   responseObject: body,
   annotations: prefixedKeys(text),
-}) as (event: UncheckedEvent) => UncheckedEvent;
+}) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
 
 /** The audit levels, from the least content to the most. */
 export const auditLevels: readonly string[] = ['Metadata', 'Request', 'RequestResponse'];
 
 /** Repairs and checks the other fields. Both times are then as the API server writes them. Returns a clause if the event cannot be used. */
-export function repairedAuditEvent(given: UncheckedEvent, request: CheckedRequest): AuditEvent | string {
+export function repairedAuditEvent(
+  given: UnvalidatedAuditEvent,
+  request: ValidatedAuditRequest,
+): AuditEvent | string {
   const content = withContentRepaired(given);
-  const event = checkedEvent(content, request);
+  const event = validateAuditEventFields(content, request);
   const written = content.requestReceivedTimestamp;
-  const arrived = timeOf(written);
+  const arrived = parseTimestampInAnyFormat(written);
   if (written === undefined) return '`requestReceivedTimestamp` is missing; export all fields';
   const advice = 'export times in RFC 3339, such as 2026-03-01T12:00:00.000Z';
-  if (arrived === null) return `the time ${quotedValue(written)} is ambiguous or invalid; ${advice}`;
+  if (arrived === null) return `the time ${quoteValueForMessage(written)} is ambiguous or invalid; ${advice}`;
   if (arrived.isAssumed && contradictsStamps(event, arrived.text))
-    return `the time ${quotedValue(written)} has no offset, and is not in UTC; ${advice}`;
+    return `the time ${quoteValueForMessage(written)} has no offset, and is not in UTC; ${advice}`;
   if (event.stage === '') return '`stage` is missing; export all fields';
   if (hasOnlyCutObjects(given, event))
     return 'the objects are text that was cut off; raise the shipper’s limit for fields';
   if (event.stage === 'ResponseComplete' && event.responseStatus.code === null)
     return '`responseStatus.code` is missing; export all fields';
   const level = auditLevels.includes(event.level) ? event.level : levelOf(event);
-  const stageTimestamp = (timeOf(content.stageTimestamp) ?? arrived).text;
+  const stageTimestamp = (parseTimestampInAnyFormat(content.stageTimestamp) ?? arrived).text;
   if (level === event.level && arrived.text === written && stageTimestamp === event.stageTimestamp)
     return event;
   return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
@@ -134,7 +142,7 @@ function levelOf({ requestObject, responseObject }: AuditEvent): string {
 }
 
 /** Whether JSON text that cannot be parsed is all that is left of a lock. Large pods and ConfigMaps are often cut, and hide no theft. */
-function hasOnlyCutObjects(given: UncheckedEvent, event: AuditEvent): boolean {
+function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boolean {
   const keys = ['requestObject', 'responseObject'] as const;
   const kind = kindOfResource(event.objectRef.resource);
   const isAlwaysLock = kind !== null && !hasRecordInAnnotation(kind);
@@ -153,7 +161,7 @@ const zoneMsMin = 10 * 60_000;
 function contradictsStamps(event: AuditEvent, time: string): boolean {
   const [sent, stored] = [metadataOf(event.requestObject), metadataOf(event.responseObject)];
   const [before, after] = [asText(sent.resourceVersion), asText(stored.resourceVersion)];
-  const stamps = asList(stored.managedFields).map(unchecked<ManagedFieldsEntry>);
+  const stamps = asList(stored.managedFields).map(asUnchecked<ManagedFieldsEntry>);
   if (event.verb !== 'update' || before === after || stamps.length === 0) return false;
   return stamps.every((stamp) => Math.abs(Date.parse(asText(stamp.time)) - Date.parse(time)) > zoneMsMin);
 }

@@ -9,7 +9,7 @@ const reachMax = 4_096;
 /** LIMIT: a line may hold a ConfigMap of a mebibyte twice. A file with a longer line is sorted on disk. */
 const blockBytes = 4 * 2 ** 20;
 
-export interface SizedFile {
+export interface FilePathAndSize {
   readonly path: string;
   /** The size in bytes; NaN for what can be read only once, such as a pipe. */
   readonly size: number;
@@ -19,7 +19,7 @@ export interface SizedFile {
  * The most lines that an event may have to be moved back by, in the first `size` bytes of each file. Null if that is too many, or if a line
  * is not in the API server's own layout.
  */
-export async function maxLineDisorderIn(files: readonly SizedFile[]): Promise<number | null> {
+export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]): Promise<number | null> {
   if (!files.every(({ size }) => size > 0)) return null;
   const [times, block] = [new Disorder(), Buffer.allocUnsafe(blockBytes)];
   for (const file of files) {
@@ -49,7 +49,7 @@ class Disorder {
   }
 }
 
-async function scan({ path, size }: SizedFile, block: Buffer, times: Disorder): Promise<boolean> {
+async function scan({ path, size }: FilePathAndSize, block: Buffer, times: Disorder): Promise<boolean> {
   const handle = await open(path);
   try {
     for (let position = 0; position < size;) {

@@ -1,14 +1,14 @@
 /** Recognises the requests of policy tests in an audit log, by the annotation with which the webhook has answered them. */
 import { asText } from '../../core/locks/json.ts';
-import { testAnnotation } from '../../enforcement/judge/handler.ts';
-import { auditedLockKindOf } from './audit-event.ts';
+import { policyTestAuditAnnotationKey } from '../../enforcement/judge/handler.ts';
+import { lockKindOfAuditEvent } from './audit-event.ts';
 import type { AuditEvent } from './audit-check.ts';
 
 /** The API server puts the webhook's name before each key. */
 const ofWebhook = '.lockwarden.dev/';
-const markEnd = ofWebhook + testAnnotation;
+const markEnd = ofWebhook + policyTestAuditAnnotationKey;
 
-export class AuditedTests {
+export class PolicyTestRequestDetector {
   /** When the mark of each tested lock expires, in Unix milliseconds. Renewals do not reach the webhook, so they have no annotation. */
   readonly #untilMs = new Map<string, number>();
 
@@ -16,7 +16,8 @@ export class AuditedTests {
   includes(event: AuditEvent): boolean {
     const annotations = Object.keys(event.annotations);
     const mark = annotations.find((key) => key.endsWith(markEnd));
-    if ((mark === undefined && this.#untilMs.size === 0) || auditedLockKindOf(event) === null) return false;
+    if ((mark === undefined && this.#untilMs.size === 0) || lockKindOfAuditEvent(event) === null)
+      return false;
     const { resource, namespace, name } = event.objectRef;
     const lock = `${resource}/${namespace}/${name}`;
     if (mark !== undefined) {

@@ -1,56 +1,63 @@
 /** Caveats for reports: which input was missing or skipped, and how that limits the result. */
-import { counted } from '../../text/print/words.ts';
+import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
-import type { ReadCounts } from './audit-reader.ts';
-import type { History } from './history.ts';
+import type { AuditLogReadStatistics } from './audit-reader.ts';
+import type { PastWriteChecker } from './history.ts';
 
 /** LIMIT: the audit level comes from the log, so it may be any text. */
 const levelMax = 256;
 
 /** Caveats for any source, such as exceeded size limits and facts that cannot be checked afterwards. */
-export function caveatsOf({ counts, locks, records: { dropped } }: History): readonly string[] {
+export function caveatsOfWriteChecking({
+  counts,
+  locks,
+  records: { dropped },
+}: PastWriteChecker): readonly string[] {
   const { podLookups, writes, elsewhere } = counts;
   return [
     writes === 0 && elsewhere > 0 && otherNamespaces(elsewhere),
     podLookups > 0 &&
-      `${counted(podLookups, 'time')} lockwarden would have asked whether the holder’s pod still ran, which nobody can tell any more: it was taken to have run`,
+      `${countWithNoun(podLookups, 'time')} lockwarden would have asked whether the holder’s pod still ran, which nobody can tell any more: it was taken to have run`,
     locks.evictions > 0 &&
       `there were more locks than are kept: ${locks.evictions} times one was forgotten, and its next write not checked; look at namespaces one by one, with -n`,
     dropped.records > 0 &&
-      `there were more records than are kept: ${dropped.records}, of ${counted(dropped.writes, 'write')}, were dropped; the totals hold them`,
+      `there were more records than are kept: ${dropped.records}, of ${countWithNoun(dropped.writes, 'write')}, were dropped; the totals hold them`,
   ].filter((caveat) => caveat !== false);
 }
 
 /** Caveats about files and lines that could not be read. */
-export function caveatsOfInput(read: ReadCounts): readonly string[] {
+export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly string[] {
   const { tooLong, cut } = read.skipped;
   const notEvents = read.skipped.notEvents - read.damaged.count;
   return [
     ...read.wrongFiles,
-    notEvents > 0 && `${counted(notEvents, 'line is', 'lines are')} no audit events, and left out`,
-    read.damaged.count > 0 && damagedEvents(read),
-    tooLong > 0 && `${counted(tooLong, 'line is', 'lines are')} too long, and left out`,
+    notEvents > 0 && `${countWithNoun(notEvents, 'line is', 'lines are')} no audit events, and left out`,
+    read.damaged.count > 0 && describeDamagedAuditEvents(read),
+    tooLong > 0 && `${countWithNoun(tooLong, 'line is', 'lines are')} too long, and left out`,
     cut > 0 && 'the last line of a file is cut, and left out',
   ].filter((caveat) => caveat !== false);
 }
 
 /** The caveats of `caveatsOf`, plus those about unusable parts of an audit log. */
-export function caveatsOfAuditLog(read: ReadCounts, history: History): readonly string[] {
+export function caveatsOfAuditLog(
+  read: AuditLogReadStatistics,
+  history: PastWriteChecker,
+): readonly string[] {
   const { sentOnly, withoutStamps } = history.counts;
   const unseen = history.notJudged.gap + history.notJudged.late;
   return [
-    ...caveatsOfInput(read),
+    ...caveatsOfUnreadableInput(read),
     read.isFromGke &&
       'the log of GKE names neither pods nor groups, so writes by the wrong pod are not found, and exemptions of groups do not apply',
     read.withoutObjects.size > 0 &&
       `writes were recorded without what could be checked (${levelsOf(read)}): record them at the level RequestResponse, or watch the cluster with \`lockwarden preflight\``,
     sentOnly > 0 &&
-      `of ${counted(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; record them at the level RequestResponse`,
+      `of ${countWithNoun(sentOnly, 'write')} the log has only what was sent: the times in managedFields, and what the API server or other webhooks changed, were not checked; record them at the level RequestResponse`,
     withoutStamps > 0 &&
-      `${counted(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
+      `${countWithNoun(withoutStamps, 'object')} had no managedFields (\`omitManagedFields\` of the audit policy?): they were checked with the times of the log alone`,
     unseen > 0 &&
-      `${counted(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
-    ...caveatsOf(history),
+      `${countWithNoun(unseen, 'time')} a lock had been written in between, or in another order than the log has: give the logs of all API servers together`,
+    ...caveatsOfWriteChecking(history),
   ].filter((caveat) => caveat !== false);
 }
 
@@ -62,7 +69,7 @@ const leftOutReasons = {
 } as const;
 
 /** The words that follow the number of writes that were not judged. */
-export const notJudgedReasons = {
+export const uncheckedWriteReasonTexts = {
   ...leftOutReasons,
   withoutObjects: 'that were logged without their objects (locks or not)',
   conflict: 'that failed because of a conflict or a missing object',
@@ -71,7 +78,10 @@ export const notJudgedReasons = {
 } as const;
 
 /** How many writes were stored but not judged, and why; null if there were none. Failed writes changed nothing, and do not count. */
-export function describeUncheckedWrites(read: ReadCounts, { notJudged }: History): string | null {
+export function describeUncheckedWrites(
+  read: AuditLogReadStatistics,
+  { notJudged }: PastWriteChecker,
+): string | null {
   const reasons = Object.keys(leftOutReasons) as (keyof typeof leftOutReasons)[];
   const parts = [
     ...reasons.map((reason) => [notJudged[reason], leftOutReasons[reason]] as const),
@@ -81,36 +91,42 @@ export function describeUncheckedWrites(read: ReadCounts, { notJudged }: History
     ] as const,
     [read.damaged.count, 'whose events the export has damaged'] as const,
   ].filter(([count]) => count > 0);
-  const total = counted(sum(parts.map(([count]) => count)), 'write was', 'writes were');
+  const total = countWithNoun(sum(parts.map(([count]) => count)), 'write was', 'writes were');
   return parts.length === 0 ? null : `${total} left out: ${parts.map((part) => part.join(' ')).join('; ')}`;
 }
 
 const policyAdvice =
   'record leases, configmaps and endpoints at the level RequestResponse (docs/audit-logs.md has a policy)';
-export const managedClusterAdvice =
+export const managedClusterAuditLogAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
 /** Why an audit log is of no use, and what to do; null if it is usable. */
-export function whyUnusable(read: ReadCounts, { counts, notJudged }: History): string | null {
+export function whyAuditLogIsUnusable(
+  read: AuditLogReadStatistics,
+  { counts, notJudged }: PastWriteChecker,
+): string | null {
   if (counts.judged + notJudged.firstSeen + notJudged.unguarded === 0) {
-    if (read.damaged.count > 0) return damagedEvents(read);
+    if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
     if (read.withoutObjects.size > 0) return withoutObjects(read);
   }
   const writes = [counts.writes, counts.elsewhere, ...Object.values(read.failed)];
   if (writes.some((count) => count > 0)) return null;
-  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAdvice}`;
+  return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
 }
 
 /** Why a check in CI must not pass; null if it may. An export damages all events of one kind, so the other events prove nothing. */
-export function whyGateFails(read: ReadCounts, history: History): string | null {
-  if (read.damaged.count > 0) return damagedEvents(read);
+export function whyAuditLogCannotPassCiCheck(
+  read: AuditLogReadStatistics,
+  history: PastWriteChecker,
+): string | null {
+  if (read.damaged.count > 0) return describeDamagedAuditEvents(read);
   return history.counts.judged > 0 ? null : `no write could be checked: ${whyNothingJudged(read, history)}`;
 }
 
 export const excludedLocksAdvice =
   'to check the locks that are excluded, give -f a ClusterLockPolicy that names their namespace';
 
-function whyNothingJudged(read: ReadCounts, history: History): string {
+function whyNothingJudged(read: AuditLogReadStatistics, history: PastWriteChecker): string {
   const { writes, elsewhere } = history.counts;
   if (writes === 0 && elsewhere > 0) return otherNamespaces(elsewhere);
   if (read.withoutObjects.size > 0) return withoutObjects(read);
@@ -119,20 +135,20 @@ function whyNothingJudged(read: ReadCounts, history: History): string {
 }
 
 function otherNamespaces(elsewhere: number): string {
-  return `no lock of this namespace was written, but there were ${counted(elsewhere, 'write')} to locks of others: check --namespace`;
+  return `no lock of this namespace was written, but there were ${countWithNoun(elsewhere, 'write')} to locks of others: check --namespace`;
 }
 
-function withoutObjects(read: ReadCounts): string {
+function withoutObjects(read: AuditLogReadStatistics): string {
   const what = `records writes to locks without their objects (${levelsOf(read)})`;
-  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAdvice}`;
-  return `it ${what}; ${policyAdvice}. ${managedClusterAdvice}`;
+  if (read.isFromGke) return `it is an audit log of GKE, which ${what}. ${managedClusterAuditLogAdvice}`;
+  return `it ${what}; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
 }
 
-export function damagedEvents({ damaged }: ReadCounts): string {
-  return `${counted(damaged.count, 'event')} could not be read; in the first, ${printable(damaged.why)}`;
+export function describeDamagedAuditEvents({ damaged }: AuditLogReadStatistics): string {
+  return `${countWithNoun(damaged.count, 'event')} could not be read; in the first, ${printable(damaged.why)}`;
 }
 
-function levelsOf({ withoutObjects: levels }: ReadCounts): string {
+function levelsOf({ withoutObjects: levels }: AuditLogReadStatistics): string {
   return [...levels].map(([level, count]) => `${count} of ${printable(level, levelMax)}`).join(', ');
 }
 

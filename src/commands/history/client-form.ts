@@ -2,16 +2,16 @@
  * Identifies the client library of a lock by its user agent and the form of its records. Used only for reports, never for decisions.
  * The forms are those of the recordings in test/fixtures/wire.
  */
-import { asText, parseJson, unchecked, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
+import { asText, parseJson, asUnchecked, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
 import type { LockRecord, LockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { annotationOf, labelOf, specOf, type RecordFields } from '../../core/locks/fields.ts';
+import { annotationOf, labelOf, specOf, type ElectionRecordFields } from '../../core/locks/fields.ts';
 
 /** How a client's candidates decide that a lease has expired; null if unknown. */
 type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
 
-export interface ClientForm {
+export interface DetectedElectionClient {
   readonly name: string;
   /** `name`: identified by user agent or field manager. `form`: guessed from the record, which other clients may write alike. */
   readonly by: 'name' | 'form';
@@ -19,7 +19,7 @@ export interface ClientForm {
 }
 
 /** The evidence for identifying a client. */
-export interface ClientTraits {
+export interface ElectionClientEvidence {
   readonly lock: LockRef;
   /** The lock's object while it was held. */
   readonly object: JsonObject;
@@ -42,7 +42,7 @@ const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[
 ];
 
 /** The client library that a lock's traits point to. Null if they match no known client. */
-export function clientFormOf(traits: ClientTraits): ClientForm | null {
+export function detectElectionClientLibrary(traits: ElectionClientEvidence): DetectedElectionClient | null {
   const special = specialForm(traits);
   if (special !== null) return special;
   for (const agent of traits.agents) {
@@ -53,22 +53,22 @@ export function clientFormOf(traits: ClientTraits): ClientForm | null {
 }
 
 /** Whether a Lease has Apache Camel's label. Anybody who may write the lock can set it, so it only leads to advice. */
-export function isCamel(object: unknown): boolean {
+export function hasApacheCamelLabel(object: unknown): boolean {
   return labelOf(object, 'provider') === 'camel';
 }
 
-function form(name: string, judgesBy: JudgesBy = 'other rules'): ClientForm {
+function form(name: string, judgesBy: JudgesBy = 'other rules'): DetectedElectionClient {
   return { name, by: 'form', judgesBy };
 }
 
 /** Clients with their own election rules, regardless of the library that they use. */
-function specialForm({ lock, object, record }: ClientTraits): ClientForm | null {
+function specialForm({ lock, object, record }: ElectionClientEvidence): DetectedElectionClient | null {
   if (asText(specOf(object).strategy) !== '') return form('coordinated leader election', 'the recorded time');
   const istio =
     annotationOf(object, 'leader.istio.io/holder-key') !== undefined ||
     annotatedRecordOf(object).holderKey !== undefined;
   if (istio || (lock.namespace === 'istio-system' && lock.name.startsWith('istio-'))) return form('Istio');
-  if (isCamel(object)) return form('Apache Camel');
+  if (hasApacheCamelLabel(object)) return form('Apache Camel');
   if (lock.namespace === nodeLeaseNamespace && record.holder === lock.name)
     return form('kubelet heartbeat', null);
   // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
@@ -76,7 +76,12 @@ function specialForm({ lock, object, record }: ClientTraits): ClientForm | null 
   return null;
 }
 
-function byRecord({ lock, object, record, onlyMilliseconds }: ClientTraits): ClientForm | null {
+function byRecord({
+  lock,
+  object,
+  record,
+  onlyMilliseconds,
+}: ElectionClientEvidence): DetectedElectionClient | null {
   const annotated = annotatedRecordOf(object);
   if (annotated.leaseDuration !== undefined) return form('fabric8 (Java)', 'the recorded time');
   if (asText(annotated.leaseDurationSeconds) !== '')
@@ -90,7 +95,7 @@ function byRecord({ lock, object, record, onlyMilliseconds }: ClientTraits): Cli
     : form('client-go', 'what it observed');
 }
 
-function annotatedRecordOf(object: JsonObject): Unchecked<RecordFields> {
+function annotatedRecordOf(object: JsonObject): Unchecked<ElectionRecordFields> {
   const text = asText(annotationOf(object, leaderAnnotation));
-  return text === '' ? {} : unchecked<RecordFields>(parseJson(text));
+  return text === '' ? {} : asUnchecked<ElectionRecordFields>(parseJson(text));
 }

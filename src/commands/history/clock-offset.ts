@@ -3,7 +3,7 @@
  * API server stamps the write (in whole seconds) or logs the request. So one renewal bounds the offset to about a second, and
  * several consistent renewals narrow it further.
  */
-import type { RecordedTime } from '../../core/lock.ts';
+import type { ClientWrittenTime } from '../../core/lock.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
 
 /** Times in annotations have no fraction, which adds a second of uncertainty. */
@@ -14,14 +14,14 @@ const wholeSecondMs = 1_000;
  *
  * @param readAt bounds on the API server's time at which the holder read its clock
  */
-export function offsetSample(renewTime: RecordedTime, readAt: Interval): Interval | null {
+export function clockOffsetFromOneRenewal(renewTime: ClientWrittenTime, readAt: Interval): Interval | null {
   if (renewTime.at === null) return null;
   const roundingMs = /[.,]\d/.test(renewTime.raw) ? 0 : wholeSecondMs;
   return { min: renewTime.at - readAt.max, max: renewTime.at + roundingMs - readAt.min };
 }
 
 /** Combines the offset samples from the renewals of one holder. */
-export class ClockOffset {
+export class HolderClockOffsetEstimator {
   #holder: string | null = null;
   #known: Interval | null = null;
   /** A sample that contradicts `#known`, because a request was slow or the clock was set. The next renewal shows which. */

@@ -2,21 +2,21 @@
 import { createHash } from 'node:crypto';
 import { isExempt } from '../../core/identity.ts';
 import type { LockRef, Requester } from '../../core/lock.ts';
-import { reasons, type Reason } from '../../core/reasons.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
 import { apiVersion, type ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import type { PolicyRef } from '../../policy/policy-ref.ts';
 import { printYaml } from '../../text/print/data.ts';
-import { listed } from '../../text/print/words.ts';
-import { isCamel } from './client-form.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { hasApacheCamelLabel } from './client-form.ts';
 
 export interface RejectedWriter {
   readonly user: string;
-  readonly reasons: readonly Reason[];
+  readonly reasons: readonly ViolationReason[];
 }
 
-export type ExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules'>;
+export type PolicyExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'rules'>;
 
 export interface ExceptionPolicy {
   readonly ref: PolicyRef;
@@ -26,7 +26,7 @@ export interface ExceptionPolicy {
 }
 
 /** The rules about the writer's own record. A write that breaks only these takes nothing from a holder. */
-const harmless: readonly Reason[] = [
+const harmless: readonly ViolationReason[] = [
   'StaleRenewTime',
   'RenewTimeSkewed',
   'RenewTimeBackward',
@@ -35,8 +35,8 @@ const harmless: readonly Reason[] = [
   'LeaseDurationOutOfBounds',
 ];
 
-export function isReason(text: string): text is Reason {
-  return Object.hasOwn(reasons, text);
+export function isKnownViolationReason(text: string): text is ViolationReason {
+  return Object.hasOwn(violationReasonDescriptions, text);
 }
 
 function isServiceAccount(user: string): boolean {
@@ -49,10 +49,10 @@ function isServiceAccount(user: string): boolean {
  *
  * @param kept the settings that the result must repeat, because it replaces them
  */
-export function exceptionSettings(
+export function settingsToAllowRejectedWriters(
   writers: readonly RejectedWriter[],
-  kept: ExceptionSettings = {},
-): ExceptionSettings {
+  kept: PolicyExceptionSettings = {},
+): PolicyExceptionSettings {
   const isHarmless = (writer: RejectedWriter): boolean =>
     isServiceAccount(writer.user) && writer.reasons.every((reason) => harmless.includes(reason));
   const users = writers.filter((writer) => !isHarmless(writer)).map(({ user }) => user);
@@ -69,14 +69,14 @@ export function exceptionSettings(
 }
 
 /** Says what the settings give up. */
-export function describeException({ exempt, rules = [] }: ExceptionSettings): readonly string[] {
+export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSettings): readonly string[] {
   const users = exempt?.users ?? [];
   const sentences = [];
   const effect = rules.every(({ enforcement }) => enforcement === 'Audit')
     ? 'are only recorded'
     : 'only get a warning';
   if (rules.length > 0)
-    sentences.push(`Writes that break ${listed(rules.map(({ reason }) => reason))} ${effect}.`);
+    sentences.push(`Writes that break ${joinAsEnglishList(rules.map(({ reason }) => reason))} ${effect}.`);
   if (users.length > 0) sentences.push('The exempt users only get a warning. Others are still rejected.');
   if (users.some(isServiceAccount))
     sentences.push('Every pod of an exempt ServiceAccount can take the lock early.');
@@ -87,7 +87,11 @@ export function describeException({ exempt, rules = [] }: ExceptionSettings): re
 const nameMax = 243;
 
 /** The name of a lock's exception policy. There is one of each kind, so that applying a later one replaces it. Two would conflict. */
-export function exceptionRef(kind: PolicyRef['kind'], lock: LockRef, purpose = 'allow'): PolicyRef {
+export function exceptionPolicyRefForLock(
+  kind: PolicyRef['kind'],
+  lock: LockRef,
+  purpose = 'allow',
+): PolicyRef {
   const isLocal = kind === 'LockPolicy';
   // Namespaces have no dots, so no two locks share a name.
   const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
@@ -99,16 +103,16 @@ export function exceptionRef(kind: PolicyRef['kind'], lock: LockRef, purpose = '
   };
 }
 
-export function exceptionOf(
+export function exceptionPolicyForLock(
   kind: PolicyRef['kind'],
   lock: LockRef,
-  settings: ExceptionSettings,
+  settings: PolicyExceptionSettings,
 ): ExceptionPolicy {
   const namespaces = kind === 'LockPolicy' ? {} : { namespaces: [lock.namespace] };
   return {
-    ref: exceptionRef(kind, lock),
+    ref: exceptionPolicyRefForLock(kind, lock),
     spec: { match: { kinds: [lock.kind], ...namespaces, names: [lock.name] }, ...settings },
-    comments: describeException(settings),
+    comments: describeExceptionRisks(settings),
   };
 }
 
@@ -117,24 +121,26 @@ export function exceptionOf(
  * label tells it from a theft.
  * SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (KubernetesLeadershipController.java)
  */
-export const camelTakeoverReason = 'Apache Camel takes the lock as soon as its holder’s pod is not ready';
+export const apacheCamelTakeoverExplanation =
+  'Apache Camel takes the lock as soon as its holder’s pod is not ready';
 
 /** The settings that only audit early takeovers, for a lock whose candidates are not known by name. */
-export const lenientTakeovers: ExceptionSettings = {
+export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
 
-export const narrowerPolicyHint =
+export const unknownServiceAccountPolicyHint =
   'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
 
 /** @param holder null if it is not known. Any exempt ServiceAccount of the namespace then counts as the holder's */
-export function rejectsCamel(
+export function wouldRejectApacheCamelTakeover(
   lock: LockRef,
   object: unknown,
   { enforcement, exempt }: Settings,
   holder: Requester | null,
 ): boolean {
-  if (lock.kind !== 'Lease' || !isCamel(object) || enforcement.PrematureTakeover !== 'Deny') return false;
+  if (lock.kind !== 'Lease' || !hasApacheCamelLabel(object) || enforcement.PrematureTakeover !== 'Deny')
+    return false;
   if (holder !== null) return !isExempt(holder, exempt);
   const accounts = `system:serviceaccount:${lock.namespace}:`;
   const groups = [
@@ -147,28 +153,33 @@ export function rejectsCamel(
 }
 
 /** The policy that a lock needs before its program is rejected for the first time, as YAML. Null if it needs none. */
-export function neededPolicy(
+export function policyYamlForApacheCamelLock(
   lock: LockRef,
   object: unknown,
   effective: EffectivePolicy | null,
   holder: Requester | null,
 ): string | null {
-  if (effective === null || !rejectsCamel(lock, object, effective.settings, holder)) return null;
+  if (effective === null || !wouldRejectApacheCamelTakeover(lock, object, effective.settings, holder))
+    return null;
   const { usernames, groups } = effective.settings.exempt;
   const kept = { exempt: { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) } };
   const settings =
     holder === null
-      ? lenientTakeovers
-      : exceptionSettings([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
+      ? auditOnlyTakeoverSettings
+      : settingsToAllowRejectedWriters([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
   // A LockPolicy that covers the lock would override a ClusterLockPolicy.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
-  const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
-  const why = holder === null ? [narrowerPolicyHint] : [];
-  return policyDocument({ ...exception, comments: [...exception.comments, ...why] });
+  const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+  const why = holder === null ? [unknownServiceAccountPolicyHint] : [];
+  return formatPolicyAsYaml({ ...exception, comments: [...exception.comments, ...why] });
 }
 
 /** One YAML document, ready for `kubectl apply`. */
-export function policyDocument({ ref: { kind, namespace, name }, spec, comments }: ExceptionPolicy): string {
+export function formatPolicyAsYaml({
+  ref: { kind, namespace, name },
+  spec,
+  comments,
+}: ExceptionPolicy): string {
   const metadata = kind === 'LockPolicy' ? { name, namespace } : { name };
   return `${comments.map((each) => `# ${each}\n`).join('')}${printYaml({ apiVersion, kind, metadata, spec })}`;
 }

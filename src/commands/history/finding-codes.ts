@@ -27,6 +27,6 @@ export const findingCodes = [
 export type FindingCode = (typeof findingCodes)[number];
 
 /** Whether a finding needs attention. Nothing is wrong with a lock that nobody needs, and every cluster has excluded locks. */
-export function isProblem(code: string): boolean {
+export function findingNeedsAttention(code: string): boolean {
   return code !== 'abandoned' && code !== 'unguarded';
 }

@@ -7,35 +7,40 @@
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
-import type { Facts } from '../../core/facts.ts';
-import { asReleaser } from '../../core/identity.ts';
-import { kindTraits, type LockRef, type LockWrite } from '../../core/lock.ts';
-import { strictProfile } from '../../core/reasons.ts';
+import type { DecisionFacts } from '../../core/facts.ts';
+import { withReleasersGroup } from '../../core/identity.ts';
+import { lockKindApiInfo, type LockRef, type LockWrite } from '../../core/lock.ts';
+import { strictEnforcementProfile } from '../../core/reasons.ts';
 import { overriddenSettings, type Settings } from '../../core/settings.ts';
-import { recordOf, entryStampedByWrite } from '../../core/stamps.ts';
-import { transitionOf } from '../../core/transition.ts';
+import { lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
+import { lockWriteKindOf } from '../../core/transition.ts';
 import { mayBeLock } from '../../core/locks/registry.ts';
 import { builtInSettings } from '../../policy/built-in.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { matchingWebhooks, webhooksFor } from '../policy-tests/model/webhooks.ts';
+import { matchingWebhooks, webhooksForPolicies } from '../policy-tests/model/webhooks.ts';
 import { printable } from '../../text/print/text.ts';
-import { rejectionRecord } from '../../reports/records/record.ts';
-import type { LoggedWrite } from './audit-event.ts';
-import { LockStore } from './lock-store.ts';
-import { PastRecords, replayInstance } from './past-records.ts';
-import { continuedRoutine, knowsRenewingPod, routineRenewalOf, type RoutineRenewal } from './routine.ts';
+import { buildRejectionRecord } from '../../reports/records/record.ts';
+import type { AuditLoggedLockWrite } from './audit-event.ts';
+import { LockHistoryStore } from './lock-store.ts';
+import { PastViolationRecords, replicaNameInReplayRecords } from './past-records.ts';
 import {
-  isOutdated,
-  lockWriteOf,
-  stateAfter,
-  stateBefore,
+  nextOnTimeRenewalBySameWriter,
+  isRenewingPodAlreadyKnown,
+  onTimeRenewalWithoutViolation,
+  type OnTimeRenewal,
+} from './routine.ts';
+import {
+  isWriteOlderThanKnownState,
+  lockWriteAsWebhookWouldSee,
+  lockStateAfterWrite,
+  lockStateBeforeWrite,
   type LockStateChange,
-  type SeenWrite,
+  type ObservedLockWrite,
 } from './seen-write.ts';
-import { probeIdentity } from '../../core/canary.ts';
+import { dryRunHolderIdentity } from '../../core/canary.ts';
 import { specOf } from '../../core/locks/fields.ts';
 
-export interface HistoryOptions {
+export interface PastWriteCheckerOptions {
   /** The policies in force, and the labels of namespaces. */
   readonly store: PolicyStore;
   readonly ownNamespace: string;
@@ -57,7 +62,7 @@ const recordsMaxDefault = 10_000;
 const agentMax = 256;
 
 const auditAll = Object.fromEntries(
-  Object.keys(strictProfile).map((reason) => [reason, 'Audit']),
+  Object.keys(strictEnforcementProfile).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
 /** Turns off the rules about requesters. A watch does not show the requester, so every write would violate them. */
@@ -70,14 +75,14 @@ const anyRequester: Partial<Settings> = {
 interface Case {
   readonly write: LockWrite;
   readonly change: LockStateChange;
-  readonly facts: Facts;
+  readonly facts: DecisionFacts;
   readonly settings: Settings;
 }
 
-export class History {
-  readonly options: HistoryOptions;
-  readonly locks: LockStore;
-  readonly records: PastRecords;
+export class PastWriteChecker {
+  readonly options: PastWriteCheckerOptions;
+  readonly locks: LockHistoryStore;
+  readonly records: PastViolationRecords;
   readonly counts = {
     /** The number of writes to locks, checked or not. */
     writes: 0,
@@ -97,17 +102,17 @@ export class History {
   readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
   /** The times of the first and last write of an audit log, in Unix milliseconds. */
   readonly span: { from: number | null; to: number | null } = { from: null, to: null };
-  readonly #webhooks: ReturnType<typeof webhooksFor>;
+  readonly #webhooks: ReturnType<typeof webhooksForPolicies>;
 
-  constructor(options: HistoryOptions) {
+  constructor(options: PastWriteCheckerOptions) {
     this.options = options;
-    this.locks = new LockStore(options.locksMax ?? locksMaxDefault, options.onlyViolations !== true);
-    this.records = new PastRecords(options.recordsMax ?? recordsMaxDefault);
-    this.#webhooks = webhooksFor(options.store, options.ownNamespace);
+    this.locks = new LockHistoryStore(options.locksMax ?? locksMaxDefault, options.onlyViolations !== true);
+    this.records = new PastViolationRecords(options.recordsMax ?? recordsMaxDefault);
+    this.#webhooks = webhooksForPolicies(options.store, options.ownNamespace);
   }
 
   /** Processes a write from an audit log, and uses its time as a sample of the API server's clock. */
-  logged(write: LoggedWrite): void {
+  logged(write: AuditLoggedLockWrite): void {
     if (write.shows !== 'nothing') {
       const at = write.arrivedAt;
       this.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
@@ -116,10 +121,10 @@ export class History {
   }
 
   /** Processes a write. Writes should come in storage order, as far as the source knows it. */
-  wrote(seen: SeenWrite): void {
+  wrote(seen: ObservedLockWrite): void {
     const { lock, object, shows, request } = seen;
     // `suspend` and `resume` try thefts on purpose.
-    if (request?.dryRun === true && specOf(object).holderIdentity === probeIdentity) return;
+    if (request?.dryRun === true && specOf(object).holderIdentity === dryRunHolderIdentity) return;
     const followed = this.locks.get(lock);
     const known = followed?.last ?? null;
     const objects = shows === 'deleted' && object !== null ? [object] : [object, known?.object];
@@ -141,18 +146,19 @@ export class History {
   }
 
   #judgeAndStore(
-    seen: SeenWrite,
+    seen: ObservedLockWrite,
     known: LockStateChange['before'],
-    routine: RoutineRenewal | null,
-  ): 'judged' | keyof History['notJudged'] {
+    routine: OnTimeRenewal | null,
+  ): 'judged' | keyof PastWriteChecker['notJudged'] {
     const { lock, operation, request, arrivedAt } = seen;
     const { store } = this.options;
-    if (isOutdated(seen, known)) return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
+    if (isWriteOlderThanKnownState(seen, known))
+      return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
     const isStored = request?.dryRun !== true;
     // If a known lock is created again, its deletion was missed.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
-    const before = stateBefore(seen, known);
-    const after = stateAfter(seen, known);
+    const before = lockStateBeforeWrite(seen, known);
+    const after = lockStateAfterWrite(seen, known);
     if (before !== 'unknown' && this.#takeRoutine(seen, { before, after }, routine)) return 'judged';
     const settings = store.effectiveFor(lock)?.settings ?? null;
     if (settings !== null && before !== 'unknown')
@@ -168,8 +174,8 @@ export class History {
   }
 
   /** Remembers a punctual renewal by the same requester, which needs no new decision. Returns false for any other write. */
-  #takeRoutine(seen: SeenWrite, change: LockStateChange, earlier: RoutineRenewal | null): boolean {
-    const routine = continuedRoutine(earlier, seen, change);
+  #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
+    const routine = nextOnTimeRenewalBySameWriter(earlier, seen, change);
     if (routine === null) return false;
     const history = this.locks.open(seen.lock);
     const { effect, state } = routine;
@@ -180,7 +186,7 @@ export class History {
         { kind: 'admitted', effect, at: seen.arrivedAt },
         { kind: 'shown', state, source: 'watch', at: seen.storedAt, serverNow: null },
       );
-      history.settled = knowsRenewingPod(after, routine) ? routine : null;
+      history.settled = isRenewingPodAlreadyKnown(after, routine) ? routine : null;
     }
     history.last = change.after;
     history.routine = routine;
@@ -188,10 +194,10 @@ export class History {
     return true;
   }
 
-  #judge(seen: SeenWrite, change: LockStateChange, settings: Settings): void {
+  #judge(seen: ObservedLockWrite, change: LockStateChange, settings: Settings): void {
     const history = this.locks.open(seen.lock);
-    const sent = lockWriteOf(seen, change);
-    const write = isOfReplica(seen, this.options.ownNamespace) ? asReleaser(sent) : sent;
+    const sent = lockWriteAsWebhookWouldSee(seen, change);
+    const write = isOfReplica(seen, this.options.ownNamespace) ? withReleasersGroup(sent) : sent;
     const facts = this.locks.factsFor(write, seen.arrivedAt);
     const decision = decideAfterwards(write, facts, settings);
     const isDenied = decision.outcome === 'Deny';
@@ -207,7 +213,8 @@ export class History {
           : decision;
       if (effect !== null) history.entry.apply({ kind: 'admitted', effect, at: seen.arrivedAt });
     }
-    if (this.options.onlyViolations === true) history.routine = routineRenewalOf(seen, change, decision);
+    if (this.options.onlyViolations === true)
+      history.routine = onTimeRenewalWithoutViolation(seen, change, decision);
     else this.#compare({ write, change, facts, settings }, decision, isPlain);
     if (isPlain) return;
     if (decision.question !== null) this.counts.podLookups += 1;
@@ -224,7 +231,7 @@ export class History {
     // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
     if (
       decision.outcome !== 'Deny' &&
-      decide(write, facts, { ...settings, enforcement: strictProfile }).outcome === 'Deny'
+      decide(write, facts, { ...settings, enforcement: strictEnforcementProfile }).outcome === 'Deny'
     )
       verdicts.deniedByStrict += 1;
     const defaults = isPlain ? null : builtInSettings(write.lock, this.options.ownNamespace);
@@ -232,21 +239,25 @@ export class History {
       verdicts.deniedByDefaults += 1;
   }
 
-  #count({ shows }: SeenWrite, { dryRun, after }: LockWrite): void {
+  #count({ shows }: ObservedLockWrite, { dryRun, after }: LockWrite): void {
     this.counts.judged += 1;
     if (dryRun) this.counts.dryRuns += 1;
     if (shows === 'sent' || shows === 'patch') this.counts.sentOnly += 1;
     else if (after?.stamps.count === 0) this.counts.withoutStamps += 1;
   }
 
-  #recordViolations({ lock, request, arrivedAt }: SeenWrite, write: LockWrite, decision: Decision): void {
+  #recordViolations(
+    { lock, request, arrivedAt }: ObservedLockWrite,
+    write: LockWrite,
+    decision: Decision,
+  ): void {
     const manager = managerOf(write);
     const at = new Date(this.locks.serverTimeAt(arrivedAt)?.min ?? 0).toISOString();
     const user = request?.requester.username ?? null;
     this.locks.open(lock).verdicts.add(decision, describeWriter(request, manager), at, user);
     const { auditId = '', agent = '' } = request ?? {};
-    const review = { reviewUid: auditId, instance: replayInstance, atMs: Math.floor(arrivedAt) };
-    const record = rejectionRecord(write, decision, review);
+    const review = { reviewUid: auditId, instance: replicaNameInReplayRecords, atMs: Math.floor(arrivedAt) };
+    const record = buildRejectionRecord(write, decision, review);
     if (record === null) return;
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
@@ -254,18 +265,18 @@ export class History {
   /** Whether the API server would have let the write pass without calling lockwarden, so that the decision does not count. */
   #isPlainRenewal(write: LockWrite, change: LockStateChange): boolean {
     const { lock, before, after } = write;
-    if (before === null || after === null || !['renew', 'unchanged'].includes(transitionOf(write)))
+    if (before === null || after === null || !['renew', 'unchanged'].includes(lockWriteKindOf(write)))
       return false;
     if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
     // The API server saw managedFields even if the audit log omits them, so compare the records instead.
-    const [previous, next] = [recordOf(before), recordOf(after)];
+    const [previous, next] = [lockRecordOf(before), lockRecordOf(after)];
     const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
     return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
   }
 
   /** Evaluates the webhook's match conditions for an update. LIMIT: this takes milliseconds, so call it only if the result matters. */
   #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: LockStateChange): boolean {
-    const { group, version, resource } = kindTraits[kind];
+    const { group, version, resource } = lockKindApiInfo[kind];
     const request = {
       operation: 'UPDATE',
       resource: { group, version, resource },
@@ -283,7 +294,7 @@ export class History {
  * The webhook's decision for a past write. If it depends on whether the holder's pod was running, assume that it was, and keep the
  * `question` to show that. This finds every write that might have been denied.
  */
-function decideAfterwards(write: LockWrite, facts: Facts, settings: Settings): Decision {
+function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decide(write, facts, settings);
   if (decision.question === null) return decision;
   const bindings = { ...facts.bindings, holderProcess: 'running' } as const;
@@ -291,14 +302,14 @@ function decideAfterwards(write: LockWrite, facts: Facts, settings: Settings): D
 }
 
 /** A replica releases a lock only where a policy asks for it, and then lets that write pass. Its account may have any name. */
-function isOfReplica({ request }: SeenWrite, ownNamespace: string): boolean {
+function isOfReplica({ request }: ObservedLockWrite, ownNamespace: string): boolean {
   return (
     request?.agent === 'lockwarden' &&
     request.requester.username.startsWith(`system:serviceaccount:${ownNamespace}:`)
   );
 }
 
-function describeWriter(request: SeenWrite['request'], manager: string): string {
+function describeWriter(request: ObservedLockWrite['request'], manager: string): string {
   if (request === null) return manager === '' ? 'unknown' : `field manager ${manager}`;
   const { username, pod } = request.requester;
   return pod === null ? username : `${username} (pod ${pod.name})`;
@@ -307,7 +318,7 @@ function describeWriter(request: SeenWrite['request'], manager: string): string 
 /** The field manager that made a write; empty if managedFields do not show it. */
 function managerOf({ before, after }: LockWrite): string {
   if (after === null) return '';
-  const written = entryStampedByWrite(before, after);
+  const written = managedFieldsEntryOfWrite(before, after);
   if (written !== null) return written.manager;
   const known = new Map(before?.stamps.entries.map((entry) => [entry.key, entry.at]));
   return after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)?.manager ?? '';

@@ -1,39 +1,42 @@
 /** Feeds the events of an audit log to a diagnosis. They must come in time order. Never throws. */
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
-import { workloadKey, workloadKindOf } from '../../reports/diagnosis/abandoned.ts';
-import { AuditedLocks, type RequestTimes } from '../../reports/diagnosis/audited-locks.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
+import { namespacedWorkloadKey, workloadKindOfResource } from '../../reports/diagnosis/abandoned.ts';
+import {
+  AuditLogEvidenceCollector,
+  type AuditedRequestTimes,
+} from '../../reports/diagnosis/audited-locks.ts';
 import type { DiagnosisEvidence } from '../../reports/diagnosis/evidence.ts';
 import type { AuditEvent } from './audit-check.ts';
-import { auditedLockKindOf, readAuditEvent } from './audit-event.ts';
-import { auditedClientOf, AuditHistory, spentMs } from './audit-history.ts';
+import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
+import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
 
 /** LIMIT: as many locks as `replay` follows. */
 const locksMax = 20_000;
 
-export class IncidentAudit {
-  readonly locks: AuditedLocks;
+export class AuditLogDiagnosisCollector {
+  readonly locks: AuditLogEvidenceCollector;
   /** The locks of which the log misses some writes. */
   readonly incomplete = new Set<string>();
-  readonly #history: AuditHistory;
+  readonly #history: AuditLogLockHistories;
   #lastMs = 0;
 
-  constructor(ownNamespace: string, history = new AuditHistory()) {
+  constructor(ownNamespace: string, history = new AuditLogLockHistories()) {
     this.#history = history;
-    this.locks = new AuditedLocks(ownNamespace);
+    this.locks = new AuditLogEvidenceCollector(ownNamespace);
   }
 
   read(event: AuditEvent): void {
     const { stageTimestamp, requestReceivedTimestamp, responseStatus, requestURI, objectRef } = event;
-    const doneMs = instantOf(stageTimestamp || requestReceivedTimestamp) ?? 0;
+    const doneMs = parseTimestampMs(stageTimestamp || requestReceivedTimestamp) ?? 0;
     const status = responseStatus.code;
     if (doneMs <= 0 || status === null || requestURI.includes('dryRun=All')) return;
     this.#lastMs = Math.max(this.#lastMs, doneMs);
     if (status >= 400) this.#failed(event, status, doneMs);
     else if (objectRef.resource === 'pods') this.#podDeleted(event, doneMs);
     else if (objectRef.apiGroup === 'apps') this.#workloadChanged(event, doneMs);
-    else if (typeof readAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
+    else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
   }
 
   /** Returns all evidence at the end of the log. `endMs` is the time of its last event of any kind. */
@@ -44,7 +47,8 @@ export class IncidentAudit {
   #wrote(event: AuditEvent, doneMs: number): void {
     const steps = this.#history.read(event);
     // Heartbeats have no history, but they also show that the API server works.
-    if (steps.length > 0 || auditedLockKindOf(event) === 'Lease') this.locks.stored(timesOf(event, doneMs));
+    if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
+      this.locks.stored(timesOf(event, doneMs));
     for (const { followed, write } of steps) {
       if (!write.isNext && this.incomplete.size < locksMax) this.incomplete.add(followed.key);
       this.locks.wrote(followed, write);
@@ -52,7 +56,7 @@ export class IncidentAudit {
   }
 
   #failed(event: AuditEvent, status: number, doneMs: number): void {
-    const [kind, verb] = [auditedLockKindOf(event), event.verb];
+    const [kind, verb] = [lockKindOfAuditEvent(event), event.verb];
     const { namespace } = event.objectRef;
     const name = event.objectRef.name || asText(event.requestObject?.metadata?.name);
     if (
@@ -66,7 +70,7 @@ export class IncidentAudit {
     if (hasRecordInAnnotation(kind) && !this.locks.follows(lock)) return;
     const message = event.responseStatus.message || asText(event.responseObject?.message);
     const sentHolder = asText(event.requestObject?.spec?.holderIdentity);
-    const request = { lock, client: auditedClientOf(event), isRead: verb === 'get', sentHolder };
+    const request = { lock, client: clientOfAuditEvent(event), isRead: verb === 'get', sentHolder };
     this.locks.failed({ ...request, ...timesOf(event, doneMs), status, message });
   }
 
@@ -79,9 +83,9 @@ export class IncidentAudit {
 
   #workloadChanged(event: AuditEvent, atMs: number): void {
     const { resource, namespace, name } = event.objectRef;
-    const kind = workloadKindOf(resource);
+    const kind = workloadKindOfResource(resource);
     if (kind === null) return;
-    const workload = workloadKey(namespace, { kind, name });
+    const workload = namespacedWorkloadKey(namespace, { kind, name });
     const isCreated = event.verb === 'create' || event.responseStatus.code === 201;
     if (isCreated || event.verb === 'delete') this.locks.workloadChanged(workload, !isCreated, atMs);
   }
@@ -89,11 +93,16 @@ export class IncidentAudit {
 
 const noneSpent = { queue: 0, webhooks: 0, etcd: 0 };
 
-function timesOf(event: AuditEvent, doneMs: number): RequestTimes {
-  const arrivedMs = instantOf(event.requestReceivedTimestamp) ?? doneMs;
+function timesOf(event: AuditEvent, doneMs: number): AuditedRequestTimes {
+  const arrivedMs = parseTimestampMs(event.requestReceivedTimestamp) ?? doneMs;
   const isSlow = 'apiserver.latency.k8s.io/total' in event.annotations || event.responseStatus.code === 504;
   if (!isSlow) return { arrivedMs, doneMs, spentMs: noneSpent };
-  const [queue, etcd] = [spentMs(event, 'apf-queue-wait'), spentMs(event, 'etcd')];
-  const webhooks = spentMs(event, 'validating-webhook') + spentMs(event, 'mutating-webhook');
+  const [queue, etcd] = [
+    apiServerLatencyOfStageMs(event, 'apf-queue-wait'),
+    apiServerLatencyOfStageMs(event, 'etcd'),
+  ];
+  const webhooks =
+    apiServerLatencyOfStageMs(event, 'validating-webhook') +
+    apiServerLatencyOfStageMs(event, 'mutating-webhook');
   return { arrivedMs, doneMs, spentMs: { queue, webhooks, etcd } };
 }

@@ -1,11 +1,14 @@
 /** The findings about a lock with their remedies, and those that its history foresees. Pure. */
 import { mayBeElectionLock } from '../../reports/diagnosis/elections.ts';
-import { twoWorkloadsRemedy } from '../../reports/diagnosis/rivals.ts';
-import { nearMissRemedy } from '../../reports/records/near-miss.ts';
-import { sharedIdentityRemedy, sharedShownMs } from '../../reports/records/shared-identity.ts';
+import { twoWorkloadsOneLockAdvice } from '../../reports/diagnosis/rivals.ts';
+import { nearlyLostLockAdvice } from '../../reports/records/near-miss.ts';
+import {
+  sharedIdentityRemedy,
+  sharedIdentityEvidenceMaxAgeMs,
+} from '../../reports/records/shared-identity.ts';
 import { findingCodes, type FindingCode } from './finding-codes.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { Sighting } from './lock-renewals.ts';
+import type { TimestampedFindingMessage } from './lock-renewals.ts';
 
 export interface LockFinding {
   readonly code: FindingCode;
@@ -29,7 +32,7 @@ type HazardCode =
   | 'webhook';
 
 /** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
-export type ElectionHazards = Readonly<Partial<Record<HazardCode, string | undefined>>>;
+export type ElectionRiskMessages = Readonly<Partial<Record<HazardCode, string | undefined>>>;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'no-candidate':
@@ -38,11 +41,11 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
   'shared-identity': sharedIdentityRemedy,
   'two-locks':
     'Finish or undo the rollout, so that only one revision runs. To rename a lock, stop all old pods before the new ones start.',
-  'two-workloads': twoWorkloadsRemedy,
+  'two-workloads': twoWorkloadsOneLockAdvice,
   'needs-policy': 'Give this policy to `kubectl apply -f -`.',
   'stuck-rollout':
     'If a readiness, liveness or startup probe waits for leadership, make it pass without, or use the strategy Recreate. Deleting the leader’s pod lets a new pod take over.',
-  'near-miss': nearMissRemedy,
+  'near-miss': nearlyLostLockAdvice,
   webhook:
     'Exclude locks from that webhook’s rules, or give it `failurePolicy: Ignore` and a timeout below a third of the lease.',
 };
@@ -51,25 +54,25 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
 const nearMissShownMs = 3_600_000;
 
 /** The findings that warn of a failing election, in all that a history has seen. */
-export function foreseenFindings(
+export function electionRiskFindings(
   history: LockHistory,
   ownNamespace: string,
-  hazards?: ElectionHazards,
+  hazards?: ElectionRiskMessages,
 ): readonly LockFinding[] {
-  return findingsOf(foreseenMessages(history, ownNamespace, -Infinity, hazards));
+  return findingsFromMessages(recentElectionRiskMessages(history, ownNamespace, -Infinity, hazards));
 }
 
 type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
 
 /** The messages of the findings that warn of a failing election, without those that are old at `atMs`. */
-export function foreseenMessages(
+export function recentElectionRiskMessages(
   { lock, renewals, record }: LockHistory,
   ownNamespace: string,
   atMs: number,
-  hazards: ElectionHazards = {},
+  hazards: ElectionRiskMessages = {},
 ): Messages {
   if (!mayBeElectionLock(lock, ownNamespace)) return {};
-  const ifRecent = (seen: Sighting | null, shownMs: number): string | null =>
+  const ifRecent = (seen: TimestampedFindingMessage | null, shownMs: number): string | null =>
     seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
   return {
     ...hazards,
@@ -77,11 +80,12 @@ export function foreseenMessages(
     'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
     'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
     // A replica may have seen the tokens of the pods.
-    'shared-identity': hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedShownMs),
+    'shared-identity':
+      hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedIdentityEvidenceMaxAgeMs),
   };
 }
 
-export function findingsOf(messages: Messages): readonly LockFinding[] {
+export function findingsFromMessages(messages: Messages): readonly LockFinding[] {
   return findingCodes.flatMap((code) => {
     const [message, remedy] = [messages[code], remedies[code]];
     return message == null ? [] : { code, message, ...(remedy !== undefined && { remedy }) };

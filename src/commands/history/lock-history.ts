@@ -4,26 +4,35 @@
  */
 import type { PodRef } from '../../core/facts.ts';
 import {
-  emptyRecord,
+  emptyLockRecord,
   type LockRecord,
   type LockRef,
   type LockState,
-  type RecordedTime,
+  type ClientWrittenTime,
 } from '../../core/lock.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import { renewalStampedAt, recordOf, entryStampedByWrite } from '../../core/stamps.ts';
+import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
 import { holderPodOf } from '../../core/stored.ts';
-import { secondIntervalOf, type Interval, type MonotonicMs } from '../../core/time.ts';
+import { oneSecondIntervalFrom, type Interval, type MonotonicMs } from '../../core/time.ts';
 import type { LockEntry } from '../../enforcement/judge/lock-table.ts';
-import { watchedEventOf } from '../../reports/diagnosis/watched-write.ts';
-import type { WriteEvent } from '../../reports/history/event.ts';
-import { lastTermOf, next, noHistory, openTermsOf } from '../../reports/history/history.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
-import { clientFormOf, type ClientForm, type ClientTraits } from './client-form.ts';
-import { ClockOffset, offsetSample } from './clock-offset.ts';
-import { LockRenewals } from './lock-renewals.ts';
-import type { RoutineRenewal } from './routine.ts';
-import type { AuditedRequest, KnownLockState, SeenWrite } from './seen-write.ts';
+import { lockWriteEventFromWatch } from '../../reports/diagnosis/watched-write.ts';
+import type { LockWriteEvent } from '../../reports/history/event.ts';
+import {
+  mostRecentlyRenewedTerm,
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  termsOfPossibleLeaders,
+} from '../../reports/history/history.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
+import {
+  detectElectionClientLibrary,
+  type DetectedElectionClient,
+  type ElectionClientEvidence,
+} from './client-form.ts';
+import { HolderClockOffsetEstimator, clockOffsetFromOneRenewal } from './clock-offset.ts';
+import { LockRenewalStatistics } from './lock-renewals.ts';
+import type { OnTimeRenewal } from './routine.ts';
+import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
 
 /** LIMIT: the replicas of a program share a user agent, and few programs share a lock. */
@@ -37,19 +46,19 @@ const latencyMs = 1_000;
 
 export class LockHistory {
   readonly entry: LockEntry;
-  readonly renewals = new LockRenewals();
-  readonly offset = new ClockOffset();
+  readonly renewals = new LockRenewalStatistics();
+  readonly offset = new HolderClockOffsetEstimator();
   readonly verdicts = new ViolationCounts();
   /** User agents and field managers of its holders. */
   readonly agents = new Set<string>();
   /** The lock's last state. Null if the lock is gone, or its state is not known. */
   last: KnownLockState | null = null;
   /** The last punctual renewal, as long as the next ones need no decision of their own. */
-  routine: RoutineRenewal | null = null;
+  routine: OnTimeRenewal | null = null;
   /** The same, if the lock's memory knows who renews, so that further renewals add nothing to it. */
-  settled: RoutineRenewal | null = null;
+  settled: OnTimeRenewal | null = null;
   /** The last state with a holder. It identifies the client and the lease duration. */
-  lastHeld: Pick<ClientTraits, 'object' | 'record'> | null = null;
+  lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
   deletions = 0;
   holderChanges = 0;
@@ -66,7 +75,7 @@ export class LockHistory {
 
   constructor(entry: LockEntry, hasTerms: boolean) {
     this.entry = entry;
-    this.#terms = hasTerms ? noHistory : null;
+    this.#terms = hasTerms ? emptyLeadershipHistory : null;
   }
 
   get lock(): LockRef {
@@ -78,7 +87,7 @@ export class LockHistory {
   }
 
   get record(): LockRecord | null {
-    return this.last && recordOf(this.last.state);
+    return this.last && lockRecordOf(this.last.state);
   }
 
   /** Records a state from a list, or from `request`. Any number of writes may have been missed before it. */
@@ -96,7 +105,7 @@ export class LockHistory {
   wrote(
     previous: LockState | null,
     written: KnownLockState,
-    { request, arrivedAt, storedAt: at }: SeenWrite,
+    { request, arrivedAt, storedAt: at }: ObservedLockWrite,
   ): void {
     const { state } = written;
     const { before, after } = this.entry.apply({
@@ -111,17 +120,17 @@ export class LockHistory {
     const event =
       request === null ? watchedEvent(before, after, at) : requestEvent(state, request, arrivedAt);
     const term = this.#follow(event, at);
-    const stamp = entryStampedByWrite(previous, state);
+    const stamp = managedFieldsEntryOfWrite(previous, state);
     const agent = request?.agent ?? '';
     this.#recordHolder(written, agent || (stamp?.manager ?? ''));
-    const { holder, renewTime } = term?.record ?? emptyRecord;
+    const { holder, renewTime } = term?.record ?? emptyLockRecord;
     if (term === null || holder === null || renewTime === null) return;
     if (previous === null || (term.writes === 1 && this.#terms.contest === null))
       this.renewals.restart(arrivedAt);
     else this.renewals.renewed(previous, state, term, arrivedAt);
     if (request !== null)
       this.#sampleClock(holder, renewTime, { min: arrivedAt - latencyMs, max: arrivedAt });
-    else if (stamp?.at != null) this.#sampleClock(holder, renewTime, secondIntervalOf(stamp.at));
+    else if (stamp?.at != null) this.#sampleClock(holder, renewTime, oneSecondIntervalFrom(stamp.at));
   }
 
   /** Records that the lock no longer exists. `state` is its last state, if that is known. */
@@ -140,10 +149,10 @@ export class LockHistory {
     this.renewals.restart();
   }
 
-  client(): ClientForm | null {
+  client(): DetectedElectionClient | null {
     const { lock, lastHeld, agents } = this;
     const onlyMilliseconds = this.#onlyMilliseconds && this.#renewTimes >= renewTimesMin;
-    return lastHeld && clientFormOf({ ...lastHeld, lock, agents, onlyMilliseconds });
+    return lastHeld && detectElectionClientLibrary({ ...lastHeld, lock, agents, onlyMilliseconds });
   }
 
   /**
@@ -154,10 +163,10 @@ export class LockHistory {
     const { last, record } = this;
     const watched = this.offset.bounds();
     if (watched !== null || last === null || record?.holder == null) return watched;
-    const stamp = renewalStampedAt(last.state);
+    const stamp = serverTimeOfLastRenewal(last.state);
     return stamp === null
       ? null
-      : record.renewTime && offsetSample(record.renewTime, secondIntervalOf(stamp));
+      : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
   /** The pod that lockwarden saw take the lock for its current holder, according to the facts that replicas share. */
@@ -167,11 +176,14 @@ export class LockHistory {
   }
 
   /** Returns the term that the write has begun or renewed. Null for a release, and for an edit such as a label. */
-  #follow(event: WriteEvent | null, at: MonotonicMs): LockTerm | null {
+  #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
-    const earlier = lastTermOf(this.#terms);
-    this.#terms = next(this.#terms, this.#isFollowed ? event : { ...event, isNext: false });
-    const term = openTermsOf(this.#terms).find(
+    const earlier = mostRecentlyRenewedTerm(this.#terms);
+    this.#terms = applyWriteToLeadershipHistory(
+      this.#terms,
+      this.#isFollowed ? event : { ...event, isNext: false },
+    );
+    const term = termsOfPossibleLeaders(this.#terms).find(
       (each) => each.record === event.record && each.release === null,
     );
     if (term === undefined) return null;
@@ -185,17 +197,17 @@ export class LockHistory {
   }
 
   #recordHolder({ object, state }: KnownLockState, agent: string): void {
-    const record = recordOf(state);
+    const record = lockRecordOf(state);
     // Some clients release a lock by shortening its lease, without clearing the holder.
     if (record?.holder == null || this.#terms?.term?.release !== null) return;
     if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
     this.lastHeld = { object, record };
   }
 
-  #sampleClock(holder: string, renewTime: RecordedTime, readAt: Interval): void {
+  #sampleClock(holder: string, renewTime: ClientWrittenTime, readAt: Interval): void {
     this.#renewTimes += 1;
     this.#onlyMilliseconds &&= /\.\d{3}(000)?Z$/.test(renewTime.raw);
-    const sample = offsetSample(renewTime, readAt);
+    const sample = clockOffsetFromOneRenewal(renewTime, readAt);
     if (sample !== null) this.offset.renewed(holder, sample);
   }
 }
@@ -205,13 +217,21 @@ function watchedEvent(
   { stored: before }: LockMemory,
   { stored: after }: LockMemory,
   at: MonotonicMs,
-): WriteEvent | null {
-  const event = after && watchedEventOf(before, after, () => recordOf(after.state)?.renewTime?.at ?? at);
+): LockWriteEvent | null {
+  const event =
+    after && lockWriteEventFromWatch(before, after, () => lockRecordOf(after.state)?.renewTime?.at ?? at);
   return event && after.stampedAt === null ? { ...event, isNext: true } : event;
 }
 
-function requestEvent(state: LockState, { requester, agent }: AuditedRequest, atMs: number): WriteEvent {
+function requestEvent(state: LockState, { requester, agent }: AuditedRequest, atMs: number): LockWriteEvent {
   const pod = requester.pod && { namespace: '', name: requester.pod.name, id: requester.pod.uid };
   const client = { user: requester.username, pod, address: '', agent };
-  return { did: 'stored', record: recordOf(state) ?? emptyRecord, atMs, isNext: true, client, pod: null };
+  return {
+    did: 'stored',
+    record: lockRecordOf(state) ?? emptyLockRecord,
+    atMs,
+    isNext: true,
+    client,
+    pod: null,
+  };
 }

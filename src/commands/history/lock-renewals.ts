@@ -1,38 +1,41 @@
 /** Counts the renewals of one lock, and finds near misses and shared identities in them. Its size does not grow with their number. */
 import type { LockState } from '../../core/lock.ts';
-import type { TermChange } from '../../reports/history/change.ts';
-import { renewalIntervalMs, type LockTerm } from '../../reports/history/term.ts';
+import type { LeadershipTermChange } from '../../reports/history/change.ts';
+import { medianRenewalIntervalMs, type LeadershipTerm } from '../../reports/history/term.ts';
 import {
-  describeNearMiss,
-  gapBetween,
-  isUnusualGap,
-  tookMostOfLease,
-  usualGapsMin,
-  type RenewalGap,
+  describeNearlyLostLock,
+  measureIntervalBetweenRenewals,
+  isUnusuallyLongRenewalInterval,
+  didRenewalTakeMostOfLease,
+  minSamplesForUsualRenewalInterval,
+  type IntervalBetweenRenewals,
 } from '../../reports/records/near-miss.ts';
-import { SharedIdentityDetector, turnsSign } from '../../reports/records/shared-identity.ts';
+import {
+  SharedIdentityDetector,
+  evidenceOfPodsRenewingInTurn,
+} from '../../reports/records/shared-identity.ts';
 
 /** Something that was found, and when it was last seen. */
-export interface Sighting {
+export interface TimestampedFindingMessage {
   readonly message: string;
   readonly atMs: number;
 }
 
-export class LockRenewals {
+export class LockRenewalStatistics {
   count = 0;
   /** The longest time between two renewals. Gaps that may contain unseen writes are left out. */
   longestMs: number | null = null;
-  nearMiss: Sighting | null = null;
-  sharedIdentity: Sighting | null = null;
+  nearMiss: TimestampedFindingMessage | null = null;
+  sharedIdentity: TimestampedFindingMessage | null = null;
   /** The term that shows the rhythm. A new one needs a few gaps first, because its first renewal may come at once. */
-  #paced: Pick<LockTerm, 'gapsMs'> = { gapsMs: [] };
+  #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
   /** A long gap that cannot be compared with the holder's rhythm yet. */
-  #suspect: RenewalGap | null = null;
+  #suspect: IntervalBetweenRenewals | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
 
   get everyMs(): number | null {
-    return renewalIntervalMs(this.#paced);
+    return medianRenewalIntervalMs(this.#paced);
   }
 
   /** Begins a new series, because the holder has changed at `atMs`, or renewals were missed. */
@@ -43,12 +46,17 @@ export class LockRenewals {
   }
 
   /** Records a write that has renewed `term`. */
-  renewed(before: LockState, after: LockState, term: LockTerm, atMs: number): void {
+  renewed(before: LockState, after: LockState, term: LeadershipTerm, atMs: number): void {
     const { gapsMs, client } = term;
     this.count += 1;
     if (gapsMs.length > 0) this.longestMs = Math.max(this.longestMs ?? 0, ...gapsMs);
-    if (gapsMs.length >= Math.min(this.#paced.gapsMs.length, usualGapsMin)) this.#paced = term;
-    const gap = gapBetween(before, after, this.#lastAtMs === null ? null : atMs - this.#lastAtMs);
+    if (gapsMs.length >= Math.min(this.#paced.gapsMs.length, minSamplesForUsualRenewalInterval))
+      this.#paced = term;
+    const gap = measureIntervalBetweenRenewals(
+      before,
+      after,
+      this.#lastAtMs === null ? null : atMs - this.#lastAtMs,
+    );
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
     // A known pod is better evidence than any rhythm. Only an audit log shows it.
@@ -56,19 +64,19 @@ export class LockRenewals {
     if (sign !== null) this.sharedIdentity = { message: sign.message, atMs };
   }
 
-  shared({ from, to }: TermChange, atMs: number): void {
+  shared({ from, to }: LeadershipTermChange, atMs: number): void {
     const [first, second] = [from.client?.pod, to.client?.pod];
     if (first == null || second == null) return;
-    const { message } = turnsSign(to.record?.holder ?? '', first.name, second.name);
+    const { message } = evidenceOfPodsRenewingInTurn(to.record?.holder ?? '', first.name, second.name);
     this.sharedIdentity = { message, atMs };
   }
 
-  #addGap(gap: RenewalGap, term: LockTerm, atMs: number): void {
-    if (tookMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
-    if (this.#suspect === null || term.gapsMs.length <= usualGapsMin) return;
-    const usualMs = renewalIntervalMs(term) ?? Infinity;
-    if (isUnusualGap(this.#suspect, usualMs))
-      this.nearMiss = { message: describeNearMiss(this.#suspect, usualMs), atMs };
+  #addGap(gap: IntervalBetweenRenewals, term: LeadershipTerm, atMs: number): void {
+    if (didRenewalTakeMostOfLease(gap) && gap.gapMs > (this.#suspect?.gapMs ?? 0)) this.#suspect = gap;
+    if (this.#suspect === null || term.gapsMs.length <= minSamplesForUsualRenewalInterval) return;
+    const usualMs = medianRenewalIntervalMs(term) ?? Infinity;
+    if (isUnusuallyLongRenewalInterval(this.#suspect, usualMs))
+      this.nearMiss = { message: describeNearlyLostLock(this.#suspect, usualMs), atMs };
     this.#suspect = null;
   }
 }

@@ -1,36 +1,36 @@
 /** The part of a preflight report that is about one lock. Pure. */
-import { rejectsSecondPod } from '../../reports/records/shared-identity.ts';
+import { isSecondPodWithIdentityViolation } from '../../reports/records/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { seconds } from '../../core/message.ts';
+import { formatDurationInSeconds } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
 import type { Interval } from '../../core/time.ts';
 import { whyExcluded } from '../../policy/built-in.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { ClientForm } from './client-form.ts';
-import { camelTakeoverReason, rejectsCamel } from './exception.ts';
-import type { HistoryOptions } from './history.ts';
-import { foreseenFindings, type LockFinding } from './lock-findings.ts';
+import type { DetectedElectionClient } from './client-form.ts';
+import { apacheCamelTakeoverExplanation, wouldRejectApacheCamelTakeover } from './exception.ts';
+import type { PastWriteCheckerOptions } from './history.ts';
+import { electionRiskFindings, type LockFinding } from './lock-findings.ts';
 import type { LockHistory } from './lock-history.ts';
-import { printableName } from '../../enforcement/judge/lock-view.ts';
+import { printableTruncatedName } from '../../enforcement/judge/lock-view.ts';
 import {
-  clockRemark,
-  durationRemark,
-  endlessRemark,
-  rhythmRemark,
-  unreadableRemark,
-  untimedRemark,
+  holderClockSkewWarning,
+  leaseTooShortWarning,
+  leaseTooLongWarning,
+  renewalAfterExpiryWarning,
+  unreadableLockWarning,
+  missingLeaseTimingWarning,
 } from './remarks.ts';
 import type { ViolationCounts } from './verdicts.ts';
 
 /** Durations are in milliseconds. Values that were not observed are null. */
-export interface LockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
+export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
   readonly exists: boolean;
   readonly holder: string | null;
   /** Whether lockwarden would check writes to the lock, and why not. */
   readonly guarded: boolean;
   readonly unguardedWhy: string | null;
   readonly policies: readonly string[];
-  readonly client: ClientForm | null;
+  readonly client: DetectedElectionClient | null;
   readonly agents: readonly string[];
   readonly leaseDurationMs: number | null;
   readonly writes: number;
@@ -52,20 +52,24 @@ export interface LockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add
   readonly findings: readonly LockFinding[];
 }
 
-export function lockReport(history: LockHistory, { store, ownNamespace }: HistoryOptions): LockReport {
+export function buildPreflightLockReport(
+  history: LockHistory,
+  { store, ownNamespace }: PastWriteCheckerOptions,
+): PreflightLockReport {
   const { lock, record, renewals, verdicts } = history;
   const effective = store.effectiveFor(lock);
   const needsPolicy =
-    effective !== null && rejectsCamel(lock, history.lastHeld?.object, effective.settings, null);
+    effective !== null &&
+    wouldRejectApacheCamelTakeover(lock, history.lastHeld?.object, effective.settings, null);
   return {
     ...lock,
     exists: history.last !== null,
-    holder: record?.holder == null ? null : printableName(record.holder),
+    holder: record?.holder == null ? null : printableTruncatedName(record.holder),
     guarded: effective !== null,
     unguardedWhy: effective === null ? whyExcluded(lock, ownNamespace) : null,
     policies: effective?.policies.map(describePolicy) ?? [],
     client: history.client(),
-    agents: [...history.agents].map(printableName),
+    agents: [...history.agents].map(printableTruncatedName),
     leaseDurationMs: leaseMsOf(history),
     writes: history.writes,
     renewals: renewals.count,
@@ -81,10 +85,13 @@ export function lockReport(history: LockHistory, { store, ownNamespace }: Histor
     deniedByDefaults: verdicts.deniedByDefaults,
     deniedByStrict: verdicts.deniedByStrict,
     calls: verdicts.calls,
-    offences: verdicts.offences.map((offence) => ({ ...offence, by: offence.by.map(printableName) })),
+    offences: verdicts.offences.map((offence) => ({
+      ...offence,
+      by: offence.by.map(printableTruncatedName),
+    })),
     needsPolicy,
     remarks: effective === null ? [] : remarksAbout(history, effective.settings, needsPolicy),
-    findings: foreseenFindings(history, ownNamespace),
+    findings: electionRiskFindings(history, ownNamespace),
   };
 }
 
@@ -107,19 +114,19 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
   const record = history.lastHeld?.record ?? null;
   const { asked, renewals } = history.verdicts.calls;
   const client = history.client();
-  const clock = clockRemark(history);
+  const clock = holderClockSkewWarning(history);
   return [
-    unreadableRemark(history),
-    untimedRemark(record),
-    durationRemark(record, settings.toleranceMs),
-    endlessRemark(history.lock, record),
-    rhythmRemark(history.renewals, leaseMsOf(history)),
+    unreadableLockWarning(history),
+    missingLeaseTimingWarning(record),
+    leaseTooShortWarning(record, settings.toleranceMs),
+    leaseTooLongWarning(history.lock, record),
+    renewalAfterExpiryWarning(history.renewals, leaseMsOf(history)),
     clock && withConsequence(clock, history, settings),
     asked > 0 &&
       `${asked} of the first ${renewals} renewals would be sent to lockwarden, because they are not plain`,
-    history.verdicts.offences.some(rejectsSecondPod) &&
+    history.verdicts.offences.some(isSecondPodWithIdentityViolation) &&
       'its policy rejects a second pod with the holder’s identity: that is wanted, and does not count as a denial',
-    needsPolicy && `${camelTakeoverReason}: it would be denied without the policy below`,
+    needsPolicy && `${apacheCamelTakeoverExplanation}: it would be denied without the policy below`,
     client?.name === 'Istio' &&
       settings.enforcement.PrematureTakeover === 'Deny' &&
       `${client.name} takes live locks by rules of its own: it would be denied unless a policy exempts it, as policies/deliberate-stealers does`,
@@ -128,7 +135,7 @@ function remarksAbout(history: LockHistory, settings: Settings, needsPolicy: boo
 
 function withConsequence(clock: string, history: LockHistory, settings: Settings): string {
   if (isNextTakeoverDenied(history, settings)) {
-    const lease = seconds(leaseMsOf(history) ?? 0);
+    const lease = formatDurationInSeconds(leaseMsOf(history) ?? 0);
     return `${clock}, and its lease is only ${lease}: its renewals pass, but its next takeover of a lock would be denied (S1 StaleRenewTime) until that lock has been expired for another ${lease}; set the clock, or the time zone if the client writes local time`;
   }
   if (history.client()?.judgesBy !== 'the recorded time') return `${clock}: lockwarden does not go by it`;

@@ -1,16 +1,21 @@
 /** The table of locks as the commands fill it, from lists, watches and audit logs. It keeps deleted locks, because they have a history. */
 import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
-import type { LockFacts } from '../../core/shared-facts.ts';
+import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import { LockTable } from '../../enforcement/judge/lock-table.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import { LockHistory } from './lock-history.ts';
-import { stateAfter, stateBefore, storedState, type SeenWrite } from './seen-write.ts';
+import {
+  lockStateAfterWrite,
+  lockStateBeforeWrite,
+  lockStateFromStoredObject,
+  type ObservedLockWrite,
+} from './seen-write.ts';
 
 /** LIMIT: as many locks as a replica remembers, which is more than a cluster of 5,000 nodes has. */
 const locksMaxDefault = 100_000;
 
-export class LockStore extends LockTable<LockHistory> {
+export class LockHistoryStore extends LockTable<LockHistory> {
   /** How often a lock was evicted because there are too many. */
   evictions = 0;
   /** The keys seen so far in lists that are still in progress. */
@@ -32,14 +37,14 @@ export class LockStore extends LockTable<LockHistory> {
   }
 
   /** Applies the facts that lockwarden's replicas share about a lock. */
-  applyFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
+  applyFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.entryOf(lock)?.apply({ kind: 'shared', facts, at });
   }
 
   /** Records a lock from a list. */
   found(lock: LockRef, object: JsonObject, at: MonotonicMs): void {
     this.#found.add(describeLock(lock));
-    this.open(lock).found(storedState(lock, object), at);
+    this.open(lock).found(lockStateFromStoredObject(lock, object), at);
   }
 
   /** Ends the list of a kind. Known locks that were not in it are marked as gone. */
@@ -58,10 +63,10 @@ export class LockStore extends LockTable<LockHistory> {
   }
 
   /** Records a write. A caller that has computed the new state passes it as `after`, so that the object is parsed only once. */
-  wrote(seen: SeenWrite, after = stateAfter(seen, this.get(seen.lock)?.last ?? null)): void {
+  wrote(seen: ObservedLockWrite, after = lockStateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
     const { lock, shows, storedAt } = seen;
     const history = this.open(lock);
-    const before = stateBefore(seen, history.last);
+    const before = lockStateBeforeWrite(seen, history.last);
     const previous = before === 'unknown' ? null : (before?.state ?? null);
     history.writes += 1;
     if (shows === 'deleted') {

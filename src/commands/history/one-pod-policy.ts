@@ -1,11 +1,11 @@
 /** The policy that leaves one leader among the pods that share an identity. Pure. */
 import type { LockRef } from '../../core/lock.ts';
-import { addOnNamespace, isControlPlaneLock, providersCaveat } from '../../policy/add-ons.ts';
+import { addOnNamespace, isControlPlaneLock, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { parsePolicy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { exceptionOf, exceptionRef, policyDocument } from './exception.ts';
+import { exceptionPolicyForLock, exceptionPolicyRefForLock, formatPolicyAsYaml } from './exception.ts';
 
 const settings: ClusterLockPolicySpec = {
   inspectRenewals: true,
@@ -18,18 +18,18 @@ const comments = [
 ];
 
 /** YAML for `kubectl apply`. Null if the policy is in force already, or would have no effect. */
-export function onePodPolicy(lock: LockRef, store: PolicyStore): string | null {
+export function onePodPerIdentityPolicyYaml(lock: LockRef, store: PolicyStore): string | null {
   // The control plane does not write with the tokens of pods.
   if (isControlPlaneLock(lock) || rejectsSecondPod(store.effectiveFor(lock))) return null;
   for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
-    const ref = exceptionRef(kind, lock, 'one-pod');
-    const spec = { ...exceptionOf(kind, lock, {}).spec, ...settings };
+    const ref = exceptionPolicyRefForLock(kind, lock, 'one-pod');
+    const spec = { ...exceptionPolicyForLock(kind, lock, {}).spec, ...settings };
     const parsed = parsePolicy({ ref, generation: 1, spec });
     if (parsed.ok && rejectsSecondPod(store.resolverWith(parsed.policy)(lock)))
-      return policyDocument({
+      return formatPolicyAsYaml({
         ref,
         spec,
-        comments: lock.namespace === addOnNamespace ? [...comments, providersCaveat] : comments,
+        comments: lock.namespace === addOnNamespace ? [...comments, kubeSystemWebhookWarning] : comments,
       });
   }
   return null;

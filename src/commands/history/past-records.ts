@@ -1,10 +1,10 @@
 /** Records of past writes that break a rule, as in lockwarden's own log. Repeated writes are grouped into one record. */
 import type { Enforcement } from '../../core/reasons.ts';
-import { mergeRecords } from '../../reports/records/record.ts';
+import { mergeRecordCountsAndTimes } from '../../reports/records/record.ts';
 import type { RejectionRecord } from '../../reports/records/record-schema.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 
-export type PastRecord = RejectionRecord & {
+export type PastViolationRecord = RejectionRecord & {
   /** The user agent; empty if there is none. */
   readonly agent: string;
   /** The field manager of the write; empty if unknown. */
@@ -12,33 +12,33 @@ export type PastRecord = RejectionRecord & {
 };
 
 /** The replica name in the records of a replay. */
-export const replayInstance = 'replay';
+export const replicaNameInReplayRecords = 'replay';
 
-export class PastRecords {
+export class PastViolationRecords {
   /** The number of writes, by the enforcement of their most severe violation. */
   readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };
   /** Records that were dropped because there were too many, and the writes that they stood for. */
   readonly dropped = { records: 0, writes: 0 };
-  readonly #records = new Map<string, PastRecord>();
+  readonly #records = new Map<string, PastViolationRecord>();
   readonly #max: number;
 
   constructor(max: number) {
     this.#max = max;
   }
 
-  add(record: PastRecord): void {
+  add(record: PastViolationRecord): void {
     this.writes[record.enforcement] += 1;
     const key = keyOf(record);
     const first = this.#records.get(key);
-    const merged = first === undefined ? record : mergeRecords(first, record);
-    const evicted = setNewest(this.#records, key, merged, this.#max);
+    const merged = first === undefined ? record : mergeRecordCountsAndTimes(first, record);
+    const evicted = setInLruMap(this.#records, key, merged, this.#max);
     if (evicted === undefined) return;
     this.dropped.records += 1;
     this.dropped.writes += evicted.count;
   }
 
   /** The records, in the order of their first writes. */
-  list(): readonly PastRecord[] {
+  list(): readonly PastViolationRecord[] {
     return [...this.#records.values()].sort((a, b) => (a.firstSeen < b.firstSeen ? -1 : 1));
   }
 }

@@ -1,16 +1,16 @@
 /** Builds the data of a preflight report: results per lock, and a recommendation. Pure. */
-import type { Incident } from '../../reports/diagnosis/incident.ts';
+import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { counted } from '../../text/print/words.ts';
-import type { History } from './history.ts';
-import { lockReport, type LockReport } from './lock-report.ts';
+import { countWithNoun } from '../../text/print/words.ts';
+import type { PastWriteChecker } from './history.ts';
+import { buildPreflightLockReport, type PreflightLockReport } from './lock-report.ts';
 import { compareLocksByName } from './lock-store.ts';
-import { exceptionPolicies, strictPolicies } from './suggested-policies.ts';
+import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
 import { countWarnings } from './verdicts.ts';
 
 /** `from` and `to` are Unix milliseconds, or null if no write was seen. */
-export type ReportSource =
+export type PreflightDataSource =
   | {
       readonly kind: 'watch';
       readonly server: string;
@@ -44,14 +44,14 @@ interface Conclusion {
 }
 
 export interface PreflightReport {
-  readonly source: ReportSource;
+  readonly source: PreflightDataSource;
   readonly conclusion: Conclusion;
   /** Caveats about missing or skipped input. */
   readonly limits: readonly string[];
   readonly policies: readonly string[];
-  readonly locks: readonly LockReport[];
+  readonly locks: readonly PreflightLockReport[];
   /** The leaders that were lost in that time, and why. */
-  readonly incidents?: readonly Incident[];
+  readonly incidents?: readonly LockLossIncident[];
   /** Exceptions for clients that would be denied, as YAML that `lockwarden lint` accepts; empty: none is needed. */
   readonly suggestedPolicies: string;
   /** Optional policies, as YAML, that set the Strict profile for the locks that it fits. */
@@ -67,14 +67,14 @@ type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
 
 /** Reports what has been seen so far. `caveats` are about the source. */
 export function preflightReport(
-  history: History,
-  source: ReportSource,
+  history: PastWriteChecker,
+  source: PreflightDataSource,
   caveats: readonly string[],
 ): PreflightReport {
   const { store, ownNamespace } = history.options;
   const locks = [...history.locks.all()]
     .filter(({ lock }) => lock.namespace !== ownNamespace)
-    .map((each) => lockReport(each, history.options))
+    .map((each) => buildPreflightLockReport(each, history.options))
     .sort(deniedFirst);
   const needsRequester = locks.some((lock) => dependsOnRequester(store.effectiveFor(lock)?.settings));
   const policies = [...store.policies].filter(({ inForce }) => inForce !== null);
@@ -84,8 +84,8 @@ export function preflightReport(
     limits: source.kind === 'watch' && needsRequester ? [...caveats, requesterUnknown] : caveats,
     policies: policies.map(({ ref }) => describePolicy(ref)),
     locks,
-    suggestedPolicies: exceptionPolicies(locks),
-    strictPolicies: strictPolicies(locks),
+    suggestedPolicies: suggestExceptionPoliciesYaml(locks),
+    strictPolicies: suggestStrictPoliciesYaml(locks),
   };
 }
 
@@ -98,15 +98,15 @@ function dependsOnRequester(settings: Settings | undefined): boolean {
   return limitsCandidates || exempts || conditions.length > 0 || deletion === 'Deny';
 }
 
-function deniedFirst(a: LockReport, b: LockReport): number {
-  const rank = ({ guarded, denied }: LockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
+function deniedFirst(a: PreflightLockReport, b: PreflightLockReport): number {
+  const rank = ({ guarded, denied }: PreflightLockReport): number => (denied > 0 ? 0 : guarded ? 1 : 2);
   return rank(a) - rank(b) || compareLocksByName(a, b);
 }
 
-function conclusionOf(locks: readonly LockReport[], source: ReportSource): Conclusion {
+function conclusionOf(locks: readonly PreflightLockReport[], source: PreflightDataSource): Conclusion {
   const guarded = locks.filter((lock) => lock.guarded);
   const holderChanges = total(guarded, 'holderChanges');
-  const changes = counted(holderChanges, 'change of holder', 'changes of holder');
+  const changes = countWithNoun(holderChanges, 'change of holder', 'changes of holder');
   const caution = guarded.length === 0 ? nothingJudged(locks.length, source) : whyAuditOnly(guarded, source);
   const { verdict, advice } = caution ?? {
     verdict: `lockwarden would deny nothing that was seen, ${changes} among it.`,
@@ -124,7 +124,7 @@ function conclusionOf(locks: readonly LockReport[], source: ReportSource): Concl
   };
 }
 
-function nothingJudged(lockCount: number, source: ReportSource): Finding {
+function nothingJudged(lockCount: number, source: PreflightDataSource): Finding {
   const place = source.namespace === null ? 'in the cluster' : `in the namespace ${source.namespace}`;
   if (lockCount > 0)
     return {
@@ -148,11 +148,11 @@ function nothingJudged(lockCount: number, source: ReportSource): Finding {
 }
 
 /** Why lockwarden should be installed audit-only. Null if the defaults are known to fit. */
-function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Finding | null {
+function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)
     return {
-      verdict: `lockwarden would have denied ${describeDenials(denied)} on ${counted(denied.length, 'lock')}.`,
+      verdict: `lockwarden would have denied ${describeDenials(denied)} on ${countWithNoun(denied.length, 'lock')}.`,
       advice: `${auditOnly}. Repair or exempt those clients, then enforce.`,
     };
 
@@ -160,14 +160,14 @@ function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Findi
   const unexempted = locks.filter((lock) => lock.needsPolicy).length;
   if (unexempted > 0)
     return {
-      verdict: `${start} ${counted(unexempted, 'lock belongs', 'locks belong')} to a program that takes live locks by design, and would be denied when it does.`,
+      verdict: `${start} ${countWithNoun(unexempted, 'lock belongs', 'locks belong')} to a program that takes live locks by design, and would be denied when it does.`,
       advice: `${auditOnly}. Apply the suggested policies, then enforce.`,
     };
 
   const slowClocks = locks.filter((lock) => lock.nextTakeoverDenied).length;
   if (slowClocks > 0)
     return {
-      verdict: `${start} ${counted(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime).`,
+      verdict: `${start} ${countWithNoun(slowClocks, 'lock is held by a client whose clock is', 'locks are held by clients whose clocks are')} behind by more than the lease, and whose next takeover would be denied (S1 StaleRenewTime).`,
       advice: `${auditOnly}. Set the clock, then enforce.`,
     };
 
@@ -177,15 +177,15 @@ function whyAuditOnly(locks: readonly LockReport[], source: ReportSource): Findi
   return { verdict: `${start} no lock changed hands.`, advice: `${auditOnly}, or ${more}.` };
 }
 
-function describeDenials(locks: readonly LockReport[]): string {
+function describeDenials(locks: readonly PreflightLockReport[]): string {
   const denials = locks.flatMap(({ offences }) => offences).filter((each) => each.enforcement === 'Deny');
   const reasons = [...new Set(denials.map(({ reason }) => reason))].join(', ');
   const count = total(locks, 'denied');
   return reasons === 'PrematureTakeover'
-    ? counted(count, 'takeover')
-    : `${counted(count, 'write')} (${reasons})`;
+    ? countWithNoun(count, 'takeover')
+    : `${countWithNoun(count, 'write')} (${reasons})`;
 }
 
-function total(locks: readonly LockReport[], key: 'denied' | 'holderChanges'): number {
+function total(locks: readonly PreflightLockReport[], key: 'denied' | 'holderChanges'): number {
   return locks.reduce((sum, lock) => sum + lock[key], 0);
 }

@@ -1,57 +1,61 @@
 /** Sentences about locks that cannot work as they should, for `preflight` and `locks`. Each is null if it does not apply. */
-import { protectedLeaseMsMax, type LockRecord, type LockRef } from '../../core/lock.ts';
-import { releaseCommand, seconds } from '../../core/message.ts';
-import { span } from '../../core/span.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { protectedLeaseDurationMaxMs, type LockRecord, type LockRef } from '../../core/lock.ts';
+import { releaseCommandLine, formatDurationInSeconds } from '../../core/message.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockHistory } from './lock-history.ts';
-import type { LockRenewals } from './lock-renewals.ts';
+import type { LockRenewalStatistics } from './lock-renewals.ts';
 
 /** LIMIT: one renewal gives an interval of one second. Request latency does not explain another second beyond it. */
 const clockOffMs = 1_000;
 
-export function unreadableRemark({ last }: LockHistory): string | null {
+export function unreadableLockWarning({ last }: LockHistory): string | null {
   if (last?.state.reading.kind !== 'unreadable') return null;
   return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
 /** Reports a lock that is held without a renew time or a duration. */
-export function untimedRemark(held: LockRecord | null): string | null {
+export function missingLeaseTimingWarning(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
 /** A lease that is too short to be protected. */
-export function durationRemark(held: LockRecord | null, toleranceMs: number): string | null {
+export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
   if (leaseDurationMs <= toleranceMs)
-    return `its lease of ${seconds(leaseDurationMs)} is no longer than the tolerance of ${seconds(toleranceMs)}, so it is not protected: make it longer`;
-  if (leaseDurationMs <= toleranceMs + stampResolutionMs)
-    return `of its lease of ${seconds(leaseDurationMs)} only ${seconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
+    return `its lease of ${formatDurationInSeconds(leaseDurationMs)} is no longer than the tolerance of ${formatDurationInSeconds(toleranceMs)}, so it is not protected: make it longer`;
+  if (leaseDurationMs <= toleranceMs + serverTimestampResolutionMs)
+    return `of its lease of ${formatDurationInSeconds(leaseDurationMs)} only ${formatDurationInSeconds(leaseDurationMs - toleranceMs)} is protected, and nothing by a replica that has just started: make it longer`;
   return null;
 }
 
 /** A lease that is too long for a candidate to wait for its end. */
-export function endlessRemark(lock: LockRef, held: LockRecord | null): string | null {
+export function leaseTooLongWarning(lock: LockRef, held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
-  if (leaseMs <= protectedLeaseMsMax) return null;
-  return `its lease lasts ${span(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter. If this one is dead: ${releaseCommand(lock)}`;
+  if (leaseMs <= protectedLeaseDurationMaxMs) return null;
+  return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter. If this one is dead: ${releaseCommandLine(lock)}`;
 }
 
 /** Reports a holder that renews only after its lease has expired. */
-export function rhythmRemark({ longestMs, everyMs }: LockRenewals, leaseMs: number | null): string | null {
+export function renewalAfterExpiryWarning(
+  { longestMs, everyMs }: LockRenewalStatistics,
+  leaseMs: number | null,
+): string | null {
   if (longestMs === null || everyMs === null || leaseMs === null || longestMs < leaseMs) return null;
   return everyMs >= leaseMs
-    ? `its holder renews every ${seconds(everyMs)}, later than its lease of ${seconds(leaseMs)} expires: anybody may take it in between`
-    : `once its holder did not renew for ${seconds(longestMs)}, longer than its lease of ${seconds(leaseMs)}: anybody might have taken it`;
+    ? `its holder renews every ${formatDurationInSeconds(everyMs)}, later than its lease of ${formatDurationInSeconds(leaseMs)} expires: anybody may take it in between`
+    : `once its holder did not renew for ${formatDurationInSeconds(longestMs)}, longer than its lease of ${formatDurationInSeconds(leaseMs)}: anybody might have taken it`;
 }
 
 /** Reports a clock that is off. `hint` is appended if only a watch could confirm that. */
-export function clockRemark(history: LockHistory, hint = ''): string | null {
+export function holderClockSkewWarning(history: LockHistory, hint = ''): string | null {
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
-  if (min > clockOffMs) return `its holder’s clock is ${seconds(min)} or more ahead of the API server’s`;
+  if (min > clockOffMs)
+    return `its holder’s clock is ${formatDurationInSeconds(min)} or more ahead of the API server’s`;
   if (max >= -clockOffMs) return null;
-  const behind = `its holder’s clock is ${seconds(-max)} or more behind the API server’s`;
+  const behind = `its holder’s clock is ${formatDurationInSeconds(-max)} or more behind the API server’s`;
   const isWatched = history.offset.bounds() !== null;
   return isWatched ? behind : `${behind}, unless its holder has written something else since${hint}`;
 }

@@ -1,10 +1,10 @@
 /** Builds the data of a replay report. Pure. */
-import type { Incident } from '../../reports/diagnosis/incident.ts';
+import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import type { ReadCounts } from './audit-reader.ts';
-import type { History } from './history.ts';
+import type { AuditLogReadStatistics } from './audit-reader.ts';
+import type { PastWriteChecker } from './history.ts';
 import { caveatsOfAuditLog } from './caveats.ts';
-import type { PastRecord } from './past-records.ts';
+import type { PastViolationRecord } from './past-records.ts';
 
 export interface ReplayReport {
   readonly source: {
@@ -23,19 +23,24 @@ export interface ReplayReport {
   /** Late writes of old leaders that fences rejected, warned about or recorded. */
   readonly fenced: number;
   /** Writes to locks that were not judged, by reason. */
-  readonly notJudged: History['notJudged'] & ReadCounts['failed'] & { readonly withoutObjects: number };
+  readonly notJudged: PastWriteChecker['notJudged'] &
+    AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
   /** Skipped lines and events, by reason. */
-  readonly left: ReadCounts['skipped'];
+  readonly left: AuditLogReadStatistics['skipped'];
   /** Caveats about missing or skipped input. */
   readonly limits: readonly string[];
   /** Records dropped at the size limit. The counts above include their writes. */
   readonly droppedRecords: number;
-  readonly records: readonly PastRecord[];
+  readonly records: readonly PastViolationRecord[];
   /** The leaders that were lost in that time, and why. */
-  readonly incidents?: readonly Incident[];
+  readonly incidents?: readonly LockLossIncident[];
 }
 
-export function replayReport(history: History, files: readonly string[], read: ReadCounts): ReplayReport {
+export function replayReport(
+  history: PastWriteChecker,
+  files: readonly string[],
+  read: AuditLogReadStatistics,
+): ReplayReport {
   const { options, counts, notJudged, records, span } = history;
   const withoutObjects = [...read.withoutObjects.values()].reduce((sum, count) => sum + count, 0);
   return {

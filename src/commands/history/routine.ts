@@ -2,69 +2,70 @@
  * Recognises the renewals that need no decision of their own. The rules ask who renews a live lease, and whether the clocks agree. So a
  * punctual renewal gets the same decision as the one before it, if both come from the same requester. Pure.
  */
-import type { Decision, WriteEffect } from '../../core/decision.ts';
+import type { Decision, WriteEffectOnLockMemory } from '../../core/decision.ts';
 import type { LockState, Requester } from '../../core/lock.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import { holderPodOf, isHolderPodFactOutdated, podIfSeenWriting } from '../../core/stored.ts';
-import { renewalStampedAt, recordOf, entryStampedByWrite } from '../../core/stamps.ts';
+import { holderPodOf, isHolderPodFactOutdated, podIfSeenWritingLock } from '../../core/stored.ts';
+import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from '../../core/stamps.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
-import type { LockStateChange, SeenWrite } from './seen-write.ts';
+import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 
 /** A punctual renewal that no rule had anything to say about. */
-export interface RoutineRenewal {
+export interface OnTimeRenewal {
   readonly state: LockState;
   readonly requester: Requester;
-  readonly effect: Extract<WriteEffect, { kind: 'asserted' }>;
+  readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
 }
 
 /** LIMIT: half of the clock error that causes a warning. */
 const punctualMaxMs = 30_000;
 
 /** The routine that begins with a write, if it is a punctual renewal without any violation. */
-export function routineRenewalOf(
-  seen: SeenWrite,
+export function onTimeRenewalWithoutViolation(
+  seen: ObservedLockWrite,
   change: LockStateChange,
   decision: Decision,
-): RoutineRenewal | null {
+): OnTimeRenewal | null {
   const { violations, question, expiry, effect } = decision;
   if (violations.length > 0 || question !== null || expiry.verdict !== 'live') return null;
   return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
 }
 
 /** The routine after a write that continues it. Null if the write must be decided. */
-export function continuedRoutine(
-  routine: RoutineRenewal | null,
-  seen: SeenWrite,
+export function nextOnTimeRenewalBySameWriter(
+  routine: OnTimeRenewal | null,
+  seen: ObservedLockWrite,
   change: LockStateChange,
-): RoutineRenewal | null {
+): OnTimeRenewal | null {
   if (routine === null || routine.state !== change.before?.state) return null;
   const next = punctual(seen, change, routine.effect);
   return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
 }
 
 /** Whether the memory knows the routine's author already, so that further renewals add no fact. */
-export function knowsRenewingPod({ stored, known }: LockMemory, { effect }: RoutineRenewal): boolean {
+export function isRenewingPodAlreadyKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
   if (stored === null || effect.renews !== true) return false;
   if (effect.pod === null) return true;
   const isOutdated = effect.refreshes === true && isHolderPodFactOutdated(stored, known.asserted);
   return (
-    !isOutdated && effect.pod.uid === podIfSeenWriting(holderPodOf(stored, known.asserted, Infinity))?.uid
+    !isOutdated && effect.pod.uid === podIfSeenWritingLock(holderPodOf(stored, known.asserted, Infinity))?.uid
   );
 }
 
 function punctual(
-  { shows, request, arrivedAt }: SeenWrite,
+  { shows, request, arrivedAt }: ObservedLockWrite,
   { before, after }: LockStateChange,
-  effect: RoutineRenewal['effect'],
-): RoutineRenewal | null {
+  effect: OnTimeRenewal['effect'],
+): OnTimeRenewal | null {
   if (shows !== 'stored' || request?.dryRun !== false || before === null || after === null) return null;
   const { state } = after;
-  if (!isPlainRenewal(before.state, state) || entryStampedByWrite(before.state, state) === null) return null;
-  const { leaseDurationMs, renewTime } = recordOf(state) ?? {};
+  if (!isPlainRenewal(before.state, state) || managedFieldsEntryOfWrite(before.state, state) === null)
+    return null;
+  const { leaseDurationMs, renewTime } = lockRecordOf(state) ?? {};
   const withinMs = Math.min((leaseDurationMs ?? 0) / 3, punctualMaxMs);
   const isRecent = (each: LockState): boolean =>
-    Math.abs((recordOf(each)?.renewTime?.at ?? Infinity) - arrivedAt) < withinMs &&
-    Math.abs((renewalStampedAt(each) ?? Infinity) - arrivedAt) < withinMs;
+    Math.abs((lockRecordOf(each)?.renewTime?.at ?? Infinity) - arrivedAt) < withinMs &&
+    Math.abs((serverTimeOfLastRenewal(each) ?? Infinity) - arrivedAt) < withinMs;
   if (!isRecent(before.state) || !isRecent(state)) return null;
   const own = { replaces: before.state.version, renewTime: renewTime?.raw ?? null };
   return { state, requester: request.requester, effect: { ...effect, ...own } };

@@ -7,14 +7,14 @@ import {
   type Requester,
 } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { asText, unchecked, type JsonObject } from '../../core/locks/json.ts';
+import { asText, asUnchecked, type JsonObject } from '../../core/locks/json.ts';
 import { readLock } from '../../core/locks/registry.ts';
-import { readVersion } from '../../core/locks/version.ts';
+import { readResourceVersion } from '../../core/locks/version.ts';
 import { mergePatch } from '../../core/locks/merge-patch.ts';
 import { memoizeLast } from './last-result.ts';
-import { metadataOf, type LockFields } from '../../core/locks/fields.ts';
+import { metadataOf, type LockObjectFields } from '../../core/locks/fields.ts';
 
-export interface SeenWrite {
+export interface ObservedLockWrite {
   readonly lock: LockRef;
   readonly operation: LockWrite['operation'];
   /**
@@ -39,12 +39,12 @@ export interface AuditedRequest {
   readonly dryRun: boolean;
 }
 
-export function watchedWrite(
+export function lockWriteFromWatchEvent(
   lock: LockRef,
   operation: LockWrite['operation'],
   object: JsonObject | null,
   storedAt: MonotonicMs,
-): SeenWrite {
+): ObservedLockWrite {
   const shows = operation === 'DELETE' ? 'deleted' : 'stored';
   return { lock, operation, shows, object, arrivedAt: storedAt, storedAt, request: null };
 }
@@ -65,46 +65,50 @@ export interface LockStateChange {
 }
 
 /** An annotated lock keeps only its metadata, because a ConfigMap may hold a mebibyte of data. */
-export function storedState({ kind }: LockRef, object: JsonObject): KnownLockState {
+export function lockStateFromStoredObject({ kind }: LockRef, object: JsonObject): KnownLockState {
   if (kind === 'Lease') return leaseState(object);
-  const { metadata, spec } = unchecked<LockFields>(object);
+  const { metadata, spec } = asUnchecked<LockObjectFields>(object);
   const kept = { kind, metadata, ...(!hasRecordInAnnotation(kind) && { spec }) };
   return { object: kept, state: readLock(kind, object), isSent: false };
 }
 
 const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
-  const { metadata, spec } = unchecked<LockFields>(object);
+  const { metadata, spec } = asUnchecked<LockObjectFields>(object);
   const kept = { kind: 'Lease', metadata, spec };
   return { object: kept, state: readLock('Lease', object), isSent: false };
 });
 
 /** Whether a write is older than the known state. Merged logs of several API servers may be out of order. */
-export function isOutdated({ shows, object }: SeenWrite, known: KnownLockState | null): boolean {
-  return shows === 'stored' && (readVersion(object) ?? Infinity) < (known?.state.version ?? 0);
+export function isWriteOlderThanKnownState(
+  { shows, object }: ObservedLockWrite,
+  known: KnownLockState | null,
+): boolean {
+  return shows === 'stored' && (readResourceVersion(object) ?? Infinity) < (known?.state.version ?? 0);
 }
 
 /** The state of a lock before a write, or `unknown` if the source has not shown it. `known` is the last known state. */
-export function stateBefore(
-  seen: SeenWrite,
+export function lockStateBeforeWrite(
+  seen: ObservedLockWrite,
   known: KnownLockState | null,
 ): KnownLockState | null | 'unknown' {
   if (seen.operation === 'CREATE') return null;
-  if (seen.shows === 'deleted' && seen.object !== null) return storedState(seen.lock, seen.object);
+  if (seen.shows === 'deleted' && seen.object !== null)
+    return lockStateFromStoredObject(seen.lock, seen.object);
   if (known === null) return 'unknown';
   const basedOn = seen.request?.basedOn ?? '';
   if (known.isSent || seen.shows !== 'stored' || basedOn === '') return known;
   return basedOn === asText(metadataOf(known.object).resourceVersion) ? known : 'unknown';
 }
 
-export function stateAfter(
-  { shows, lock, object }: SeenWrite,
+export function lockStateAfterWrite(
+  { shows, lock, object }: ObservedLockWrite,
   known: KnownLockState | null,
 ): KnownLockState | null {
   if (shows === 'deleted' || object === null) return null;
-  if (shows === 'stored') return storedState(lock, object);
+  if (shows === 'stored') return lockStateFromStoredObject(lock, object);
   const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
   if (whole === null) return null;
-  const sent = storedState(lock, whole);
+  const sent = lockStateFromStoredObject(lock, whole);
   // Any stamps and version in a request body are those that the client had read, not those of this write.
   const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
   return { ...sent, state, isSent: true };
@@ -113,8 +117,8 @@ export function stateAfter(
 export const unknownRequester: Requester = { username: '', groups: [], pod: null };
 
 /** The write as the webhook would have seen it. */
-export function lockWriteOf(
-  { lock, operation, request }: SeenWrite,
+export function lockWriteAsWebhookWouldSee(
+  { lock, operation, request }: ObservedLockWrite,
   { before, after }: LockStateChange,
 ): LockWrite {
   // With managedFields on only one side, the writer would seem to have removed or forged them.

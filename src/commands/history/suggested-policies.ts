@@ -5,16 +5,16 @@
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
-import { rejectsSecondPod } from '../../reports/records/shared-identity.ts';
+import { isSecondPodWithIdentityViolation } from '../../reports/records/shared-identity.ts';
 import {
-  camelTakeoverReason,
-  describeException,
-  exceptionSettings,
-  lenientTakeovers,
-  narrowerPolicyHint,
-  policyDocument,
+  apacheCamelTakeoverExplanation,
+  describeExceptionRisks,
+  settingsToAllowRejectedWriters,
+  auditOnlyTakeoverSettings,
+  unknownServiceAccountPolicyHint,
+  formatPolicyAsYaml,
 } from './exception.ts';
-import type { LockReport } from './lock-report.ts';
+import type { PreflightLockReport } from './lock-report.ts';
 import type { RuleViolations } from './verdicts.ts';
 
 interface Proposal {
@@ -36,26 +36,32 @@ const strictProfile: Proposal = {
 };
 
 /** Exceptions for the locks whose clients would be denied, as YAML; empty if none is needed. */
-export function exceptionPolicies(locks: readonly LockReport[]): string {
+export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport[]): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
   return policiesFor(denied, 'preflight', exceptionFor);
 }
 
 /** Policies that set the Strict profile for the locks that it fits, as YAML; empty if there are none. */
-export function strictPolicies(locks: readonly LockReport[]): string {
+export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
   // A dual lock copies its count of transitions from the older lock. Strict would reject every takeover once the two counts differ.
-  const nameOf = ({ namespace, name }: LockReport): string => `${namespace}/${name}`;
+  const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
   return policiesFor(suitable, 'preflight-strict', () => strictProfile);
 }
 
-function exceptionFor(lock: LockReport): Proposal {
-  const denials = lock.offences.filter((each) => each.enforcement === 'Deny' && !rejectsSecondPod(each));
+function exceptionFor(lock: PreflightLockReport): Proposal {
+  const denials = lock.offences.filter(
+    (each) => each.enforcement === 'Deny' && !isSecondPodWithIdentityViolation(each),
+  );
   if (lock.needsPolicy && denials.length === 0)
     return {
-      comments: [`${camelTakeoverReason}.`, ...describeException(lenientTakeovers), narrowerPolicyHint],
-      settings: lenientTakeovers,
+      comments: [
+        `${apacheCamelTakeoverExplanation}.`,
+        ...describeExceptionRisks(auditOnlyTakeoverSettings),
+        unknownServiceAccountPolicyHint,
+      ],
+      settings: auditOnlyTakeoverSettings,
     };
   // Camel's next takeover may be earlier than those that were seen.
   const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
@@ -70,8 +76,8 @@ function exceptionFor(lock: LockReport): Proposal {
     const writers = denials.flatMap(({ users, reason }) =>
       (users ?? []).map((user) => ({ user, reasons: [reason] })),
     );
-    const settings = exceptionSettings(writers);
-    return { comments: [rejected, ...describeException(settings)], settings };
+    const settings = settingsToAllowRejectedWriters(writers);
+    return { comments: [rejected, ...describeExceptionRisks(settings)], settings };
   }
   const comments = [
     rejected,
@@ -81,7 +87,10 @@ function exceptionFor(lock: LockReport): Proposal {
 }
 
 /** The tolerance that would have allowed all denied writes; null if it would be too long or would not help. */
-function toleranceFor({ leaseDurationMs }: LockReport, denials: readonly RuleViolations[]): number | null {
+function toleranceFor(
+  { leaseDurationMs }: PreflightLockReport,
+  denials: readonly RuleViolations[],
+): number | null {
   let earlyMs = 0;
   for (const denial of denials) {
     if (denial.reason !== 'PrematureTakeover' || denial.earlyMs === null) return null;
@@ -93,7 +102,7 @@ function toleranceFor({ leaseDurationMs }: LockReport, denials: readonly RuleVio
 }
 
 /** Whether Strict is known to fit: the client writes like client-go, and the lock has changed hands without warnings or denials. */
-function suitsStrict(lock: LockReport): boolean {
+function suitsStrict(lock: PreflightLockReport): boolean {
   const { kind, client, offences } = lock;
   const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
   const isClean = lock.denied === 0 && lock.deniedByStrict === 0;
@@ -104,9 +113,9 @@ function suitsStrict(lock: LockReport): boolean {
 
 /** Locks of one namespace and kind that have the same proposal share a policy, up to `namesMax` of them. */
 function policiesFor(
-  locks: readonly LockReport[],
+  locks: readonly PreflightLockReport[],
   prefix: string,
-  propose: (lock: LockReport) => Proposal,
+  propose: (lock: PreflightLockReport) => Proposal,
 ): string {
   const groups = Map.groupBy(locks, (lock) =>
     JSON.stringify([lock.namespace, lock.kind, needsLockPolicy(lock), propose(lock)]),
@@ -125,19 +134,19 @@ function policiesFor(
 }
 
 /** A LockPolicy that covers the lock would override a ClusterLockPolicy. */
-function needsLockPolicy({ policies }: LockReport): boolean {
+function needsLockPolicy({ policies }: PreflightLockReport): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }
 
 function documentOf(
   name: string,
-  first: LockReport,
+  first: PreflightLockReport,
   names: string[],
   { comments, settings }: Proposal,
 ): string {
   const { kind, namespace } = first;
   const isLocal = needsLockPolicy(first);
-  return policyDocument({
+  return formatPolicyAsYaml({
     ref: { kind: isLocal ? 'LockPolicy' : 'ClusterLockPolicy', namespace, name },
     spec: { match: { kinds: [kind], namespaces: isLocal ? undefined : [namespace], names }, ...settings },
     comments,

@@ -1,13 +1,13 @@
 /** Aggregates the violations of one lock by rule: their count, their writers and the first message. */
-import type { RuleClause, Decision } from '../../core/decision.ts';
-import { isTimedLease } from '../../core/expiry.ts';
-import { enforcementSeverity, type Enforcement, type Reason } from '../../core/reasons.ts';
-import { rejectsSecondPod } from '../../reports/records/shared-identity.ts';
+import type { SpecClauseId, Decision } from '../../core/decision.ts';
+import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
+import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
+import { isSecondPodWithIdentityViolation } from '../../reports/records/shared-identity.ts';
 
 export interface RuleViolations {
   readonly enforcement: Enforcement;
-  readonly rule: RuleClause;
-  readonly reason: Reason;
+  readonly rule: SpecClauseId;
+  readonly reason: ViolationReason;
   readonly count: number;
   /** The message of the first violation. */
   readonly message: string;
@@ -55,7 +55,9 @@ export class ViolationCounts {
     at: string,
     user: string | null,
   ): void {
-    const wanted = violations.find(({ clause: rule, reason }) => rejectsSecondPod({ rule, reason }));
+    const wanted = violations.find(({ clause: rule, reason }) =>
+      isSecondPodWithIdentityViolation({ rule, reason }),
+    );
     if (outcome === 'Deny' && wanted === undefined) this.denied += 1;
     for (const { enforcement, clause: rule, reason, message } of wanted ? [wanted] : violations) {
       const key = `${enforcement} ${rule} ${reason}`;
@@ -65,7 +67,7 @@ export class ViolationCounts {
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
       // Use the lower bound of the lease's age, because a tolerance must cover the worst case.
       const earlyMs =
-        reason === 'PrematureTakeover' && isTimedLease(expiry)
+        reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
           ? expiry.leaseDurationMs - expiry.ageMs.min
           : null;
       this.#offences.set(key, {

@@ -1,8 +1,8 @@
 /** Turns schema validation issues into readable messages. */
 import type { z } from 'zod';
-import { quotedValue, valueAt } from '../../text/input/manifests.ts';
+import { quoteValueForMessage, valueAtFieldPath } from '../../text/input/manifests.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import { asClause, type Path, type PathFault } from '../../text/input/yaml.ts';
+import { firstLineUncapitalised, type YamlFieldPath, type ErrorAtFieldPath } from '../../text/input/yaml.ts';
 
 type Issue = z.core.$ZodIssue;
 
@@ -16,15 +16,22 @@ const typeNames: Readonly<Record<string, string>> = {
 };
 
 /** Converts zod's issues to errors at paths. Unknown fields are skipped, because input/unknown-fields.ts reports them. */
-export function faultsOf(issues: readonly Issue[], document: unknown, parent: Path = []): PathFault[] {
+export function describeSchemaIssues(
+  issues: readonly Issue[],
+  document: unknown,
+  parent: YamlFieldPath = [],
+): ErrorAtFieldPath[] {
   return issues.flatMap((issue) => {
     if (issue.code === 'unrecognized_keys') return [];
     const path = [...parent, ...issue.path];
     // The closest alternative of a union is the first that fails only in nested fields.
     const alternatives = issue.code === 'invalid_union' ? issue.errors : [];
     const closest = alternatives.find((errors) => errors.every((each) => each.path.length > 0));
-    if (closest !== undefined) return faultsOf(closest, document, path);
-    return { path, message: `${subjectOf(path.at(-1))} ${problemOf(issue, valueAt(document, path))}` };
+    if (closest !== undefined) return describeSchemaIssues(closest, document, path);
+    return {
+      path,
+      message: `${subjectOf(path.at(-1))} ${problemOf(issue, valueAtFieldPath(document, path))}`,
+    };
   });
 }
 
@@ -35,14 +42,14 @@ function subjectOf(key: PropertyKey | undefined): string {
 
 function problemOf(issue: Issue, value: unknown): string {
   if (value === undefined) return 'is missing';
-  const rejection = `does not take ${quotedValue(value)}`;
+  const rejection = `does not take ${quoteValueForMessage(value)}`;
   if (issue.code === 'too_small')
     return typeof value === 'number' ? `${rejection}: give at least ${issue.minimum}` : 'is empty';
   if (issue.code === 'invalid_type')
     return `${rejection}: give ${typeNames[issue.expected] ?? issue.expected}`;
-  if (issue.code !== 'invalid_value') return `${rejection}: ${asClause(issue.message)}`;
+  if (issue.code !== 'invalid_value') return `${rejection}: ${firstLineUncapitalised(issue.message)}`;
   const choices = issue.values.map(String);
   const hint = typeof value === 'string' ? didYouMean(value, choices) : '';
   if (hint !== '') return `${rejection}${hint}`;
-  return `${rejection}; give ${choices.length > 1 ? 'one of ' : ''}${choices.map(quotedValue).join(', ')}`;
+  return `${rejection}; give ${choices.length > 1 ? 'one of ' : ''}${choices.map(quoteValueForMessage).join(', ')}`;
 }

@@ -1,9 +1,9 @@
 import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { systemCodeOf, usageError } from '../../runtime/errors.ts';
-import { textBytesMax, decodeText } from '../../text/input/decode.ts';
+import { systemErrorCodeOf, usageError } from '../../runtime/errors.ts';
+import { wholeFileBytesMax, decodeText } from '../../text/input/decode.ts';
 import { whyUnreadable } from '../../text/input/files.ts';
-import { filesBelow, hasManifestName } from '../../text/input/folders.ts';
+import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
 import { readManifests } from '../../text/input/manifests.ts';
 
 type Warn = (message: string) => void;
@@ -17,7 +17,9 @@ type Warn = (message: string) => void;
  */
 export function findSuites(path: string, warn: Warn): readonly string[] {
   if (path === '-' || !isFolder(path)) return [path];
-  const suites = [...filesBelow(path)].filter((file) => hasSuiteName(file) || runsDespiteName(file, warn));
+  const suites = [...filesBelow(path)].filter(
+    (file) => hasSuiteFileName(file) || runsDespiteName(file, warn),
+  );
   if (suites.length > 0) return suites;
   throw usageError(`there is no suite in \`${path}\`: give a folder with \`*.locktest.yaml\` files`);
 }
@@ -26,12 +28,12 @@ function isFolder(path: string): boolean {
   try {
     return statSync(path).isDirectory();
   } catch (error) {
-    const problem = systemCodeOf(error) === 'ENOENT' ? 'does not exist' : 'cannot be accessed';
+    const problem = systemErrorCodeOf(error) === 'ENOENT' ? 'does not exist' : 'cannot be accessed';
     throw usageError(`\`${path}\` ${problem}; give the path of a suite or a folder`);
   }
 }
 
-export function hasSuiteName(path: string): boolean {
+export function hasSuiteFileName(path: string): boolean {
   return /\.locktest\.ya?ml$/.test(path);
 }
 
@@ -40,7 +42,7 @@ export function hasSuiteName(path: string): boolean {
  * `a.locktest.yaml.orig` is more likely a copy than a mistake, so such a file is only reported.
  */
 function runsDespiteName(path: string, warn: Warn): boolean {
-  const isManifest = hasManifestName(path);
+  const isManifest = hasYamlOrJsonExtension(path);
   const name = basename(path);
   const isSuspect = /lock.?test/i.test(name);
   if (!isManifest && !isSuspect && !/\.(?:ya?ml|txt)|^[^.]*$/i.test(name)) return false;
@@ -58,7 +60,7 @@ function runsDespiteName(path: string, warn: Warn): boolean {
 
 function hasLockTest(name: string): boolean {
   const stats = statSync(name);
-  if (!stats.isFile() || stats.size >= textBytesMax) return false;
+  if (!stats.isFile() || stats.size >= wholeFileBytesMax) return false;
   const text = decodeText(readFileSync(name));
   if (!text.includes('LockTest')) return false;
   const read = readManifests({ name, text });

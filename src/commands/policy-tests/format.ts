@@ -4,11 +4,11 @@
  */
 import { z } from 'zod';
 import { lockKinds } from '../../core/lock.ts';
-import { apiVersion, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
-import { durationForm, durationMs } from '../../policy/duration.ts';
+import { apiVersion, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import { durationRegexSource, parseDurationToMs } from '../../policy/duration.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
 import { editorSchemaOf } from '../../policy/json-schema.ts';
-import { reportedReasons, type Expectation } from './outcome.ts';
+import { possibleViolationReasons, type ExpectedStepVerdict } from './outcome.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ */
 const label = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
@@ -20,28 +20,31 @@ const namespaceName = z.string().regex(label, 'it is not a valid namespace name'
 const objectName = z.string().regex(subdomainPattern, 'it is not a valid object name');
 
 /** Converts a duration with an optional sign; 0 if it is invalid. */
-export function signedDurationMs(given: string): number {
-  const ms = durationMs(given.replace(/^[+-]/, '')) ?? 0;
+export function parseSignedDurationMs(given: string): number {
+  const ms = parseDurationToMs(given.replace(/^[+-]/, '')) ?? 0;
   return given.startsWith('-') ? -ms : ms;
 }
 
 const durationText = z
   .string()
-  .regex(new RegExp(`^${durationForm}$`), 'give numbers with units, such as `500ms`, `15s` or `1m30s`');
-const duration = durationText.transform(signedDurationMs);
+  .regex(
+    new RegExp(`^${durationRegexSource}$`),
+    'give numbers with units, such as `500ms`, `15s` or `1m30s`',
+  );
+const duration = durationText.transform(parseSignedDurationMs);
 
 /** Lock records store whole seconds, at least one. */
 const leaseDuration = durationText
   .refine((given) => {
-    const ms = durationMs(given) ?? 0;
+    const ms = parseDurationToMs(given) ?? 0;
     return ms > 0 && ms % 1_000 === 0;
   }, 'give whole seconds, minutes or hours, such as `15s`')
-  .transform(signedDurationMs);
+  .transform(parseSignedDurationMs);
 
 const offset = z
   .string()
-  .regex(new RegExp(`^[+-]${durationForm}$`), 'give an offset with a sign, such as `+20s` or `-1m`')
-  .transform(signedDurationMs);
+  .regex(new RegExp(`^[+-]${durationRegexSource}$`), 'give an offset with a sign, such as `+20s` or `-1m`')
+  .transform(parseSignedDurationMs);
 
 const start = z
   .strictObject({
@@ -80,12 +83,16 @@ const actor = z.strictObject({
 
 const actors = z.record(z.string(), actor.nullable()).optional();
 
-const reason = z.enum([...reportedReasons, 'any']);
+const reason = z.enum([...possibleViolationReasons, 'any']);
 const message = text
   .optional()
   .describe('With deny or warn: text that the message must contain, such as the name of a policy.');
 
-function expected(kind: Expectation['kind'], given: z.infer<typeof reason>, says?: string): Expectation {
+function expected(
+  kind: ExpectedStepVerdict['kind'],
+  given: z.infer<typeof reason>,
+  says?: string,
+): ExpectedStepVerdict {
   return { kind, reasons: given === 'any' ? [] : [given], ...(says !== undefined && { says }) };
 }
 
@@ -114,7 +121,7 @@ const expectation = z
     return expected('audit', given.audit);
   });
 
-export const stepActions = {
+export const stepActionDescriptions = {
   acquire: 'Takes a free lock, or creates it.',
   renew: 'Renews its own lock.',
   takeOver: 'Takes the lock from its holder, whether the lease has expired or not.',
@@ -127,13 +134,13 @@ export const stepActions = {
   write: 'Changes an object that a fence of the suite protects. Runs only offline.',
 } as const;
 
-const actionHelp = Object.entries(stepActions).map(([name, meaning]) => `${name}: ${meaning}`);
+const actionHelp = Object.entries(stepActionDescriptions).map(([name, meaning]) => `${name}: ${meaning}`);
 
 const step = z.strictObject({
   at: duration.optional().describe('The time since time 0. Default and minimum: that of the previous step.'),
   actor: text.describe('The name of the actor.'),
   action: z
-    .enum(Object.keys(stepActions) as (keyof typeof stepActions)[])
+    .enum(Object.keys(stepActionDescriptions) as (keyof typeof stepActionDescriptions)[])
     .describe(['What the actor does. It writes as client-go would.', ...actionHelp].join('\n')),
   holder: text.optional().describe('The holder identity to write. Default: the actor’s identity.'),
   leaseDuration: leaseDuration.optional().describe('The lease duration to write in this step.'),
@@ -165,7 +172,10 @@ const namespace = z.strictObject({
 
 /** Accepts any object. suite.ts validates it as the API server would, with error messages specific to policies. */
 const inlinePolicy = anyObject.meta({
-  anyOf: [lockPolicy, clusterLockPolicy].map((kind) => ({ ...editorSchemaOf(kind), $schema: undefined })),
+  anyOf: [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map((kind) => ({
+    ...editorSchemaOf(kind),
+    $schema: undefined,
+  })),
 });
 
 export const suiteSchema = z.strictObject({
@@ -188,9 +198,9 @@ export const suiteSchema = z.strictObject({
 });
 
 export type SuiteFile = z.infer<typeof suiteSchema>;
-export type TestEntry = z.infer<typeof test>;
-export type ActorEntry = z.infer<typeof actor>;
-export type StepEntry = z.infer<typeof step>;
+export type SuiteFileTest = z.infer<typeof test>;
+export type SuiteFileActor = z.infer<typeof actor>;
+export type SuiteFileStep = z.infer<typeof step>;
 
 /** The JSON Schema of a suite file, for editors. It forbids unknown fields. */
 export const suiteJsonSchema: JsonSchema = {

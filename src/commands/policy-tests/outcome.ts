@@ -1,18 +1,21 @@
 /** Derives the outcome of a step from the writer's response, so that it works on any cluster. */
-import { reasons, type Reason } from '../../core/reasons.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import { printable } from '../../text/print/text.ts';
 
 /** The reasons that lockwarden or a fence can give for a violation. */
-export const reportedReasons = [...(Object.keys(reasons) as Reason[]), 'NotTheHolder'] as const;
+export const possibleViolationReasons = [
+  ...(Object.keys(violationReasonDescriptions) as ViolationReason[]),
+  'NotTheHolder',
+] as const;
 
 /** The expected or actual result of a step. */
 export interface StepVerdict {
   /** `failed` means that the action was impossible, or was rejected for an unrelated reason. No step can expect that. */
   readonly kind: 'allow' | 'audit' | 'warn' | 'deny' | 'failed';
-  readonly reasons: readonly (typeof reportedReasons)[number][];
+  readonly reasons: readonly (typeof possibleViolationReasons)[number][];
 }
 
-export interface Expectation extends StepVerdict {
+export interface ExpectedStepVerdict extends StepVerdict {
   /** Text that the message must contain. */
   readonly says?: string;
 }
@@ -47,7 +50,7 @@ const reasonSuffix = /\[(?:lockwarden \w+ )?(\w+)(?:, [^\]]*)?\]$/;
 /** The prefix that API servers and clients add to a rejection. */
 const prefix = /^.*denied the request: /s;
 
-export function outcomeOf(answer: WriteResponse): StepOutcome {
+export function stepOutcomeOfResponse(answer: WriteResponse): StepOutcome {
   const { status, message = '', warnings = [], audited = [], skippedWebhook = false } = answer;
   if (status === 403 && reasonsIn(message).length > 0)
     return { kind: 'deny', reasons: reasonsIn(message), message: message.replace(prefix, '') };
@@ -55,7 +58,7 @@ export function outcomeOf(answer: WriteResponse): StepOutcome {
   const own = warnings.filter((each) => reasonsIn(each).length > 0);
   if (own[0] !== undefined)
     return { kind: 'warn', reasons: own.flatMap(reasonsIn), message: own[0], warnings: own };
-  const recorded = reportedReasons.find((reason) => audited.includes(reason));
+  const recorded = possibleViolationReasons.find((reason) => audited.includes(reason));
   return recorded === undefined
     ? { ...allowedVerdict, skippedWebhook }
     : { kind: 'audit', reasons: [recorded] };
@@ -63,14 +66,18 @@ export function outcomeOf(answer: WriteResponse): StepOutcome {
 
 function reasonsIn(message: string): StepVerdict['reasons'] {
   const name = reasonSuffix.exec(message.trim())?.[1];
-  return reportedReasons.filter((reason) => reason === name);
+  return possibleViolationReasons.filter((reason) => reason === name);
 }
 
 /**
  * Whether a step's outcome is the expected one.
  * @param seesAudit whether audit records are observable; if not, `allow` meets an `audit` expectation
  */
-export function meetsExpectation(actual: StepOutcome, expected: Expectation, seesAudit: boolean): boolean {
+export function meetsExpectation(
+  actual: StepOutcome,
+  expected: ExpectedStepVerdict,
+  seesAudit: boolean,
+): boolean {
   if (actual.kind === 'allow' && expected.kind === 'audit') return !seesAudit;
   const hasReasons = (given: StepVerdict['reasons']): boolean =>
     expected.reasons.every((each) => given.includes(each));
@@ -84,7 +91,7 @@ export function meetsExpectation(actual: StepOutcome, expected: Expectation, see
 const generatedSuffix = /(?<=\blocktest)-[0-9a-f]{6}-\d+/g;
 
 /** Formats a verdict: `allow`, `deny PrematureTakeover`, `deny with "ask us"`. */
-export function describeVerdict({ kind, reasons: given, says }: Expectation): string {
+export function describeVerdict({ kind, reasons: given, says }: ExpectedStepVerdict): string {
   const verdict = `${kind} ${given.join(', ')}`.trimEnd();
   return says === undefined ? verdict : `${verdict} with "${printable(says)}"`;
 }

@@ -1,14 +1,14 @@
 /** Plays a test once on a cluster: creates the starting state, then sends each step as client-go would, until one fails. */
-import { microTime } from '../../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
-import { durationForm } from '../../policy/duration.ts';
-import { signedDurationMs } from './format.ts';
+import { durationRegexSource } from '../../policy/duration.ts';
+import { parseSignedDurationMs } from './format.ts';
 import {
-  changedLock,
+  lockObjectWithRecord,
   newLock,
   releasedLock,
   storedRecordOf,
-  type ClientRecord,
+  type ClientElectionRecord,
 } from '../../core/locks/lock-object.ts';
 import type { SimulatedLockRequest } from './model/api-server.ts';
 import { mapScalars } from './model/json.ts';
@@ -16,7 +16,7 @@ import {
   allowedVerdict,
   failedOutcome,
   meetsExpectation,
-  outcomeOf,
+  stepOutcomeOfResponse,
   type WriteResponse,
   type StepOutcome,
 } from './outcome.ts';
@@ -43,21 +43,21 @@ export interface StepResult extends TestStep {
   readonly passed: boolean;
 }
 
-export interface Play {
+export interface ExecutedTestSteps {
   /** The steps that were played. Only the last one can have failed. */
   readonly steps: readonly StepResult[];
   /** Why the test as a whole has failed, or null. */
   readonly why: string | null;
 }
 
-export function hasPassed({ steps, why }: Play): boolean {
+export function hasTestPassed({ steps, why }: ExecutedTestSteps): boolean {
   return why === null && steps.every(({ passed }) => passed);
 }
 
 const noFence = 'there is no fence of this lock here; on a cluster, `lockwarden fence prove` tries fences';
-const timePlaceholder = new RegExp(String.raw`\$\(now((?:[+-]${durationForm})?)\)`, 'g');
+const timePlaceholder = new RegExp(String.raw`\$\(now((?:[+-]${durationRegexSource})?)\)`, 'g');
 
-export class Player {
+export class TestStepRunner {
   readonly #test: Test;
   readonly #cluster: TestCluster;
   readonly #scale: number;
@@ -71,7 +71,7 @@ export class Player {
   }
 
   /** A failing step is a result; the promise rejects only on errors that no test can cause. */
-  async play(): Promise<Play> {
+  async play(): Promise<ExecutedTestSteps> {
     const startedMs = this.#cluster.nowMs();
     await this.#cluster.until(startedMs);
     const { kind, message = '' } = await this.#createStart();
@@ -99,7 +99,7 @@ export class Player {
     const leaseDurationMs = this.#scaledLease(start.leaseDurationMs);
     const record = { holder: actor.identity, leaseDurationMs, transitions };
     const body = newLock(lock, isHeld ? record : null, this.#clockOf(actor));
-    return outcomeOf(await this.#cluster.write(actor, { method: 'POST', body }));
+    return stepOutcomeOfResponse(await this.#cluster.write(actor, { method: 'POST', body }));
   }
 
   async #act(step: TestStep): Promise<StepOutcome> {
@@ -109,12 +109,12 @@ export class Player {
     if (action === 'crash' || action === 'freeze') return allowedVerdict;
     if (action === 'write') {
       const answer = this.#cluster.writeProtected?.(actor);
-      return answer == null ? failedOutcome(noFence) : outcomeOf(answer);
+      return answer == null ? failedOutcome(noFence) : stepOutcomeOfResponse(answer);
     }
     const object = await this.#cluster.read();
     const obstacle = this.#whyImpossible(step, object);
     if (obstacle !== null) return failedOutcome(obstacle);
-    return outcomeOf(await this.#cluster.write(actor, this.#requestFor(step, object)));
+    return stepOutcomeOfResponse(await this.#cluster.write(actor, this.#requestFor(step, object)));
   }
 
   #whyImpossible(
@@ -143,7 +143,7 @@ export class Player {
     const { action, actor, holder = actor.identity } = step;
     const nowMs = this.#clockOf(actor);
     const leaseDurationMs = this.#scaledLease(step.leaseDuration ?? actor.leaseDurationMs);
-    let record: ClientRecord = { holder, leaseDurationMs, transitions: 0 };
+    let record: ClientElectionRecord = { holder, leaseDurationMs, transitions: 0 };
     if (object === null) return { method: 'POST', body: newLock(lock, record, nowMs) };
     if (action === 'delete') return { method: 'DELETE' };
     if (action === 'patch') return { method: 'PATCH', body: withTimes(step.patch, nowMs) };
@@ -156,7 +156,7 @@ export class Player {
       // Taking an existing lock counts as a transition, even if it was free.
       record = { ...record, transitions: stored.transitions + (stored.holder === holder ? 0 : 1) };
     }
-    return { method: 'PUT', body: changedLock(lock.kind, object, record, nowMs) };
+    return { method: 'PUT', body: lockObjectWithRecord(lock.kind, object, record, nowMs) };
   }
 
   #clockOf({ clockMs }: Actor): number {
@@ -171,7 +171,7 @@ export class Player {
 
 /** Replaces `$(now)`, `$(now-1h)` and the like with timestamps in all strings of a patch. */
 function withTimes(patch: TestStep['patch'], nowMs: number): JsonObject {
-  const time = (_: string, offset: string): string => microTime(nowMs + signedDurationMs(offset));
+  const time = (_: string, offset: string): string => formatMicroTime(nowMs + parseSignedDurationMs(offset));
   return mapScalars(patch, (value) =>
     typeof value === 'string' ? value.replaceAll(timePlaceholder, time) : value,
   ) as JsonObject;

@@ -1,11 +1,11 @@
 /** The results of offline and live runs. */
 import { describeLock } from '../../core/lock.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
-import { hasPassed, type Play } from './play.ts';
+import { hasTestPassed, type ExecutedTestSteps } from './play.ts';
 import type { Suite } from './suite.ts';
-import { defaultNamespace, type Test } from './test-case.ts';
+import { defaultTestNamespace, type Test } from './test-case.ts';
 
-export interface TestRun extends Play {
+export interface TestRun extends ExecutedTestSteps {
   readonly test: Test;
   /** The time scale of the run; 1 is real time. */
   readonly scale: number;
@@ -26,13 +26,13 @@ export interface SuiteResult extends Pick<Suite, 'name' | 'path'> {
 
 /** The result of a test. It also fails if its lock is not covered by the right policies, because it would prove nothing. */
 export function testResultOf(run: TestRun, suite: Suite): TestResult {
-  const checked = { ...run, why: coverageError(run.test, suite) ?? run.why };
-  return { ...checked, passed: hasPassed(checked), coveredBy: coverageOf(run.test, suite) };
+  const checked = { ...run, why: policyCoverageError(run.test, suite) ?? run.why };
+  return { ...checked, passed: hasTestPassed(checked), coveredBy: coverageOf(run.test, suite) };
 }
 
 /** The result for a suite that cannot be read: one failed test, so that a report does not look green without the suite. */
 export function invalidSuiteResult(path: string, why: string): SuiteResult {
-  const lock = { kind: 'Lease', namespace: defaultNamespace, name: 'lock' } as const;
+  const lock = { kind: 'Lease', namespace: defaultTestNamespace, name: 'lock' } as const;
   const test = { name: 'the suite is valid', line: 1, lock, start: null, steps: [] };
   return {
     name: path,
@@ -41,7 +41,7 @@ export function invalidSuiteResult(path: string, why: string): SuiteResult {
   };
 }
 
-export function coverageError(test: Test, suite: Suite): string | null {
+export function policyCoverageError(test: Test, suite: Suite): string | null {
   const actual = coverageOf(test, suite);
   if (test.coveredBy !== undefined) {
     if (listed(test.coveredBy.toSorted()) === listed(actual?.toSorted())) return null;
@@ -62,7 +62,9 @@ function listed(policies: readonly string[] = []): string {
   return policies.length === 0 ? 'no policy' : policies.join(', ');
 }
 
-export function countTests(suites: readonly SuiteResult[]): Record<'passed' | 'failed', number> {
+export function countPassedAndFailedTests(
+  suites: readonly SuiteResult[],
+): Record<'passed' | 'failed', number> {
   const tests = suites.flatMap((suite) => suite.tests);
   const passed = tests.filter((test) => test.passed).length;
   return { passed, failed: tests.length - passed };

@@ -6,20 +6,26 @@ import type { LockFence } from '../../enforcement/fence/api.ts';
 import { readFences } from '../../enforcement/fence/parse.ts';
 import { decodeText } from '../../text/input/decode.ts';
 import { whyUnreadable } from '../../text/input/files.ts';
-import { filesBelow, hasManifestName } from '../../text/input/folders.ts';
+import { filesBelow, hasYamlOrJsonExtension } from '../../text/input/folders.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
-import { unknownFieldFaults } from '../../text/input/unknown-fields.ts';
-import { faultsMax, readYaml, type YamlFault, type Path, type YamlDocument } from '../../text/input/yaml.ts';
+import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
+import {
+  reportedYamlErrorsMax,
+  readYaml,
+  type YamlErrorAtPosition,
+  type YamlFieldPath,
+  type YamlDocument,
+} from '../../text/input/yaml.ts';
 import { isPolicy, readPolicy } from '../../policy/lint/read-policy.ts';
 import { textAt, type JsonObject } from '../../core/locks/json.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
 import type { Labels } from '../../policy/selector.ts';
 import { PolicyStore } from '../../policy/store.ts';
-import { faultsOf } from './faults.ts';
-import { hasSuiteName } from './find.ts';
+import { describeSchemaIssues } from './faults.ts';
+import { hasSuiteFileName } from './find.ts';
 import { suiteJsonSchema, suiteSchema, type SuiteFile } from './format.ts';
-import { webhooksFor } from './model/webhooks.ts';
-import { defaultNamespace, resolveTest, type Test } from './test-case.ts';
+import { webhooksForPolicies } from './model/webhooks.ts';
+import { defaultTestNamespace, resolveTestDefaults, type Test } from './test-case.ts';
 
 export interface SuitePolicy {
   readonly ref: PolicyRef;
@@ -41,9 +47,9 @@ export interface Suite {
   readonly webhooks: readonly Webhook[];
 }
 
-type FileFault = YamlFault & { readonly file: string };
+type FileFault = YamlErrorAtPosition & { readonly file: string };
 
-export interface ReadSuite {
+export interface SuiteParseResult {
   /** The runnable suite; null if the file has errors. */
   readonly suite: Suite | null;
   readonly faults: readonly FileFault[];
@@ -55,8 +61,9 @@ const ownNamespace = 'lockwarden-system';
 const firstLine = { line: 1, column: 1 };
 
 /** Parses a suite, and reads its policy files relative to `path`. Never throws: any text gives a suite or at least one fault. */
-export function readSuite(path: string, text: string): ReadSuite {
-  const invalid = (faults: readonly YamlFault[]): ReadSuite => failure(inFile(path, faults), [path]);
+export function readSuite(path: string, text: string): SuiteParseResult {
+  const invalid = (faults: readonly YamlErrorAtPosition[]): SuiteParseResult =>
+    failure(inFile(path, faults), [path]);
   const yaml = readYaml(text);
   if ('faults' in yaml) return invalid(yaml.faults);
   const [document, second] = yaml.documents;
@@ -72,8 +79,8 @@ export function readSuite(path: string, text: string): ReadSuite {
   const { value, placeOf } = document;
   const parsed = suiteSchema.safeParse(value);
   const faults = [
-    ...unknownFieldFaults(value, suiteJsonSchema),
-    ...faultsOf(parsed.error?.issues ?? [], value),
+    ...unknownFieldErrors(value, suiteJsonSchema),
+    ...describeSchemaIssues(parsed.error?.issues ?? [], value),
   ];
   // The schema can reject an expectation whose fields are each valid but do not go together. That needs a message too.
   if (!parsed.success && faults.length === 0)
@@ -98,10 +105,10 @@ class SuiteReader {
     this.#files = [path];
   }
 
-  read(file: SuiteFile): ReadSuite {
+  read(file: SuiteFile): SuiteParseResult {
     file.policies?.forEach((entry, index) => this.#addEntry(entry, ['policies', index]));
     const tests = file.tests.map((test, index) =>
-      resolveTest(file, test, {
+      resolveTestDefaults(file, test, {
         lineOf: (path) => this.#document.placeOf(['tests', index, ...path]).line,
         report: (path, message) => this.#report(['tests', index, ...path], message),
       }),
@@ -122,7 +129,7 @@ class SuiteReader {
       namespaces,
       tests,
       store,
-      webhooks: webhooksFor(store, ownNamespace),
+      webhooks: webhooksForPolicies(store, ownNamespace),
     };
     return { suite, faults: [], files: this.#files };
   }
@@ -137,7 +144,7 @@ class SuiteReader {
   }
 
   /** Adds an item of `policies`: an inline policy, or the path of a file or a folder. */
-  #addEntry(entry: JsonObject | string, path: Path): void {
+  #addEntry(entry: JsonObject | string, path: YamlFieldPath): void {
     if (typeof entry !== 'string') {
       const { placeOf } = this.#document;
       this.#addPolicy({ file: this.#path, value: entry, placeOf: (inner) => placeOf([...path, ...inner]) });
@@ -150,12 +157,14 @@ class SuiteReader {
     });
   }
 
-  #addFolder(folder: string, path: Path): void {
+  #addFolder(folder: string, path: YamlFieldPath): void {
     // `--watch` follows the folder of each file. A made-up file makes it follow this folder even if it is empty.
     this.#files.push(join(folder, '*'));
     const count = (): number => this.#policies.length + this.#fences.length + this.#faults.length;
     const before = count();
-    for (const name of [...filesBelow(folder)].filter((each) => hasManifestName(each) && !hasSuiteName(each)))
+    for (const name of [...filesBelow(folder)].filter(
+      (each) => hasYamlOrJsonExtension(each) && !hasSuiteFileName(each),
+    ))
       this.#reading(name, path, () => {
         const file = { name, text: decodeText(readFileSync(name)) };
         if (mayHavePolicies(file)) this.#addFile(file);
@@ -165,7 +174,7 @@ class SuiteReader {
   }
 
   /** Reports an error of `read` at the item of `policies` that has led to the file. */
-  #reading(name: string, path: Path, read: () => void): void {
+  #reading(name: string, path: YamlFieldPath, read: () => void): void {
     this.#files.push(name);
     try {
       read();
@@ -197,7 +206,7 @@ class SuiteReader {
   }
 
   #addPolicy(manifest: Manifest): void {
-    const { policy, remarks } = readPolicy(manifest, defaultNamespace);
+    const { policy, remarks } = readPolicy(manifest, defaultTestNamespace);
     for (const { path, message, suggestion } of remarks)
       this.#faults.push(faultIn(manifest, path, `${message}; ${suggestion}`));
     if (policy === null) return;
@@ -207,7 +216,7 @@ class SuiteReader {
   }
 
   /** Reports a fault of the suite's own file, once per line. */
-  #report(path: Path, message: string): void {
+  #report(path: YamlFieldPath, message: string): void {
     const place = this.#document.placeOf(path);
     if (!this.#faults.some((known) => known.line === place.line && known.message === message))
       this.#faults.push({ ...place, file: this.#path, message });
@@ -235,15 +244,15 @@ function* duplicates(names: readonly string[]): Generator<[name: string, index: 
   }
 }
 
-function faultIn({ file, placeOf }: Manifest, path: Path, message: string): FileFault {
+function faultIn({ file, placeOf }: Manifest, path: YamlFieldPath, message: string): FileFault {
   return { ...placeOf(path), file, message };
 }
 
-function inFile(file: string, faults: readonly YamlFault[]): readonly FileFault[] {
+function inFile(file: string, faults: readonly YamlErrorAtPosition[]): readonly FileFault[] {
   return faults.map((fault) => ({ ...fault, file }));
 }
 
-function failure(faults: readonly FileFault[], files: readonly string[]): ReadSuite {
+function failure(faults: readonly FileFault[], files: readonly string[]): SuiteParseResult {
   const sorted = faults.toSorted((a, b) => a.line - b.line || a.column - b.column);
-  return { suite: null, faults: sorted.slice(0, faultsMax), files };
+  return { suite: null, faults: sorted.slice(0, reportedYamlErrorsMax), files };
 }

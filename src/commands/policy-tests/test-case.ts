@@ -1,40 +1,40 @@
 /** Fills in the defaults of one test, and checks what the schema cannot. Durations are in milliseconds. */
 import type { LockRef } from '../../core/lock.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
-import type { Path } from '../../text/input/yaml.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import {
   subdomainPattern,
-  type ActorEntry,
-  type StepEntry,
+  type SuiteFileActor,
+  type SuiteFileStep,
   type SuiteFile,
-  type TestEntry,
+  type SuiteFileTest,
 } from './format.ts';
-import { allowedVerdict, type Expectation } from './outcome.ts';
+import { allowedVerdict, type ExpectedStepVerdict } from './outcome.ts';
 
 /** The namespace of tests that name none. On a cluster, each test gets its own namespace with this prefix instead. */
-export const defaultNamespace = 'locktest';
+export const defaultTestNamespace = 'locktest';
 /** LIMIT: the default lease duration is that of client-go. */
 const defaultLeaseMs = 15_000;
 
 /** An actor's identity. `pod` is the pod that the ServiceAccount's token is bound to. */
-export type Principal =
+export type UserOrServiceAccount =
   | { kind: 'account'; namespace: string; name: string; pod: string | null }
   | { kind: 'user'; name: string; groups: readonly string[] };
 
 export interface Actor {
   readonly name: string;
-  readonly as: Readonly<Principal>;
+  readonly as: Readonly<UserOrServiceAccount>;
   readonly identity: string;
   readonly clockMs: number;
   readonly leaseDurationMs: number;
   readonly fieldManager: string;
 }
 
-export interface TestStep extends Omit<StepEntry, 'actor'> {
+export interface TestStep extends Omit<SuiteFileStep, 'actor'> {
   readonly line: number;
   readonly at: number;
   readonly actor: Actor;
-  readonly expect: Expectation;
+  readonly expect: ExpectedStepVerdict;
 }
 
 /** The state of the lock at time 0. */
@@ -47,7 +47,7 @@ interface Start {
   readonly transitions: number;
 }
 
-export interface Test extends Pick<TestEntry, 'name' | 'coveredBy'> {
+export interface Test extends Pick<SuiteFileTest, 'name' | 'coveredBy'> {
   readonly line: number;
   readonly lock: LockRef;
   /** The lock's state at time 0; null if it does not exist then. */
@@ -57,16 +57,16 @@ export interface Test extends Pick<TestEntry, 'name' | 'coveredBy'> {
 
 /** The test's place in its file. Paths are relative to the test. */
 interface Source {
-  readonly lineOf: (path: Path) => number;
-  readonly report: (path: Path, message: string) => void;
+  readonly lineOf: (path: YamlFieldPath) => number;
+  readonly report: (path: YamlFieldPath, message: string) => void;
 }
 
 /** Builds a runnable test. Its own fields override the suite's, which override the defaults. */
-export function resolveTest(suite: SuiteFile, test: TestEntry, { lineOf, report }: Source): Test {
+export function resolveTestDefaults(suite: SuiteFile, test: SuiteFileTest, { lineOf, report }: Source): Test {
   const lock = { ...suite.lock, ...test.lock };
   const {
     kind = 'Lease',
-    namespace = defaultNamespace,
+    namespace = defaultTestNamespace,
     name = 'lock',
     leaseDuration = defaultLeaseMs,
   } = lock;
@@ -74,7 +74,7 @@ export function resolveTest(suite: SuiteFile, test: TestEntry, { lineOf, report 
   const checked = new Set<string>();
 
   /** An actor's errors are reported at its first use. */
-  function actorAt(path: Path, actor: string): Actor {
+  function actorAt(path: YamlFieldPath, actor: string): Actor {
     if (!checked.has(actor)) for (const message of actorFaults(actor, declared)) report(path, message);
     checked.add(actor);
     return actorOf(actor, declared[actor] ?? {}, namespace, leaseDuration);
@@ -105,9 +105,9 @@ export function resolveTest(suite: SuiteFile, test: TestEntry, { lineOf, report 
   return { ...test, line: lineOf([]), lock: { kind, namespace, name }, start, steps };
 }
 
-function actorOf(name: string, entry: ActorEntry, lockNamespace: string, lockLeaseMs: number): Actor {
+function actorOf(name: string, entry: SuiteFileActor, lockNamespace: string, lockLeaseMs: number): Actor {
   const { user, groups = [], serviceAccount = 'candidate', namespace = lockNamespace, pod = name } = entry;
-  const account: Principal = { kind: 'account', namespace, name: serviceAccount, pod };
+  const account: UserOrServiceAccount = { kind: 'account', namespace, name: serviceAccount, pod };
   return {
     name,
     as: user === undefined ? account : { kind: 'user', name: user, groups },
@@ -131,7 +131,7 @@ function* actorFaults(name: string, declared: NonNullable<SuiteFile['actors']>):
     yield `\`${name}\` is not a valid pod name: give the actor a pod`;
 }
 
-function* stepFaults(step: StepEntry, previousMs: number): Generator<[field: string, message: string]> {
+function* stepFaults(step: SuiteFileStep, previousMs: number): Generator<[field: string, message: string]> {
   const { action } = step;
   const writesHolder = ['acquire', 'takeOver', 'recreate', 'renew'].includes(action);
   const applies = {

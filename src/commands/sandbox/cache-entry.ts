@@ -15,7 +15,7 @@ import { objectAt } from '../../core/locks/json.ts';
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
 import { withCacheLock, type CacheLockOptions } from './cache-lock.ts';
 
-export interface CacheEntry {
+export interface BinaryCacheEntry {
   readonly name: string;
   /** The files that a complete entry has. */
   readonly files: readonly string[];
@@ -32,7 +32,7 @@ export function cacheFolder(env: NodeJS.ProcessEnv): string {
 }
 
 /** Returns the path for the log of a program that fills the cache, and removes the log of its last run. */
-export async function newLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
+export async function resetBuildLogFile(env: NodeJS.ProcessEnv, name: string): Promise<string> {
   const folder = join(cacheFolder(env), 'logs');
   await fs.mkdir(folder, { recursive: true });
   const path = join(folder, `${name}.log`);
@@ -45,7 +45,11 @@ export async function newLogFile(env: NodeJS.ProcessEnv, name: string): Promise<
  *
  * @throws LockwardenError `StorageFailed` if the cache cannot be written, and whatever `make` throws.
  */
-export async function ensureEntry(root: string, entry: CacheEntry, lock: CacheLockOptions): Promise<string> {
+export async function ensureCacheEntry(
+  root: string,
+  entry: BinaryCacheEntry,
+  lock: CacheLockOptions,
+): Promise<string> {
   const folder = join(root, entry.name);
   if (await isIntact(folder, entry)) return folder;
   await createRoot(root);
@@ -56,9 +60,9 @@ export async function ensureEntry(root: string, entry: CacheEntry, lock: CacheLo
 }
 
 /** Returns the folder of an entry if it is complete, and otherwise null. */
-export async function findEntry(
+export async function findCompleteCacheEntry(
   root: string,
-  entry: Pick<CacheEntry, 'name' | 'files'>,
+  entry: Pick<BinaryCacheEntry, 'name' | 'files'>,
 ): Promise<string | null> {
   const folder = join(root, entry.name);
   return (await isIntact(folder, entry)) ? folder : null;
@@ -82,7 +86,7 @@ async function createRoot(root: string): Promise<void> {
   }
 }
 
-async function createEntry(root: string, { name, files, make }: CacheEntry): Promise<void> {
+async function createEntry(root: string, { name, files, make }: BinaryCacheEntry): Promise<void> {
   const prefix = `${name}.partial-`;
   const leftovers = (await fs.readdir(root)).filter((each) => each.startsWith(prefix));
   for (const leftover of leftovers) await remove(join(root, leftover));
@@ -100,7 +104,7 @@ async function createEntry(root: string, { name, files, make }: CacheEntry): Pro
   }
 }
 
-async function isIntact(folder: string, { files }: Pick<CacheEntry, 'files'>): Promise<boolean> {
+async function isIntact(folder: string, { files }: Pick<BinaryCacheEntry, 'files'>): Promise<boolean> {
   try {
     const expected = objectAt(JSON.parse(await fs.readFile(join(folder, manifestName), 'utf8')), 'sha256');
     for (const file of files) {

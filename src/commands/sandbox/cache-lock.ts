@@ -12,7 +12,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 
-import { systemCodeOf } from '../../runtime/errors.ts';
+import { systemErrorCodeOf } from '../../runtime/errors.ts';
 import type { ProgressSink } from '../../text/print/progress.ts';
 
 export interface CacheLockOptions {
@@ -91,7 +91,7 @@ function isAlive(owner: Owner): boolean {
     process.kill(owner.pid, 0);
     return true;
   } catch (error) {
-    return systemCodeOf(error) !== 'ESRCH';
+    return systemErrorCodeOf(error) !== 'ESRCH';
   }
 }
 
@@ -107,7 +107,7 @@ async function breakLock(path: string, owner: Owner): Promise<void> {
 /** Resolves to null if the operation fails with this error code. */
 function nullOn<T>(code: string, operation: Promise<T>): Promise<T | null> {
   return operation.catch((error: unknown) => {
-    if (systemCodeOf(error) === code) return null;
+    if (systemErrorCodeOf(error) === code) return null;
     throw error;
   });
 }

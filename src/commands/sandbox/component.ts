@@ -11,7 +11,7 @@ export interface ControlPlaneComponent extends Pick<Subprocess, 'kill' | 'pause'
   stop(): Promise<void>;
 }
 
-export interface ComponentOptions {
+export interface ControlPlaneComponentOptions {
   readonly name: string;
   readonly command: string;
   readonly args: readonly string[];
@@ -28,14 +28,14 @@ const stopTimeoutMs = 5_000;
 const pollMs = 50;
 
 /** Returns a component that is not running yet. */
-export function createComponent({
+export function createControlPlaneComponent({
   name,
   command,
   args,
   cwd,
   env,
   isReady,
-}: ComponentOptions): ControlPlaneComponent {
+}: ControlPlaneComponentOptions): ControlPlaneComponent {
   let server: Subprocess | undefined;
   return {
     start: async () => {

@@ -2,12 +2,12 @@
 import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { newLogFile } from './cache-entry.ts';
+import { resetBuildLogFile } from './cache-entry.ts';
 import { runCommand, type CommandOptions } from './run-command.ts';
 
 type Options = Pick<CommandOptions, 'env' | 'signal'>;
 
-export interface CondaRequest {
+export interface CondaInstallRequest {
   /**
    * The packages to install, such as `etcd==3.4.16`.
    * Their dependencies are not installed, so the programs must be linked statically.
@@ -33,7 +33,7 @@ export async function findConda(options: Options): Promise<string | null> {
 /** Installs the packages into a temporary environment, keeps the programs, and removes everything else. */
 export async function installFromConda(
   client: string,
-  { packages, programs, folder }: CondaRequest,
+  { packages, programs, folder }: CondaInstallRequest,
   { env = process.env, signal }: Options,
 ): Promise<void> {
   const scratch = join(folder, 'conda');
@@ -43,7 +43,7 @@ export async function installFromConda(
   const settings = { CONDA_PKGS_DIRS: join(scratch, 'packages'), CONDA_REGISTER_ENVS: 'false' };
   try {
     const args = ['create', ...flags, '--prefix', prefix, ...packages];
-    const logFile = await newLogFile(env, client);
+    const logFile = await resetBuildLogFile(env, client);
     const options = { env: { ...env, ...settings }, signal, logFile };
     const { exitCode, lastLines } = await runCommand(client, args, options);
     if (exitCode !== 0)

@@ -6,13 +6,18 @@ import { access, constants } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
-import { cacheFolder, ensureEntry, findEntry, type CacheEntry } from './cache-entry.ts';
+import {
+  cacheFolder,
+  ensureCacheEntry,
+  findCompleteCacheEntry,
+  type BinaryCacheEntry,
+} from './cache-entry.ts';
 import { findConda, installFromConda } from './conda-forge.ts';
 import { downloadEnvtest, type DownloadOptions } from './envtest-release.ts';
-import { gibibyte, requireSpace } from './free-space.ts';
+import { gibibyte, requireFreeDiskSpace } from './free-space.ts';
 import { findGo, goBuild, type BuildOptions } from './go-program.ts';
 import * as pins from './pins.ts';
-import { withElapsed } from '../../text/print/progress.ts';
+import { runShowingElapsedTime } from '../../text/print/progress.ts';
 import { runCommand } from './run-command.ts';
 
 /** The paths of both binaries, and the version of kube-apiserver, such as `1.36.3`. */
@@ -51,7 +56,7 @@ const programs = [
  *
  * @throws LockwardenError with one sentence that says what to do.
  */
-export function ensureControlPlane(options: Options = {}): Promise<ControlPlaneBinaries> {
+export function ensureControlPlaneBinaries(options: Options = {}): Promise<ControlPlaneBinaries> {
   const { env = process.env } = options;
   const assets = env['KUBEBUILDER_ASSETS'] ?? '';
   return assets === '' ? fromCache(cacheFolder(env), options) : fromAssets(resolve(assets), options);
@@ -70,7 +75,7 @@ async function fromAssets(folder: string, options: Options): Promise<ControlPlan
     throw unusable(`cannot be used: ${messageOf(error)}`);
   });
   const [major, minor = 0] = found.version.split('.').map(Number);
-  const oldest = pins.oldestKubernetes;
+  const oldest = pins.minimumKubernetesVersion;
   if (major !== oldest.major || minor >= oldest.minor) return found;
   throw unusable(
     `has kube-apiserver \`${found.version}\`; lockwarden needs ${oldest.major}.${oldest.minor} or newer`,
@@ -93,27 +98,31 @@ async function fromCache(root: string, options: Options): Promise<ControlPlaneBi
  * The cache entries for the binaries.
  * The older versions from conda-forge have their own, so that they never pass for the newest.
  */
-function entries(): Record<'newest' | 'conda', Omit<CacheEntry, 'make'>> {
+function entries(): Record<'newest' | 'conda', Omit<BinaryCacheEntry, 'make'>> {
   const entry = (versions: string) => ({
     name: `control-plane-${versions}-${process.platform}-${process.arch}`,
     files: binaries,
   });
   return {
     newest: entry(`v${pins.kubernetesVersion}-etcd-v${pins.etcdVersion}-envtest-v${pins.envtestVersion}`),
-    conda: entry(`v${pins.condaVersions.kubernetes}-etcd-v${pins.condaVersions.etcd}-conda-forge`),
+    conda: entry(
+      `v${pins.condaPackageVersions.kubernetes}-etcd-v${pins.condaPackageVersions.etcd}-conda-forge`,
+    ),
   };
 }
 
 async function findCached(root: string, { needsNewest = false }: Options): Promise<string | null> {
   const { newest, conda } = entries();
-  return (await findEntry(root, newest)) ?? (needsNewest ? null : findEntry(root, conda));
+  return (
+    (await findCompleteCacheEntry(root, newest)) ?? (needsNewest ? null : findCompleteCacheEntry(root, conda))
+  );
 }
 
 /** Gets the binaries from the quickest source that works, and returns the folder of the new cache entry. */
 async function fill(root: string, options: Options): Promise<string> {
   const { newest, conda } = entries();
-  const from = (entry: Omit<CacheEntry, 'make'>, make: CacheEntry['make']): Promise<string> =>
-    ensureEntry(root, { ...entry, make }, options);
+  const from = (entry: Omit<BinaryCacheEntry, 'make'>, make: BinaryCacheEntry['make']): Promise<string> =>
+    ensureCacheEntry(root, { ...entry, make }, options);
   const condaProgram = options.needsNewest === true ? null : await findConda(options);
   const building = 'building from Go modules';
   try {
@@ -148,21 +157,21 @@ function withCauses(error: unknown): string {
 
 async function download(root: string, folder: string, options: Options): Promise<string> {
   // LIMIT: the download needs space for an archive of 50 MiB and its three binaries of 240 MiB, rounded up.
-  await requireSpace([{ folder: root, bytes: gibibyte / 2 }]);
+  await requireFreeDiskSpace([{ folder: root, bytes: gibibyte / 2 }]);
   const line = `downloading kube-apiserver and etcd (envtest ${pins.envtestVersion})`;
-  await withElapsed(line, options, () => downloadEnvtest(folder, options));
+  await runShowingElapsedTime(line, options, () => downloadEnvtest(folder, options));
   requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, pins.envtestVersion);
   return 'download';
 }
 
 async function install(condaProgram: string, folder: string, options: Options): Promise<string> {
-  const { kubernetes, etcd } = pins.condaVersions;
+  const { kubernetes, etcd } = pins.condaPackageVersions;
   // LIMIT: conda needs space for archives of 90 MiB, 290 MiB when they are unpacked, a copy of that, and the channel's
   // index, rounded up.
-  await requireSpace([{ folder, bytes: gibibyte }]);
+  await requireFreeDiskSpace([{ folder, bytes: gibibyte }]);
   const line = `installing kube-apiserver ${kubernetes} and etcd ${etcd} from conda-forge with ${condaProgram}`;
   const packages = [`kubernetes-server==${kubernetes}`, `etcd==${etcd}`];
-  await withElapsed(line, options, () =>
+  await runShowingElapsedTime(line, options, () =>
     installFromConda(condaProgram, { packages, programs: binaries, folder }, options),
   );
   requireVersion('kube-apiserver', (await workingBinaries(folder, options)).version, kubernetes);
@@ -170,19 +179,21 @@ async function install(condaProgram: string, folder: string, options: Options): 
 }
 
 async function build(root: string, folder: string, given: Options): Promise<string> {
-  const options = { ...given, advice: pins.installAdvice };
-  const go = await findGo(pins.moduleFolder('kube-apiserver'), options);
+  const options = { ...given, advice: pins.missingBinariesAdvice };
+  const go = await findGo(pins.goModuleFolder('kube-apiserver'), options);
   // LIMIT: measured on linux/amd64 with Go 1.26: compiling both adds 2.3 GiB to Go's build cache, their modules are 0.8 GiB,
   // and the binaries 0.13 GiB, of which the linker holds a copy. Each is rounded up by a quarter or more.
-  await requireSpace([
+  await requireFreeDiskSpace([
     { folder: root, bytes: gibibyte / 4 },
     { folder: go.buildCache, bytes: 3 * gibibyte },
     { folder: go.moduleCache, bytes: gibibyte },
   ]);
   for (const program of programs) {
     const { name, version } = program;
-    await withElapsed(`building ${name} ${version} from Go modules (once, some minutes)`, options, () =>
-      goBuild({ ...program, moduleDir: pins.moduleFolder(name) }, folder, options),
+    await runShowingElapsedTime(
+      `building ${name} ${version} from Go modules (once, some minutes)`,
+      options,
+      () => goBuild({ ...program, moduleDir: pins.goModuleFolder(name) }, folder, options),
     );
     requireVersion(name, await versionOf(folder, name, options), version);
   }

@@ -10,12 +10,12 @@ import { join } from 'node:path';
 import { objectPath } from '../../api-server/paths.ts';
 import { namespaces } from '../../api-server/resources.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { createComponent, type ControlPlaneComponent } from './component.ts';
+import { createControlPlaneComponent, type ControlPlaneComponent } from './component.ts';
 import type { ControlPlaneBinaries } from './control-plane-binaries.ts';
 import { createCredentials, type Credentials } from './credentials.ts';
 import { freePorts, loopback } from './free-port.ts';
 import { formatKubeconfig } from './kubeconfig.ts';
-import { removeWithParent } from './parent-watch.ts';
+import { removeFolderOnExit } from './parent-watch.ts';
 import { apiserverFlags, etcdFlags, lockAuditPolicy } from './server-flags.ts';
 
 export interface StartControlPlaneOptions {
@@ -72,7 +72,7 @@ export async function startControlPlane(options: StartControlPlaneOptions): Prom
 
 async function startOnce(options: StartControlPlaneOptions): Promise<ControlPlane> {
   const folder = await mkdtemp(join(tmpdir(), 'lockwarden-'));
-  const cancelRemoval = removeWithParent(folder);
+  const cancelRemoval = removeFolderOnExit(folder);
   let plane: Omit<ControlPlane, 'stop'> | undefined;
   const stop = async (): Promise<void> => {
     await plane?.apiserver.stop();
@@ -111,7 +111,7 @@ async function configure(
   if (auditLog !== null) args.push(`--audit-policy-file=${auditPolicy}`, `--audit-log-path=${auditLog}`);
   args.push(...extraFlags);
 
-  const etcd = createComponent({
+  const etcd = createControlPlaneComponent({
     name: 'etcd',
     command: binaries.etcd,
     args: etcdFlags(folder, etcdUrl, peerUrl),
@@ -123,7 +123,7 @@ async function configure(
     // etcd 3.4, which conda-forge has, does not serve `/readyz`.
     isReady: () => answersOk(`${etcdUrl}/health`, credentials),
   });
-  const apiserver = createComponent({
+  const apiserver = createControlPlaneComponent({
     name: 'kube-apiserver',
     command: binaries.kubeApiserver,
     args,

@@ -10,12 +10,17 @@ import { join } from 'node:path';
 
 import * as x509 from '@peculiar/x509';
 
-import { createAuthority, generateIdentity, loadAuthority, sign } from '../../certificates/authority.ts';
-import type { KeyPair } from '../../certificates/certificate.ts';
+import {
+  createAuthority,
+  generateNamedKeyPair,
+  loadAuthority,
+  signCertificate,
+} from '../../certificates/authority.ts';
+import type { CertificateWithKey } from '../../certificates/certificate.ts';
 import { systemClock } from '../../runtime/clock.ts';
 import { loopback } from './free-port.ts';
 
-export interface PemPair {
+export interface CertificateAndKeyPem {
   readonly certificate: string;
   readonly key: string;
 }
@@ -23,18 +28,18 @@ export interface PemPair {
 /** The administrator's credentials, as PEM text. */
 export interface Credentials {
   readonly authority: string;
-  readonly admin: PemPair;
+  readonly admin: CertificateAndKeyPem;
 }
 
 const dayMs = 86_400_000;
 /** LIMIT: no sandbox runs for a month. Nothing renews its certificates and tokens. */
-export const validitySeconds = 30 * 86_400;
+export const credentialValiditySeconds = 30 * 86_400;
 
 /** Generates new credentials, and writes the servers' files to `folder`, readable only by this user. */
 export async function createCredentials(folder: string): Promise<Credentials> {
   const nowMs = systemClock().wallMs();
   // LIMIT: a day of backdating covers a clock that steps back.
-  const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + validitySeconds * 1_000 };
+  const validity = { notBeforeMs: nowMs - dayMs, notAfterMs: nowMs + credentialValiditySeconds * 1_000 };
   const authority = await createAuthority('lockwarden-sandbox-ca', validity);
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const serving = await issue(authority, 'CN=lockwarden-sandbox', [
@@ -61,10 +66,14 @@ export async function createCredentials(folder: string): Promise<Credentials> {
   return { authority: files['ca.crt'], admin };
 }
 
-async function issue(authority: KeyPair, name: string, extensions: x509.Extension[]): Promise<PemPair> {
-  const subject = await generateIdentity(name);
+async function issue(
+  authority: CertificateWithKey,
+  name: string,
+  extensions: x509.Extension[],
+): Promise<CertificateAndKeyPem> {
+  const subject = await generateNamedKeyPair(name);
   const issuer = await loadAuthority(authority.certificate.pem, authority.keyPem);
   const usage = new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true);
-  const { pem } = await sign(subject, issuer, authority.certificate, [usage, ...extensions]);
+  const { pem } = await signCertificate(subject, issuer, authority.certificate, [usage, ...extensions]);
   return { certificate: pem, key: subject.keyPem };
 }

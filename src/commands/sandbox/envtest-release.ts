@@ -9,7 +9,11 @@ import http from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 
-import { proxyIn, environmentVariable, type Environment } from '../../api-server/proxy.ts';
+import {
+  proxyUrlFromVariable,
+  environmentVariable,
+  type EnvironmentVariables,
+} from '../../api-server/proxy.ts';
 import { fileDigest } from './cache-entry.ts';
 import { envtestVersion } from './pins.ts';
 import { runCommand, type CommandOptions } from './run-command.ts';
@@ -55,8 +59,8 @@ export async function downloadEnvtest(folder: string, options: DownloadOptions):
  * Sends `fetch` through `HTTPS_PROXY`, which it ignores by default, until the result is called.
  * LIMIT: Node 22 lacks this function. From 22.21 on, `NODE_USE_ENV_PROXY=1` does the same.
  */
-function useProxy(env: Environment): (() => void) | undefined {
-  const proxy = proxyIn(env, 'HTTPS_PROXY');
+function useProxy(env: EnvironmentVariables): (() => void) | undefined {
+  const proxy = proxyUrlFromVariable(env, 'HTTPS_PROXY');
   if (proxy === null || !Object.hasOwn(http, 'setGlobalProxyFromEnv')) return undefined;
   try {
     return http.setGlobalProxyFromEnv({ HTTPS_PROXY: proxy, NO_PROXY: environmentVariable(env, 'NO_PROXY') });

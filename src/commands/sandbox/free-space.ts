@@ -3,7 +3,7 @@ import fs from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import { LockwardenError } from '../../runtime/errors.ts';
-import { installAdvice } from './pins.ts';
+import { missingBinariesAdvice } from './pins.ts';
 
 export const gibibyte = 2 ** 30;
 
@@ -12,7 +12,9 @@ export const gibibyte = 2 ** 30;
  *
  * @throws LockwardenError `StorageFailed`, which says how much is needed, how much there is, and where.
  */
-export async function requireSpace(needs: readonly { folder: string; bytes: number }[]): Promise<void> {
+export async function requireFreeDiskSpace(
+  needs: readonly { folder: string; bytes: number }[],
+): Promise<void> {
   const devices = new Map<number, { folder: string; bytes: number }>();
   for (const need of needs) {
     const folder = nearestExisting(need.folder);
@@ -23,7 +25,7 @@ export async function requireSpace(needs: readonly { folder: string; bytes: numb
     const { bavail, bsize } = await fs.statfs(folder);
     if (bavail * bsize >= bytes) continue;
     const problem = `the disk of \`${folder}\` needs ${size(bytes)} of free space and has ${size(bavail * bsize)}`;
-    throw new LockwardenError('StorageFailed', `${problem}; make room, or ${installAdvice}`);
+    throw new LockwardenError('StorageFailed', `${problem}; make room, or ${missingBinariesAdvice}`);
   }
 }
 

@@ -4,9 +4,9 @@ import { readFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
-import { cacheFolder, ensureEntry, newLogFile } from './cache-entry.ts';
-import { installGoAdvice, oldestGo } from './pins.ts';
-import { withElapsed, type ProgressOptions } from '../../text/print/progress.ts';
+import { cacheFolder, ensureCacheEntry, resetBuildLogFile } from './cache-entry.ts';
+import { missingGoAdvice, minimumGoVersion } from './pins.ts';
+import { runShowingElapsedTime, type ProgressOptions } from '../../text/print/progress.ts';
 import { runCommand, type CommandResult } from './run-command.ts';
 
 export interface GoProgram {
@@ -37,15 +37,20 @@ const hostSettings = { CGO_ENABLED: '0', GO111MODULE: 'on', GOOS: '', GOARCH: ''
  *
  * @throws LockwardenError `ToolMissing`, `ToolFailed` or `StorageFailed`.
  */
-export async function ensureGoProgram(program: GoProgram, options: BuildOptions = {}): Promise<string> {
+export async function buildGoProgramIfNotCached(
+  program: GoProgram,
+  options: BuildOptions = {},
+): Promise<string> {
   const { name } = program;
   const make = async (folder: string): Promise<string> => {
     const { version } = await findGo(program.moduleDir, options);
-    await withElapsed(`building ${name} with ${version}`, options, () => goBuild(program, folder, options));
+    await runShowingElapsedTime(`building ${name} with ${version}`, options, () =>
+      goBuild(program, folder, options),
+    );
     return 'build';
   };
   const entry = { name: `${name}-${await sourcesDigest(program)}`, files: [name], make };
-  return join(await ensureEntry(cacheFolder(options.env ?? process.env), entry, options), name);
+  return join(await ensureCacheEntry(cacheFolder(options.env ?? process.env), entry, options), name);
 }
 
 /**
@@ -55,7 +60,7 @@ export async function ensureGoProgram(program: GoProgram, options: BuildOptions 
  */
 export async function findGo(
   moduleDir: string,
-  { env = process.env, signal, advice = installGoAdvice }: BuildOptions,
+  { env = process.env, signal, advice = missingGoAdvice }: BuildOptions,
 ): Promise<Record<'version' | 'buildCache' | 'moduleCache', string>> {
   const unusable = (problem: string): Error => new LockwardenError('ToolMissing', `${problem}; ${advice}`);
   const args = ['env', 'GOVERSION', 'GOCACHE', 'GOMODCACHE'];
@@ -67,7 +72,8 @@ export async function findGo(
   const [version = '', buildCache = '', moduleCache = ''] = result.stdout.split('\n');
   const [, major, minor] = /^go(\d+)\.(\d+)/.exec(version)?.map(Number) ?? [];
   if (result.exitCode !== 0 || minor === undefined) throw unusable(`\`go env\` failed (${lastLine(result)})`);
-  if (major === oldestGo.major && minor < oldestGo.minor) throw unusable(`Go is too old (\`${version}\`)`);
+  if (major === minimumGoVersion.major && minor < minimumGoVersion.minor)
+    throw unusable(`Go is too old (\`${version}\`)`);
   return { version, buildCache, moduleCache };
 }
 
@@ -79,9 +85,9 @@ export async function findGo(
 export async function goBuild(
   { name, moduleDir, packagePath, linkerFlags = '-s -w' }: GoProgram & { readonly linkerFlags?: string },
   folder: string,
-  { env = process.env, signal, advice = installGoAdvice }: BuildOptions,
+  { env = process.env, signal, advice = missingGoAdvice }: BuildOptions,
 ): Promise<void> {
-  const logFile = await newLogFile(env, name);
+  const logFile = await resetBuildLogFile(env, name);
   const flags = ['-mod=readonly', '-trimpath', '-buildvcs=false', `-ldflags=${linkerFlags}`];
   const inModule = { env: { ...env, ...hostSettings }, cwd: moduleDir, signal, logFile };
   const result = await runCommand('go', ['build', ...flags, '-o', join(folder, name), packagePath], inModule);

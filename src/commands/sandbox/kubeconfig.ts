@@ -1,11 +1,11 @@
-import type { PemPair } from './credentials.ts';
+import type { CertificateAndKeyPem } from './credentials.ts';
 
 /** One cluster, one user and one context, all called `name`. */
 export interface KubeconfigContent {
   readonly name: string;
   readonly server: string;
   readonly authority: string;
-  readonly user: PemPair | { readonly token: string };
+  readonly user: CertificateAndKeyPem | { readonly token: string };
 }
 
 /** Formats a kubeconfig as JSON, which every YAML parser accepts. */

@@ -11,13 +11,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { textAt } from '../../core/locks/json.ts';
 import { loopback } from './free-port.ts';
 
-export interface Kubelet {
+export interface LogServingKubelet {
   readonly port: number;
   close(): void;
 }
 
 /** A pod's log is a file of JSON lines, from the byte `start` on. */
-export interface PodLog {
+export interface PodLogFile {
   readonly file: string;
   readonly start: number;
 }
@@ -26,7 +26,10 @@ export interface PodLog {
 const followEveryMs = 200;
 
 /** Starts a kubelet that serves the log of its only pod. Callers need a certificate of the control plane in `folder`. */
-export async function startKubelet(folder: string, podLog: () => PodLog): Promise<Kubelet> {
+export async function startLogServingKubelet(
+  folder: string,
+  podLog: () => PodLogFile,
+): Promise<LogServingKubelet> {
   const read = (name: string) => readFile(join(folder, name));
   const [ca, cert, key] = await Promise.all([read('ca.crt'), read('server.crt'), read('server.key')]);
   const server = createServer({ ca, cert, key, requestCert: true }, (request, response) => {
@@ -49,7 +52,7 @@ export async function startKubelet(folder: string, podLog: () => PodLog): Promis
 
 /** SOURCE: the query has the fields of PodLogOptions, https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/ */
 export async function* streamPodLog(
-  { file, start }: PodLog,
+  { file, start }: PodLogFile,
   query: URLSearchParams,
   isClosed: () => boolean,
 ): AsyncGenerator<Buffer> {

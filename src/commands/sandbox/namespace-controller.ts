@@ -4,14 +4,14 @@
  */
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { listOnce } from '../../api-server/list.ts';
-import { createAccount, requestToken, withToken } from '../../api-server/login/identity.ts';
+import { listWithoutPaging } from '../../api-server/list.ts';
+import { createServiceAccount, requestToken, kubeConfigWithToken } from '../../api-server/login/identity.ts';
 import { loadKubeconfig } from '../../api-server/login/kubeconfig.ts';
 import { collectionPath, type Resource } from '../../api-server/paths.ts';
 import { getApiGroups, getApiResources, update } from '../../api-server/requests.ts';
 import { namespaces } from '../../api-server/resources.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { validitySeconds } from './credentials.ts';
+import { credentialValiditySeconds } from './credentials.ts';
 
 /** SOURCE: the API server gives this account its permissions, and lockwarden lets it delete locks. */
 const account = { namespace: 'kube-system', name: 'namespace-controller' };
@@ -24,9 +24,12 @@ export async function runNamespaceController(
   kubeconfig: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await createAccount(admin, account);
-  const token = await requestToken(admin, account, { pod: null, expirationSeconds: validitySeconds });
-  const client = createKubeClient(withToken(loadKubeconfig({ file: kubeconfig }), token));
+  await createServiceAccount(admin, account);
+  const token = await requestToken(admin, account, {
+    pod: null,
+    expirationSeconds: credentialValiditySeconds,
+  });
+  const client = createKubeClient(kubeConfigWithToken(loadKubeconfig({ file: kubeconfig }), token));
   try {
     while (!signal.aborted) {
       await removeDeleted(client).catch((error: unknown) => {
@@ -41,7 +44,10 @@ export async function runNamespaceController(
 }
 
 async function removeDeleted(client: KubeClient): Promise<void> {
-  const deleted = await listOnce(client, { ...namespaces, fieldSelector: 'status.phase=Terminating' });
+  const deleted = await listWithoutPaging(client, {
+    ...namespaces,
+    fieldSelector: 'status.phase=Terminating',
+  });
   for (const { metadata = {} } of deleted) {
     const { name = '' } = metadata;
     for (const resource of await namespacedResources(client)) {

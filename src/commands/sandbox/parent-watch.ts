@@ -6,12 +6,12 @@ import { spawn } from 'node:child_process';
  * Signal and exit handlers would miss SIGKILL. Instead, a shell waits for the end of its input, because the operating system
  * always closes a dead process's pipes. The shell has its own process group, so it survives a Ctrl-C.
  */
-export function endWithParent(pid: number): () => void {
+export function killProcessOnExit(pid: number): () => void {
   return runAfterExit('kill -KILL "$1"', String(pid));
 }
 
 /** Like `endWithParent`, but deletes `folder`. */
-export function removeWithParent(folder: string): () => void {
+export function removeFolderOnExit(folder: string): () => void {
   // Processes that are still ending may write more files, so delete again a second later.
   return runAfterExit('rm -rf "$1"; sleep 1; rm -rf "$1"', folder);
 }

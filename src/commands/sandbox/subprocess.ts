@@ -1,7 +1,7 @@
 import { spawn, type ChildProcessByStdio, type SpawnOptions } from 'node:child_process';
 import type { Readable } from 'node:stream';
 
-import { endWithParent } from './parent-watch.ts';
+import { killProcessOnExit } from './parent-watch.ts';
 
 /** LIMIT: this much output is kept, enough for the error that ended a process and what led to it. */
 const keptOutput = { characters: 16_384, lines: 15 };
@@ -20,7 +20,7 @@ export class Subprocess {
     child.stdout.setEncoding('utf8').on('data', (text: string) => this.#record(text));
     child.stderr.setEncoding('utf8').on('data', (text: string) => this.#record(text));
     child.on('error', (error) => this.#record(error.message));
-    if (child.pid !== undefined) child.once('close', endWithParent(child.pid));
+    if (child.pid !== undefined) child.once('close', killProcessOnExit(child.pid));
     child.once('close', (exitCode) => {
       this.#hasEnded = true;
       this.#exit.resolve(exitCode);

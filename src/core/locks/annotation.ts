@@ -5,16 +5,16 @@
 import type { LockState } from '../lock.ts';
 import { asText } from './json.ts';
 import { readJsonRecord } from './json-record.ts';
-import { instantOf } from './recorded-time.ts';
-import { readStamps, type OwnedFields } from './stamps.ts';
-import { readVersion } from './version.ts';
+import { parseTimestampMs } from './recorded-time.ts';
+import { readManagedFieldsStamps, type RenewTimeAndHolderPaths } from './stamps.ts';
+import { readResourceVersion } from './version.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
 /** SOURCE: https://github.com/kubernetes/client-go/blob/master/tools/leaderelection/resourcelock/interface.go (LeaderElectionRecordAnnotationKey) */
 export const leaderAnnotation = 'control-plane.alpha.kubernetes.io/leader';
 
 const annotationField = ['f:metadata', 'f:annotations', `f:${leaderAnnotation}`];
-const owned: OwnedFields = { renewTime: annotationField, holder: annotationField };
+const owned: RenewTimeAndHolderPaths = { renewTime: annotationField, holder: annotationField };
 
 /** Reads a ConfigMap or Endpoints. Never throws. */
 export function readAnnotatedLock(object: unknown): LockState {
@@ -22,15 +22,15 @@ export function readAnnotatedLock(object: unknown): LockState {
   const text = annotationOf(object, leaderAnnotation);
   return {
     uid: asText(uid),
-    version: readVersion(object),
+    version: readResourceVersion(object),
     reading: typeof text === 'string' ? readJsonRecord(text) : { kind: 'none' },
-    stamps: readStamps(managedFields, owned),
-    createdAt: instantOf(asText(creationTimestamp)),
+    stamps: readManagedFieldsStamps(managedFields, owned),
+    createdAt: parseTimestampMs(asText(creationTimestamp)),
     terminating: asText(deletionTimestamp) !== '',
   };
 }
 
 /** Whether an object carries a record at all, readable or not. */
-export function carriesRecord(object: unknown): boolean {
+export function hasLeaderAnnotation(object: unknown): boolean {
   return annotationOf(object, leaderAnnotation) !== undefined;
 }

@@ -3,14 +3,14 @@
  * until `readLock` has made a `LockState` of it.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ObjectMeta)
  */
-import { asText, valueAtPath, unchecked, type Unchecked } from './json.ts';
+import { asText, valueAtPath, asUnchecked, type Unchecked } from './json.ts';
 
 type TextMap = Readonly<Record<string, string>>;
 
-export interface LockFields {
+export interface LockObjectFields {
   readonly kind: string;
   readonly metadata: MetadataFields;
-  readonly spec: RecordFields;
+  readonly spec: ElectionRecordFields;
   readonly data: TextMap;
   readonly binaryData: TextMap;
 }
@@ -36,7 +36,7 @@ export type ManagedFieldsEntry = Readonly<
 >;
 
 /** The spec of a Lease, or the JSON in the annotation of an older lock. */
-export interface RecordFields {
+export interface ElectionRecordFields {
   readonly holderIdentity: string;
   readonly leaseDurationSeconds: number;
   readonly acquireTime: string;
@@ -54,11 +54,11 @@ export interface RecordFields {
 }
 
 export function metadataOf(object: unknown): Unchecked<MetadataFields> {
-  return unchecked<MetadataFields>(unchecked<LockFields>(object).metadata);
+  return asUnchecked<MetadataFields>(asUnchecked<LockObjectFields>(object).metadata);
 }
 
-export function specOf(object: unknown): Unchecked<RecordFields> {
-  return unchecked<RecordFields>(unchecked<LockFields>(object).spec);
+export function specOf(object: unknown): Unchecked<ElectionRecordFields> {
+  return asUnchecked<ElectionRecordFields>(asUnchecked<LockObjectFields>(object).spec);
 }
 
 /** The value of an annotation. Undefined if the object lacks it. */

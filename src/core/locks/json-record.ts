@@ -7,10 +7,10 @@
  * SOURCE: https://github.com/fabric8io/kubernetes-client (LeaderElectionRecord.java: `leaseDuration` as an ISO-8601 duration)
  */
 import { parseTree, type Node, type ParseError } from 'jsonc-parser';
-import { emptyRecord, type RecordReading } from '../lock.ts';
+import { emptyLockRecord, type LockRecordParseResult } from '../lock.ts';
 import { parseJson } from './json.ts';
-import { readRecordedTime } from './recorded-time.ts';
-import type { RecordFields } from './fields.ts';
+import { readClientWrittenTime } from './recorded-time.ts';
+import type { ElectionRecordFields } from './fields.ts';
 
 /** LIMIT: a record is 200 bytes plus an identity. The API server's CEL expressions do not inspect longer ones either. */
 const lengthMax = 16 * 1024;
@@ -26,11 +26,11 @@ const knownKeys = [
   'leaderTransitions',
   'strategy',
   'preferredHolder',
-] as const satisfies readonly (keyof RecordFields)[];
+] as const satisfies readonly (keyof ElectionRecordFields)[];
 
 /** Reads the annotation's text. The empty text and `{}` are records that nobody holds. */
-export function readJsonRecord(text: string): RecordReading {
-  if (text.trim() === '') return { kind: 'record', record: emptyRecord };
+export function readJsonRecord(text: string): LockRecordParseResult {
+  if (text.trim() === '') return { kind: 'record', record: emptyLockRecord };
   if (text.length > lengthMax) return unreadable(`it is longer than ${lengthMax} characters`);
   if ((text.match(/[[{]/g) ?? []).length > bracketsMax) return unreadable('it is nested');
   const properties = propertiesOf(text);
@@ -64,7 +64,7 @@ function propertiesOf(text: string): Properties | string {
   return properties;
 }
 
-function recordOf(properties: Properties): RecordReading {
+function recordOf(properties: Properties): LockRecordParseResult {
   const holder = textOf(properties, 'holderIdentity');
   const renewTime = textOf(properties, 'renewTime');
   const acquireTime = textOf(properties, 'acquireTime');
@@ -79,8 +79,8 @@ function recordOf(properties: Properties): RecordReading {
     record: {
       holder: holder === '' ? null : holder,
       leaseDurationMs,
-      renewTime: readRecordedTime(renewTime),
-      acquireTime: readRecordedTime(acquireTime),
+      renewTime: readClientWrittenTime(renewTime),
+      acquireTime: readClientWrittenTime(acquireTime),
       transitions,
     },
   };
@@ -147,6 +147,6 @@ function shown(key: string): string {
   return key.slice(0, 64);
 }
 
-function unreadable(why: string): RecordReading {
+function unreadable(why: string): LockRecordParseResult {
   return { kind: 'unreadable', why };
 }

@@ -29,7 +29,7 @@ export function fieldsOf(value: unknown): JsonObject {
 }
 
 /** Like `fieldsOf`, for a value that should be a `T`. It copies nothing, so it is cheap enough for every renewal. */
-export function unchecked<T>(value: unknown): Unchecked<T> {
+export function asUnchecked<T>(value: unknown): Unchecked<T> {
   return fieldsOf(value) as Unchecked<T>;
 }
 
@@ -44,7 +44,7 @@ export function asList(value: unknown): readonly unknown[] {
 }
 
 /** The strings in a list. */
-export function asTexts(value: unknown): readonly string[] {
+export function asStringList(value: unknown): readonly string[] {
   const items = asList(value);
   return items.every(isText) ? items : items.filter(isText);
 }
@@ -54,7 +54,7 @@ function isText(value: unknown): value is string {
 }
 
 /** Checks an object whose fields are strings. A field that is missing or has another type becomes the empty string. */
-export function textsOf<Key extends string>(
+export function stringFieldsOf<Key extends string>(
   value: unknown,
   keys: readonly Key[],
 ): Readonly<Record<Key, string>> {
@@ -66,12 +66,12 @@ export function textsOf<Key extends string>(
  * Returns `known` in place of `text` if the two are equal, to save memory: parsing makes a new copy of each string, and a table of locks
  * would keep them all.
  */
-export function reuseIfEqual(text: string, known: string | null | undefined): string {
+export function reuseStringIfEqual(text: string, known: string | null | undefined): string {
   return text === known ? known : text;
 }
 
 /** The value at `path`, or undefined. */
-export function at(value: unknown, ...path: readonly string[]): unknown {
+export function jsonValueAt(value: unknown, ...path: readonly string[]): unknown {
   return valueAtPath(value, path);
 }
 

@@ -1,6 +1,11 @@
 /** A lock without lease semantics, with the state of its holders' pods. Pure. */
 import type { LockRef, LockState } from '../lock.ts';
-import { leaselessRemedy, type LeaselessRecord, type LeaselessHolder, type PodEnd } from './leaseless.ts';
+import {
+  adviceForDeadHolder,
+  type DurationlessLockRecord,
+  type DurationlessLockHolder,
+  type PodTerminationKind,
+} from './leaseless.ts';
 
 interface HoldingPod {
   readonly namespace: string;
@@ -10,43 +15,43 @@ interface HoldingPod {
   readonly state: 'runs' | 'gone' | 'unknown';
 }
 
-export interface FoundHolder extends LeaselessHolder {
+export interface HolderWithPodState extends DurationlessLockHolder {
   /** The holder's pod. Null if nothing names a pod. */
   readonly pod: HoldingPod | null;
   /** How the holder's pod has ended. Null if it runs, or its state is not known. */
-  readonly end: PodEnd | null;
+  readonly end: PodTerminationKind | null;
 }
 
-export interface LeaselessLock extends LeaselessRecord {
+export interface DurationlessLock extends DurationlessLockRecord {
   readonly lock: LockRef;
   readonly state: LockState;
-  readonly holders: readonly FoundHolder[];
+  readonly holders: readonly HolderWithPodState[];
 }
 
 /** A holder whose pod has ended. The texts are printable, because the API server restricts the names and keys in them. */
-export interface EndedHolderReport {
+export interface DeadHolderPodReport {
   readonly pod: HoldingPod;
-  readonly end: PodEnd;
+  readonly end: PodTerminationKind;
   /** What shows that the pod has ended, as a clause in lower case. */
   readonly evidence: string;
   readonly remedy: string;
 }
 
-const endings: Readonly<Record<PodEnd, string>> = {
+const endings: Readonly<Record<PodTerminationKind, string>> = {
   deleted: 'is gone',
   finished: 'has ended',
   stopped: 'has no container that runs',
 };
 
-export function endedHolderReportsOf({
+export function deadHolderPodReportsOf({
   lock,
   program,
   holders,
-}: LeaselessLock): readonly EndedHolderReport[] {
+}: DurationlessLock): readonly DeadHolderPodReport[] {
   return holders.flatMap(({ identity, role, pod, end }) => {
     if (pod === null || end === null) return [];
     const held = role === null ? 'it' : `its role ${role}`;
     const evidence = `the pod ${pod.namespace}/${pod.name} holds ${held}, and ${endings[end]}`;
-    return { pod, end, evidence, remedy: leaselessRemedy(program, { lock, identity, pod, end }) };
+    return { pod, end, evidence, remedy: adviceForDeadHolder(program, { lock, identity, pod, end }) };
   });
 }

@@ -3,19 +3,19 @@
  * may write an object can make it look like one of these, so no decision depends on this table.
  */
 import { hasRecordInAnnotation, type LockKind, type LockRef } from '../lock.ts';
-import { carriesRecord } from './annotation.ts';
-import { asList, asText, fieldsOf, unchecked, type Unchecked } from './json.ts';
+import { hasLeaderAnnotation } from './annotation.ts';
+import { asList, asText, fieldsOf, asUnchecked, type Unchecked } from './json.ts';
 import {
   labelOf,
   metadataOf,
   specOf,
-  type LockFields,
+  type LockObjectFields,
   type ManagedFieldsEntry,
   type OwnerReference,
 } from './fields.ts';
 
 /** A holder of a lock without lease semantics. The texts come from the object, so escape them before they are shown. */
-export interface LeaselessHolder {
+export interface DurationlessLockHolder {
   readonly identity: string;
   /** One ConfigMap may hold several elections. Null if the object has only one. */
   readonly role: string | null;
@@ -23,20 +23,20 @@ export interface LeaselessHolder {
   readonly podName: string | null;
 }
 
-export interface LeaselessRecord {
-  readonly program: LeaselessProgram;
+export interface DurationlessLockRecord {
+  readonly program: DurationlessLockProgram;
   /** The lock's holders. Empty if it is free. */
-  readonly holders: readonly LeaselessHolder[];
+  readonly holders: readonly DurationlessLockHolder[];
 }
 
 /** `deleted`: the pod is gone. `finished`: it has failed, as after an eviction, or succeeded. `stopped`: none of its containers runs. */
-export type PodEnd = 'deleted' | 'finished' | 'stopped';
+export type PodTerminationKind = 'deleted' | 'finished' | 'stopped';
 
-export interface EndedHolder {
+export interface HolderWithTerminatedPod {
   readonly lock: LockRef;
   readonly identity: string;
   readonly pod: { readonly namespace: string; readonly name: string };
-  readonly end: PodEnd;
+  readonly end: PodTerminationKind;
 }
 
 interface LeaselessKind {
@@ -44,9 +44,9 @@ interface LeaselessKind {
   /** Whether an object may be such a lock. It reads only metadata, because ConfigMaps are listed without their data. */
   readonly resembles: (object: unknown) => boolean;
   /** Reads the holders from the whole object. Null if it is no such lock after all. */
-  readonly holdersOf: (object: unknown) => readonly LeaselessHolder[] | null;
+  readonly holdersOf: (object: unknown) => readonly DurationlessLockHolder[] | null;
   /** How the lock gets its next holder after the pod of the last one has ended. */
-  readonly remedy: (holder: EndedHolder) => string;
+  readonly remedy: (holder: HolderWithTerminatedPod) => string;
 }
 
 const leaselessKinds = {
@@ -99,17 +99,17 @@ const leaselessKinds = {
   },
 } as const satisfies Readonly<Record<string, LeaselessKind>>;
 
-export type LeaselessProgram = keyof typeof leaselessKinds;
+export type DurationlessLockProgram = keyof typeof leaselessKinds;
 
-const programs = Object.keys(leaselessKinds) as readonly LeaselessProgram[];
+const programs = Object.keys(leaselessKinds) as readonly DurationlessLockProgram[];
 
 /** Whether the metadata of a ConfigMap makes it worth reading its data. */
-export function mayBeLeaseless(kind: LockKind, object: unknown): boolean {
+export function mayBeDurationlessLock(kind: LockKind, object: unknown): boolean {
   return resembled(kind, object).length > 0;
 }
 
 /** Reads a whole object as a lock without lease semantics. Null if it is none. Never throws. */
-export function readLeaselessLock(kind: LockKind, object: unknown): LeaselessRecord | null {
+export function readDurationlessLock(kind: LockKind, object: unknown): DurationlessLockRecord | null {
   for (const program of resembled(kind, object)) {
     const holders = leaselessKinds[program].holdersOf(object);
     if (holders !== null) return { program, holders };
@@ -121,7 +121,10 @@ export function readLeaselessLock(kind: LockKind, object: unknown): LeaselessRec
  * Says in one or two sentences how the lock gets its next holder. Apart from names of objects, they contain no text from the lock's
  * writers.
  */
-export function leaselessRemedy(program: LeaselessProgram, holder: EndedHolder): string {
+export function adviceForDeadHolder(
+  program: DurationlessLockProgram,
+  holder: HolderWithTerminatedPod,
+): string {
   return leaselessKinds[program].remedy(holder);
 }
 
@@ -136,20 +139,20 @@ type ContainerFields = Record<'state' | 'lastState', Record<'running' | 'termina
  *
  * @param pod null if it does not exist
  */
-export function endOfPod(pod: unknown): PodEnd | null {
+export function podTerminationKindOf(pod: unknown): PodTerminationKind | null {
   if (pod === null) return 'deleted';
-  const { status } = unchecked<PodFields>(pod);
+  const { status } = asUnchecked<PodFields>(pod);
   if (status?.phase === 'Succeeded' || status?.phase === 'Failed') return 'finished';
-  const containers = asList(status?.containerStatuses).map(unchecked<ContainerFields>);
+  const containers = asList(status?.containerStatuses).map(asUnchecked<ContainerFields>);
   const hasStopped = ({ state, lastState }: Unchecked<ContainerFields>): boolean =>
     state?.running === undefined && (state?.terminated ?? lastState?.terminated) !== undefined;
   return containers.length > 0 && containers.every(hasStopped) ? 'stopped' : null;
 }
 
-function resembled(kind: LockKind, object: unknown): readonly LeaselessProgram[] {
+function resembled(kind: LockKind, object: unknown): readonly DurationlessLockProgram[] {
   const hasLease = !hasRecordInAnnotation(kind)
     ? specOf(object).leaseDurationSeconds != null
-    : carriesRecord(object);
+    : hasLeaderAnnotation(object);
   if (hasLease) return [];
   return programs.filter(
     (each) => leaselessKinds[each].kind === kind && leaselessKinds[each].resembles(object),
@@ -165,7 +168,7 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
       (asText(metadataOf(object).name) === 'leaders' &&
         dataKeysOf(object).some((key) => key.startsWith(prefix))),
     holdersOf: (object) => {
-      const holders = Object.entries(fieldsOf(unchecked<LockFields>(object).data))
+      const holders = Object.entries(fieldsOf(asUnchecked<LockObjectFields>(object).data))
         .filter(([key, pod]) => key.startsWith(prefix) && asText(pod) !== '')
         .map(([key, pod]) => podHolder(asText(pod), key.slice(prefix.length)));
       return holders.length > 0 || hasLabels(object, labels) ? holders : null;
@@ -176,17 +179,17 @@ function inData(prefix: string, labels: Readonly<Record<string, string>>): Omit<
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#dns-subdomain-names */
 const objectName = /^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$/;
 
-function podHolder(identity: string, role: string | null): LeaselessHolder {
+function podHolder(identity: string, role: string | null): DurationlessLockHolder {
   return { identity, role, podName: objectName.test(identity) ? identity : null };
 }
 
-function holderOfLease(object: unknown): readonly LeaselessHolder[] {
+function holderOfLease(object: unknown): readonly DurationlessLockHolder[] {
   const identity = asText(specOf(object).holderIdentity);
   return identity === '' ? [] : [{ identity, role: null, podName: null }];
 }
 
 function ownerPodOf(object: unknown): string | null {
-  const [owner, ...others] = asList(metadataOf(object).ownerReferences).map(unchecked<OwnerReference>);
+  const [owner, ...others] = asList(metadataOf(object).ownerReferences).map(asUnchecked<OwnerReference>);
   const isPod = owner?.apiVersion === 'v1' && owner.kind === 'Pod';
   return isPod && others.length === 0 ? asText(owner.name) : null;
 }
@@ -194,7 +197,7 @@ function ownerPodOf(object: unknown): string | null {
 /** `managedFields` names the keys, so they are known without the data. */
 function dataKeysOf(object: unknown): readonly string[] {
   return (['data', 'binaryData'] as const).flatMap((field) => [
-    ...Object.keys(fieldsOf(unchecked<LockFields>(object)[field])),
+    ...Object.keys(fieldsOf(asUnchecked<LockObjectFields>(object)[field])),
     ...managedFieldsOf(object)
       .flatMap((entry) => Object.keys(fieldsOf(fieldsOf(entry.fieldsV1)[`f:${field}`])))
       .flatMap((key) => (key.startsWith('f:') ? key.slice('f:'.length) : [])),
@@ -211,7 +214,7 @@ function isHeldByAddress(object: unknown): boolean {
 }
 
 function managedFieldsOf(object: unknown): readonly Unchecked<ManagedFieldsEntry>[] {
-  return asList(metadataOf(object).managedFields).map(unchecked<ManagedFieldsEntry>);
+  return asList(metadataOf(object).managedFields).map(asUnchecked<ManagedFieldsEntry>);
 }
 
 function managersOf(object: unknown): readonly string[] {

@@ -1,18 +1,38 @@
 /** Locks as objects, read and written as client-go does. */
-import { hasRecordInAnnotation, kindTraits, releasedLeaseMs, type LockKind, type LockRef } from '../lock.ts';
+import {
+  hasRecordInAnnotation,
+  lockKindApiInfo,
+  releasedLeaseDurationMs,
+  type LockKind,
+  type LockRef,
+} from '../lock.ts';
 import { leaderAnnotation } from './annotation.ts';
-import { asText, fieldsOf, isObject, parseJson, unchecked, type JsonObject, type Unchecked } from './json.ts';
-import { microTime, secondTime } from './recorded-time.ts';
-import { annotationOf, metadataOf, specOf, type LockFields, type RecordFields } from './fields.ts';
+import {
+  asText,
+  fieldsOf,
+  isObject,
+  parseJson,
+  asUnchecked,
+  type JsonObject,
+  type Unchecked,
+} from './json.ts';
+import { formatMicroTime, formatMetaV1Time } from './recorded-time.ts';
+import {
+  annotationOf,
+  metadataOf,
+  specOf,
+  type LockObjectFields,
+  type ElectionRecordFields,
+} from './fields.ts';
 
 /** The `apiVersion` of a kind of lock: `coordination.k8s.io/v1` or `v1`. */
 export function apiVersionOf(kind: LockKind): string {
-  const { group, version } = kindTraits[kind];
+  const { group, version } = lockKindApiInfo[kind];
   return group === '' ? version : `${group}/${version}`;
 }
 
 /** An election record as a client sees it. An empty holder means that the lock is free. */
-export interface ClientRecord {
+export interface ClientElectionRecord {
   readonly holder: string;
   readonly leaseDurationMs: number;
   readonly transitions: number;
@@ -21,23 +41,23 @@ export interface ClientRecord {
 }
 
 /** A new lock object. Its record is empty if `record` is null. */
-export function newLock(lock: LockRef, record: ClientRecord | null, nowMs: number): JsonObject {
+export function newLock(lock: LockRef, record: ClientElectionRecord | null, nowMs: number): JsonObject {
   const { kind, namespace, name } = lock;
   const bare = { apiVersion: apiVersionOf(kind), kind, metadata: { name, namespace } };
-  return record === null ? withRecord(kind, bare, {}) : changedLock(kind, bare, record, nowMs);
+  return record === null ? withRecord(kind, bare, {}) : lockObjectWithRecord(kind, bare, record, nowMs);
 }
 
 /**
  * The lock object with a new election record. The fields are in client-go's order, because clients compare annotation records byte for
  * byte.
  */
-export function changedLock(
+export function lockObjectWithRecord(
   kind: LockKind,
   old: JsonObject,
-  record: ClientRecord,
+  record: ClientElectionRecord,
   nowMs: number,
 ): JsonObject {
-  const now = hasRecordInAnnotation(kind) ? secondTime(nowMs) : microTime(nowMs);
+  const now = hasRecordInAnnotation(kind) ? formatMetaV1Time(nowMs) : formatMicroTime(nowMs);
   return withRecord(kind, old, {
     holderIdentity: record.holder,
     leaseDurationSeconds: record.leaseDurationMs / 1_000,
@@ -50,15 +70,22 @@ export function changedLock(
 /** SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/leaderelection.go (release) */
 export function releasedLock(kind: LockKind, old: JsonObject, nowMs: number): JsonObject {
   const transitions = storedRecordOf(kind, old)?.transitions ?? 0;
-  return changedLock(kind, old, { holder: '', leaseDurationMs: releasedLeaseMs, transitions }, nowMs);
+  return lockObjectWithRecord(
+    kind,
+    old,
+    { holder: '', leaseDurationMs: releasedLeaseDurationMs, transitions },
+    nowMs,
+  );
 }
 
 /** The record in an object; null if it is missing or unreadable. */
-export function storedRecordOf(kind: LockKind, object: JsonObject): ClientRecord | null {
+export function storedRecordOf(kind: LockKind, object: JsonObject): ClientElectionRecord | null {
   const annotation = asText(annotationOf(object, leaderAnnotation));
-  const stored = hasRecordInAnnotation(kind) ? parseJson(annotation) : unchecked<LockFields>(object).spec;
+  const stored = hasRecordInAnnotation(kind)
+    ? parseJson(annotation)
+    : asUnchecked<LockObjectFields>(object).spec;
   if (!isObject(stored)) return null;
-  const record = unchecked<RecordFields>(stored);
+  const record = asUnchecked<ElectionRecordFields>(stored);
   const seconds = record.leaseDurationSeconds;
   const transitions = record[transitionsKey(kind)];
   return {
@@ -69,11 +96,11 @@ export function storedRecordOf(kind: LockKind, object: JsonObject): ClientRecord
   };
 }
 
-function transitionsKey(kind: LockKind): keyof RecordFields {
+function transitionsKey(kind: LockKind): keyof ElectionRecordFields {
   return hasRecordInAnnotation(kind) ? 'leaderTransitions' : 'leaseTransitions';
 }
 
-function withRecord(kind: LockKind, object: JsonObject, record: Unchecked<RecordFields>): JsonObject {
+function withRecord(kind: LockKind, object: JsonObject, record: Unchecked<ElectionRecordFields>): JsonObject {
   if (!hasRecordInAnnotation(kind)) return { ...object, spec: { ...specOf(object), ...record } };
   const metadata = metadataOf(object);
   const annotations = { ...fieldsOf(metadata.annotations), [leaderAnnotation]: JSON.stringify(record) };

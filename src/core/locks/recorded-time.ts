@@ -2,7 +2,7 @@
  * Parses the times that clients write into locks. A time without an offset is ambiguous; the official Python client writes its local time
  * that way. It can still be compared for equality, which is enough to detect a renewal.
  */
-import type { RecordedTime } from '../lock.ts';
+import type { ClientWrittenTime } from '../lock.ts';
 import { serverMs, type ServerMs } from '../time.ts';
 
 /** SOURCE: https://www.rfc-editor.org/rfc/rfc3339#section-5.6, with the space and the missing offset of other writers. */
@@ -14,17 +14,20 @@ const secondEnd = 19;
 const zeroTime = /^0001-01-01[Tt ]00:00:00(?:\.0+)?[Zz]$/;
 
 /** Reads a recorded time; null for an absent, empty or zero one. Anything else is kept, if only as text. */
-export function readRecordedTime(value: unknown, known?: RecordedTime | null): RecordedTime | null {
+export function readClientWrittenTime(
+  value: unknown,
+  known?: ClientWrittenTime | null,
+): ClientWrittenTime | null {
   if (known != null && value === known.raw) return known;
   if (typeof value !== 'string' || value === '') return null;
-  return zeroTime.test(value) ? null : { raw: value, at: instantOf(value) };
+  return zeroTime.test(value) ? null : { raw: value, at: parseTimestampMs(value) };
 }
 
 /**
  * Parses a time. Null if it is invalid or has no offset. Digits are read in place because this runs six times per review, and capture
  * groups take four times as long (550 ns instead of 130 ns).
  */
-export function instantOf(text: string): ServerMs | null {
+export function parseTimestampMs(text: string): ServerMs | null {
   if (!timePattern.test(text)) return null;
   const fractionEnd = fractionEndOf(text);
   if (fractionEnd === text.length) return null;
@@ -99,11 +102,11 @@ function offsetMs(offset: string): number {
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/apis/meta/v1/micro_time.go: six digits, neither
  * more nor fewer; anything else is answered with 400.
  */
-export function microTime(ms: number): string {
+export function formatMicroTime(ms: number): string {
   return new Date(ms).toISOString().replace('Z', '000Z');
 }
 
 /** Formats `ms` in whole seconds, as used in metadata, conditions and annotation records. */
-export function secondTime(ms: number): string {
+export function formatMetaV1Time(ms: number): string {
   return `${new Date(ms).toISOString().slice(0, 19)}Z`;
 }

@@ -1,10 +1,10 @@
 /** Recognises a plain renewal. Nearly every write to a lock is one, so replicas and commands take a short way for it. */
 import type { LockState } from '../lock.ts';
-import { recordOf } from '../stamps.ts';
+import { lockRecordOf } from '../stamps.ts';
 
 /** Whether a write has moved the renew time of a timed lease forward, and has changed nothing else in the record or in who owns its fields. */
 export function isPlainRenewal(before: LockState, after: LockState): boolean {
-  const [then, now] = [recordOf(before), recordOf(after)];
+  const [then, now] = [lockRecordOf(before), lockRecordOf(after)];
   return (
     then?.holder != null &&
     then.holder === now?.holder &&

@@ -2,21 +2,27 @@
  * Reads the parts of `metadata.managedFields` that serve as evidence.
  * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/apis/meta/v1/types.go (ManagedFieldsEntry)
  */
-import { stampEntriesMax, type StampEntry, type Stamps } from '../lock.ts';
-import { asList, asText, fieldsOf, valueAtPath, isObject, unchecked } from './json.ts';
-import { instantOf } from './recorded-time.ts';
+import { managedFieldsEntriesMax, type ManagedFieldsStamp, type ManagedFieldsStamps } from '../lock.ts';
+import { asList, asText, fieldsOf, valueAtPath, isObject, asUnchecked } from './json.ts';
+import { parseTimestampMs } from './recorded-time.ts';
 import type { ManagedFieldsEntry } from './fields.ts';
 
 /** The paths of the renew time and the holder in an entry's `fieldsV1`. */
-export interface OwnedFields {
+export interface RenewTimeAndHolderPaths {
   readonly renewTime: readonly string[];
   readonly holder: readonly string[];
 }
 
 /** Never throws. An entry that is not an object is counted, but has no time and owns nothing. */
-export function readStamps(managedFields: unknown, fields: OwnedFields): Stamps {
+export function readManagedFieldsStamps(
+  managedFields: unknown,
+  fields: RenewTimeAndHolderPaths,
+): ManagedFieldsStamps {
   const list = asList(managedFields);
-  const kept = list.length <= stampEntriesMax ? list : ownersFirst(list, fields).slice(0, stampEntriesMax);
+  const kept =
+    list.length <= managedFieldsEntriesMax
+      ? list
+      : ownersFirst(list, fields).slice(0, managedFieldsEntriesMax);
   return {
     entries: kept.map((entry) => readEntry(entry, fields)),
     count: list.length,
@@ -24,9 +30,9 @@ export function readStamps(managedFields: unknown, fields: OwnedFields): Stamps 
 }
 
 /** The API server sorts entries from old to new, so the evidence is at the end of a long list. */
-function ownersFirst(list: readonly unknown[], fields: OwnedFields): readonly unknown[] {
+function ownersFirst(list: readonly unknown[], fields: RenewTimeAndHolderPaths): readonly unknown[] {
   const owns = (entry: unknown, path: readonly string[]): boolean =>
-    isObject(valueAtPath(unchecked<ManagedFieldsEntry>(entry).fieldsV1, path));
+    isObject(valueAtPath(asUnchecked<ManagedFieldsEntry>(entry).fieldsV1, path));
   const isOwner = (entry: unknown): boolean => owns(entry, fields.renewTime) || owns(entry, fields.holder);
   return [...list.filter(isOwner), ...list.filter((entry) => !isOwner(entry))];
 }
@@ -49,7 +55,7 @@ function writerOf(manager: string, operation: string, version: string, subresour
   return writer;
 }
 
-function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
+function readEntry(entry: unknown, fields: RenewTimeAndHolderPaths): ManagedFieldsStamp {
   const {
     manager,
     operation,
@@ -57,7 +63,7 @@ function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
     subresource,
     time,
     fieldsV1: owned,
-  } = unchecked<ManagedFieldsEntry>(entry);
+  } = asUnchecked<ManagedFieldsEntry>(entry);
   // An applier keeps its entry whatever version it applies in; an updater has one for each version.
   // SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/managedfields/internal/managedfields.go (BuildManagerIdentifier)
   const version = operation === 'Apply' ? '' : asText(apiVersion);
@@ -65,7 +71,7 @@ function readEntry(entry: unknown, fields: OwnedFields): StampEntry {
   const read = {
     key: writer.key,
     manager: writer.manager,
-    at: instantOf(asText(time)),
+    at: parseTimestampMs(asText(time)),
     ownsRenewTime: isObject(valueAtPath(owned, fields.renewTime)),
     ownsHolder: isObject(valueAtPath(owned, fields.holder)),
   };

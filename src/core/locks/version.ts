@@ -3,6 +3,6 @@ import { asText } from './json.ts';
 import { metadataOf } from './fields.ts';
 
 /** An object's resource version. Null if it has none, or one that is not a decimal integer. */
-export function readVersion(object: unknown): ResourceVersion | null {
+export function readResourceVersion(object: unknown): ResourceVersion | null {
   return parseVersion(asText(metadataOf(object).resourceVersion));
 }

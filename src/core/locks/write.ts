@@ -5,7 +5,7 @@ import { lockKindOf, readLock } from './registry.ts';
 import { annotationOf, metadataOf } from './fields.ts';
 
 /** The fields of an admission request that are used here. */
-export interface LockRequest {
+export interface LockAdmissionRequest {
   readonly kind: { readonly group: string; readonly kind: string };
   readonly subResource: string;
   readonly namespace: string;
@@ -26,7 +26,7 @@ export interface LockRequest {
 }
 
 /** The field manager of `lockwarden release`, and the annotation in which it leaves the reason on the lock. */
-export const releaseManager = 'lockwarden-release';
+export const releaseCommandFieldManager = 'lockwarden-release';
 export const releaseReasonAnnotation = 'lockwarden.dev/release-reason';
 
 /** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/authentication/serviceaccount/util.go (PodNameKey, PodUIDKey, NodeNameKey) */
@@ -34,10 +34,10 @@ export const podNameKey = 'authentication.kubernetes.io/pod-name';
 export const podUidKey = 'authentication.kubernetes.io/pod-uid';
 const nodeNameKey = 'authentication.kubernetes.io/node-name';
 /** The keys of a user's `extra` that `requesterOf` reads. */
-export const requesterKeys = [podNameKey, podUidKey, nodeNameKey];
+export const requesterUserExtraKeys = [podNameKey, podUidKey, nodeNameKey];
 
 /** Returns the write, or the reason why the request is not a write to a lock. */
-export function toLockWrite(request: LockRequest): LockWrite | { readonly notALock: string } {
+export function toLockWrite(request: LockAdmissionRequest): LockWrite | { readonly notALock: string } {
   const kind = lockKindOf(request.kind);
   if (kind === null) return { notALock: `\`${request.kind.kind}\` is no kind of lock` };
   if (request.subResource !== '') return { notALock: `a subresource of \`${request.kind.kind}\` is no lock` };
@@ -50,14 +50,14 @@ export function toLockWrite(request: LockRequest): LockWrite | { readonly notALo
     requester: requesterOf(request.userInfo),
     dryRun: request.dryRun,
     // The annotation stays on the lock, so read it only from the write that sets it.
-    ...(request.fieldManager === releaseManager && {
+    ...(request.fieldManager === releaseCommandFieldManager && {
       releaseReason: asText(annotationOf(request.object, releaseReasonAnnotation)),
     }),
   };
 }
 
 /** The request name is empty for each object of a deletecollection, and for a create with `generateName`. */
-export function requestedNameOf({ name, object, oldObject }: LockRequest): string {
+export function requestedNameOf({ name, object, oldObject }: LockAdmissionRequest): string {
   return name || asText(metadataOf(oldObject).name) || asText(metadataOf(object).name);
 }
 
@@ -65,7 +65,7 @@ function stateOf(kind: LockKind, object: unknown): LockState | null {
   return isObject(object) ? readLock(kind, object) : null;
 }
 
-export function requesterOf({ username, groups, extra }: LockRequest['userInfo']): Requester {
+export function requesterOf({ username, groups, extra }: LockAdmissionRequest['userInfo']): Requester {
   const name = extra[podNameKey]?.[0];
   const uid = extra[podUidKey]?.[0];
   if (name === undefined || uid === undefined) return { username, groups, pod: null };

@@ -12,16 +12,16 @@ import type {
   ObjectMeta,
   ParamRef,
 } from '../../api-server/objects.ts';
-import { nameLabel } from '../../policy/selector.ts';
+import { namespaceNameLabel } from '../../policy/selector.ts';
 
 export const { apiVersion } = admissionPolicies;
-export const ownLabels = {
+export const managedByLockwardenLabels = {
   'app.kubernetes.io/name': 'lockwarden',
   'app.kubernetes.io/managed-by': 'lockwarden',
 };
 
 export function admissionMetadataOf(component: 'anchor' | 'switch' | 'fence', name: string): ObjectMeta {
-  return { name, labels: { ...ownLabels, 'app.kubernetes.io/component': component } };
+  return { name, labels: { ...managedByLockwardenLabels, 'app.kubernetes.io/component': component } };
 }
 
 /** INVARIANT: an expression that fails lets the write pass, so that no policy can block a cluster. */
@@ -41,7 +41,7 @@ export function admissionBinding(
   return { apiVersion, kind: `${type}AdmissionPolicyBinding`, metadata, spec };
 }
 
-export const leaseKind = { apiVersion: leases.apiVersion, kind: 'Lease' };
+export const leaseParamKind = { apiVersion: leases.apiVersion, kind: 'Lease' };
 
 /**
  * The `paramRef` that gives a binding a Lease as its parameter. INVARIANT: never `Deny` if it is not found, or a missing Lease would block
@@ -52,5 +52,5 @@ export function leaseParamRef(namespace: string, name: string): ParamRef {
 }
 
 export function selectNamespaces(operator: 'In' | 'NotIn', values: readonly string[]): LabelSelector {
-  return values.length === 0 ? {} : { matchExpressions: [{ key: nameLabel, operator, values }] };
+  return values.length === 0 ? {} : { matchExpressions: [{ key: namespaceNameLabel, operator, values }] };
 }

@@ -5,7 +5,7 @@ import {
   mutatingAdmissionPolicies,
   mutatingAdmissionPolicyBindings,
 } from '../../api-server/resources.ts';
-import { collectionPath, objectPath, type ObjectPlace } from '../../api-server/paths.ts';
+import { collectionPath, objectPath, type ObjectApiLocation } from '../../api-server/paths.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding, KubeObject } from '../../api-server/objects.ts';
 
 /**
@@ -22,28 +22,28 @@ export function isBinding(object: AdmissionObject): object is AdmissionPolicyBin
   return !isAdmissionPolicy(object);
 }
 
-export function admissionPlaceOf(object: AdmissionObject): ObjectPlace<AdmissionObject> {
+export function admissionObjectPlaceOf(object: AdmissionObject): ObjectApiLocation<AdmissionObject> {
   const [policies, bindings] =
     object.kind?.startsWith('Mutating') === true
       ? [mutatingAdmissionPolicies, mutatingAdmissionPolicyBindings]
       : [admissionPolicies, admissionPolicyBindings];
-  return { name: nameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
+  return { name: metadataNameOf(object), ...(isAdmissionPolicy(object) ? policies : bindings) };
 }
 
 /** Path of the collection that an object is in. */
-export function admissionCollectionOf(object: AdmissionObject): string {
-  return collectionPath(admissionPlaceOf(object));
+export function admissionCollectionPathOf(object: AdmissionObject): string {
+  return collectionPath(admissionObjectPlaceOf(object));
 }
 
-export function nameOf(object: KubeObject): string {
+export function metadataNameOf(object: KubeObject): string {
   return object.metadata?.name ?? '';
 }
 
-export function admissionPathOf(object: AdmissionObject): string {
-  return objectPath(admissionPlaceOf(object));
+export function admissionObjectPathOf(object: AdmissionObject): string {
+  return objectPath(admissionObjectPlaceOf(object));
 }
 
 /** The object's name as `kubectl` takes it: `validatingadmissionpolicy/lockwarden-switch`. */
-export function describeObject(object: KubeObject): string {
-  return `${object.kind?.toLowerCase() ?? ''}/${nameOf(object)}`;
+export function kindSlashNameOf(object: KubeObject): string {
+  return `${object.kind?.toLowerCase() ?? ''}/${metadataNameOf(object)}`;
 }

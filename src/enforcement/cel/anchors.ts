@@ -12,18 +12,18 @@ import type {
   MutatingAdmissionPolicy,
   ResourceRule,
 } from '../../api-server/objects.ts';
-import { retainedAnnotations } from '../../policy/retained.ts';
+import { keepOnUninstallAnnotations } from '../../policy/retained.ts';
 import {
   admissionBinding,
   admissionPolicy,
-  leaseKind,
+  leaseParamKind,
   leaseParamRef,
   admissionMetadataOf,
 } from './admission-objects.ts';
 
-export const anchorName = 'lockwarden-anchor';
+export const leaseWatchAnchorPolicyName = 'lockwarden-anchor';
 /** `lockwarden fence` prints an anchor of its own, so that kubectl neither changes nor deletes the one that Helm or Argo CD manages. */
-export const printedAnchorName = 'lockwarden-anchor-for-fences';
+export const fenceCommandAnchorPolicyName = 'lockwarden-anchor-for-fences';
 
 const noResource: ResourceRule = {
   apiGroups: ['lockwarden.dev'],
@@ -42,24 +42,28 @@ const doNothing = {
 };
 
 /** The validating or mutating anchor policy, and its binding. LIMIT: API servers before Kubernetes 1.36 have no mutating ones. */
-export function anchorObjects(
+export function leaseWatchAnchorObjects(
   type: 'Validating' | 'Mutating',
-  name = anchorName,
+  name = leaseWatchAnchorPolicyName,
 ): readonly AdmissionObject[] {
-  const metadata = { ...admissionMetadataOf('anchor', name), annotations: retainedAnnotations };
+  const metadata = { ...admissionMetadataOf('anchor', name), annotations: keepOnUninstallAnnotations };
   const matchConstraints = { matchPolicy: 'Equivalent', resourceRules: [noResource] };
-  const policy = { paramKind: leaseKind, matchConstraints, ...doNothing[type] };
+  const policy = { paramKind: leaseParamKind, matchConstraints, ...doNothing[type] };
   const actions = type === 'Validating' ? { validationActions: ['Deny'] } : {};
-  const binding = { policyName: name, ...actions, paramRef: leaseParamRef('default', anchorName) };
+  const binding = {
+    policyName: name,
+    ...actions,
+    paramRef: leaseParamRef('default', leaseWatchAnchorPolicyName),
+  };
   return [admissionPolicy(metadata, policy, type), admissionBinding(metadata, binding, type)];
 }
 
 /** An API server ignores a policy without a binding, so an anchor needs both. */
-export function hasAnchor(
+export function hasLeaseWatchAnchorPolicy(
   policies: readonly AdmissionPolicy[],
   bindings: readonly AdmissionPolicyBinding[],
 ): boolean {
-  return [anchorName, printedAnchorName].some(
+  return [leaseWatchAnchorPolicyName, fenceCommandAnchorPolicyName].some(
     (name) =>
       policies.some((policy) => policy.metadata?.name === name) &&
       bindings.some((binding) => binding.spec?.policyName === name),

@@ -7,7 +7,7 @@ export interface Variable {
 }
 
 /** Variables in the order of their keys. */
-export function variablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
+export function celVariablesOf(expressions: Readonly<Record<string, string>>): readonly Variable[] {
   return Object.entries(expressions).map(([name, expression]) => ({ name, expression }));
 }
 
@@ -37,13 +37,13 @@ export function celList(texts: readonly string[]): string {
   return `[${texts.map(celString).join(', ')}]`;
 }
 
-export const isUpdate = "request.operation == 'UPDATE'";
+export const isUpdateCel = "request.operation == 'UPDATE'";
 
 /**
  * Whether a request is about an object of this name. A deletecollection request has no name, so the name is read from `oldObject`. A CREATE
  * with a generated name has no name yet.
  */
-export function isRequestForName(name: string): string {
+export function isRequestForNameCel(name: string): string {
   const requestName = "request.?name.orValue('')";
   return any(
     `${requestName} == ${celString(name)}`,

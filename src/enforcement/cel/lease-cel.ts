@@ -2,20 +2,20 @@
  * Parts of CEL expressions about Leases: fields and stamps, read in such a way that no expression fails, whatever the object is.
  * `&&` short-circuits, so sizes and types are checked before any operation that could fail.
  */
-import { stampEntriesMax } from '../../core/lock.ts';
-import type { RecordFields } from '../../core/locks/fields.ts';
+import { managedFieldsEntriesMax } from '../../core/lock.ts';
+import type { ElectionRecordFields } from '../../core/locks/fields.ts';
 import { all } from './cel.ts';
 
 /** An RE2 pattern for the years that are safe to parse. CEL durations cannot exceed 292 years. */
 const parsedYears = '(19|2[01])[0-9]{2}';
 
 /** Whether a value is a time as in a Lease's spec. The type is checked too, because a zero MicroTime is stored as null. */
-export function isMicroTime(value: string, years = parsedYears): string {
+export function isMicroTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05.000000');
 }
 
 /** Whether a value is a time in whole seconds, as the API server writes it into metadata. */
-export function isStamp(value: string, years = parsedYears): string {
+export function isWholeSecondTimeCel(value: string, years = parsedYears): string {
   return isTime(value, years, '01-02T03:04:05');
 }
 
@@ -25,8 +25,8 @@ function isTime(value: string, years: string, example: string): string {
 }
 
 /** Whether an entry of managedFields has a time. */
-export function isStamped(entry: string, years?: string): string {
-  return isStamp(`${entry}.?time.orValue('')`, years);
+export function hasManagedFieldsTimeCel(entry: string, years?: string): string {
+  return isWholeSecondTimeCel(`${entry}.?time.orValue('')`, years);
 }
 
 function fieldsOf(variable: string) {
@@ -40,10 +40,10 @@ function fieldsOf(variable: string) {
     duration,
     renewTime,
     /** This limit on managedFields also bounds the cost of comparing old and new entries in pairs. */
-    hasFewEntries: `size(${entries}) <= ${stampEntriesMax}`,
+    hasFewEntries: `size(${entries}) <= ${managedFieldsEntriesMax}`,
     isHeld: all(`type(${holder}) == string`, `${holder} != ''`),
     hasDuration: all(`type(${duration}) == int`, `${duration} > 0`),
-    hasRenewTime: isMicroTime(renewTime),
+    hasRenewTime: isMicroTimeCel(renewTime),
   };
 }
 
@@ -53,25 +53,25 @@ export const newLeaseCel = fieldsOf('object');
 export const paramLeaseCel = fieldsOf('params');
 
 /** Whether a write leaves a field of a Lease's spec unchanged. A field that stays absent is unchanged. */
-export function keepsSpecField(field: keyof RecordFields): string {
+export function keepsSpecFieldCel(field: keyof ElectionRecordFields): string {
   return `object.?spec.?${field} == oldObject.?spec.?${field}`;
 }
 
 /** Builds a CEL test of whether the managedFields entry in the variable `entry` owns a field. */
-export type OwnershipTest = (entry: string) => string;
+export type FieldOwnershipCelBuilder = (entry: string) => string;
 
-function ownership(field: keyof RecordFields): OwnershipTest {
+function ownership(field: keyof ElectionRecordFields): FieldOwnershipCelBuilder {
   return (entry) => `'f:${field}' in ${entry}.?fieldsV1[?'f:spec'].orValue({})`;
 }
 
-export const entryOwns = {
+export const managedFieldsEntryOwnsCel = {
   holder: ownership('holderIdentity'),
   duration: ownership('leaseDurationSeconds'),
   renewTime: ownership('renewTime'),
 };
 
 /** Whether the old entry `o` and the new entry `m` belong to the same manager. */
-export const sameManager = all(
+export const isSameFieldManagerCel = all(
   ...['manager', 'operation', 'subresource', 'apiVersion'].map((key) => `o.?${key} == m.?${key}`),
 );
 

@@ -13,35 +13,35 @@
  * A skipped write can do little harm: it keeps holder and duration, moves the renew time forward and at most a
  * minute past the API server's own stamp, and brings no stamp but the one that the API server wrote for it.
  */
-import { canaryName, canaryThieves } from '../../core/canary.ts';
-import { systemDeleters } from '../../core/identity.ts';
+import { canaryLeaseName, canaryTakeoverIdentities } from '../../core/canary.ts';
+import { controlPlaneDeleterUsers } from '../../core/identity.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { all, any, isRequestForName, isUpdate, celList, celString, not } from './cel.ts';
+import { all, any, isRequestForNameCel, isUpdateCel, celList, celString, not } from './cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
-  isMicroTime,
-  isStamped,
-  keepsSpecField,
-  entryOwns,
-  sameManager,
-  type OwnershipTest,
+  isMicroTimeCel,
+  hasManagedFieldsTimeCel,
+  keepsSpecFieldCel,
+  managedFieldsEntryOwnsCel,
+  isSameFieldManagerCel,
+  type FieldOwnershipCelBuilder,
 } from './lease-cel.ts';
-import { isSuspendedIn } from './suspension.ts';
+import { isLockwardenSuspendedCel } from './suspension.ts';
 
 export interface MatchCondition {
   readonly name: string;
   readonly expression: string;
 }
 
-export interface NotALock {
+export interface NonLockObjectRef {
   /** The object's namespace. If it is absent, the name is excluded in every namespace. */
   readonly namespace?: string;
   readonly name: string;
 }
 
 /** The writes that a webhook entry covers. If a policy fails closed, two entries split the writes. */
-export type ConditionName =
+export type LockMatchConditionName =
   'a-lock' | 'not-a-plain-renewal' | 'fails-closed' | 'fails-open' | 'fails-open-or-a-plain-renewal';
 
 const annotation = celString(leaderAnnotation);
@@ -73,8 +73,8 @@ const anyRenewTimeMember = celString('"renewTime": ?"[0-9]{4}-[-0-9T :.Z+]{14,40
  * The conditions for the canary: a dry run on that one Lease. The other conditions are true for dry runs as well.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/cel/compile.go (BuildRequestType: `dryRun` may be absent)
  */
-export const canaryConditions: readonly MatchCondition[] = [
-  { name: 'the-canary', expression: `request.?name.orValue('') == ${celString(canaryName)}` },
+export const canaryLeaseMatchConditions: readonly MatchCondition[] = [
+  { name: 'the-canary', expression: `request.?name.orValue('') == ${celString(canaryLeaseName)}` },
   { name: 'a-dry-run', expression: 'request.?dryRun.orValue(false) == true' },
 ];
 
@@ -82,24 +82,27 @@ export const canaryConditions: readonly MatchCondition[] = [
  * A match condition that skips the routine probe during a suspension. A probe that reaches a replica then also proves that there is no
  * suspension, which saves reading the RoleBinding.
  */
-export function probeCondition(ownNamespace: string): MatchCondition {
-  const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryThieves.unlessSuspended)}`;
-  return { name: 'no-probe-while-suspended', expression: any(isOther, not(isSuspendedIn(ownNamespace))) };
+export function skipCanaryWhileSuspendedCondition(ownNamespace: string): MatchCondition {
+  const isOther = `object.?spec.?holderIdentity.orValue('') != ${celString(canaryTakeoverIdentities.unlessSuspended)}`;
+  return {
+    name: 'no-probe-while-suspended',
+    expression: any(isOther, not(isLockwardenSuspendedCel(ownNamespace))),
+  };
 }
 
 /** The match conditions of a webhook entry for locks: one, or none if every write is sent. `records` are ConfigMaps and Endpoints. */
-export function lockConditions(
+export function lockMatchConditions(
   group: 'leases' | 'records',
-  name: ConditionName,
-  notLocks: readonly NotALock[],
+  name: LockMatchConditionName,
+  notLocks: readonly NonLockObjectRef[],
   ownNamespace: string,
 ): readonly MatchCondition[] {
   const [plain, withAnyClock] =
     group === 'leases'
       ? [plainLeaseRenewal, leaseRenewal]
       : [any(plainRecordRenewal, untouchedRecord), any(recordRenewal, untouchedRecord)];
-  const renewals = { isPlain: all(isUpdate, plain), isAny: all(isUpdate, withAnyClock) };
-  const terms = termsByCondition(renewals, isSuspendedIn(ownNamespace))[name];
+  const renewals = { isPlain: all(isUpdateCel, plain), isAny: all(isUpdateCel, withAnyClock) };
+  const terms = termsByCondition(renewals, isLockwardenSuspendedCel(ownNamespace))[name];
   if (group === 'records') terms.unshift(any(hasRecord('object'), hasRecord('oldObject')));
   if (notLocks.length > 0) terms.push(not(any(...notLocks.map(isRequestFor))));
   return terms.length === 0 ? [] : [{ name, expression: all(...terms) }];
@@ -112,7 +115,7 @@ export function lockConditions(
 function termsByCondition(
   { isPlain, isAny }: { readonly isPlain: string; readonly isAny: string },
   isSuspended: string,
-): Record<ConditionName, string[]> {
+): Record<LockMatchConditionName, string[]> {
   return {
     'a-lock': [],
     'not-a-plain-renewal': [not(isPlain)],
@@ -127,16 +130,16 @@ function hasRecord(variable: string): string {
 }
 
 /** Whether a request is about this excluded object. A CREATE with a generated name never matches. */
-function isRequestFor({ namespace, name }: NotALock): string {
-  if (namespace === undefined) return isRequestForName(name);
-  return all(`request.?namespace.orValue('') == ${celString(namespace)}`, isRequestForName(name));
+function isRequestFor({ namespace, name }: NonLockObjectRef): string {
+  if (namespace === undefined) return isRequestForNameCel(name);
+  return all(`request.?namespace.orValue('') == ${celString(namespace)}`, isRequestForNameCel(name));
 }
 
 /** An update of an object without managedFields. Its renewals cannot be recognised, so it must pass while lockwarden is down. */
-const isUntracked = all(isUpdate, `size(${oldLeaseCel.entries}) == 0`);
+const isUntracked = all(isUpdateCel, `size(${oldLeaseCel.entries}) == 0`);
 
 /** Deleting a namespace or an owner waits for these controllers, so an outage of lockwarden must not block them. */
-const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(systemDeleters)}`;
+const isBySystem = `request.?userInfo.?username.orValue('') in ${celList(controlPlaneDeleterUsers)}`;
 
 const failsOpen = any(isUntracked, isBySystem);
 
@@ -146,9 +149,9 @@ const fewEntries = all(newLeaseCel.hasFewEntries, oldLeaseCel.hasFewEntries);
  * Whether the entry `m` existed before with the same time. It may have lost fields to another manager. It must not have gained a `guarded`
  * field, because that would give the field an old stamp.
  */
-function isOldEntry(guarded: readonly OwnershipTest[]): string {
+function isOldEntry(guarded: readonly FieldOwnershipCelBuilder[]): string {
   const same = all(
-    sameManager,
+    isSameFieldManagerCel,
     'o.?time == m.?time',
     ...guarded.map((ownsField) => any(not(ownsField('m')), ownsField('o'))),
   );
@@ -162,15 +165,15 @@ function isOldEntry(guarded: readonly OwnershipTest[]): string {
  * @param renewTimeSecond the renew time, if it must not be far ahead of the stamp
  */
 function stampedByThisWrite(
-  ownsField: OwnershipTest,
-  guarded: readonly OwnershipTest[],
+  ownsField: FieldOwnershipCelBuilder,
+  guarded: readonly FieldOwnershipCelBuilder[],
   renewTimeSecond?: string,
 ): string {
   const isCurrent = (entry: string): string => {
-    if (renewTimeSecond === undefined) return isStamped(entry, years);
+    if (renewTimeSecond === undefined) return hasManagedFieldsTimeCel(entry, years);
     const limit = `string(timestamp(${entry}.time) + ${renewTimeAhead}).substring(0, ${secondCharacters})`;
     return all(
-      isStamped(entry, years),
+      hasManagedFieldsTimeCel(entry, years),
       // The client's clock is right, or slightly ahead. A time cut to seconds is a prefix of an equal stamp, so it sorts first.
       any(`${renewTimeSecond} <= ${entry}.time`, `${renewTimeSecond} <= ${limit}`),
     );
@@ -192,37 +195,37 @@ function stampedByThisWrite(
 
 /** A renewal as all surveyed clients write it to a Lease, whatever else of the record it changes. */
 const plainLeaseRenewal = all(
-  keepsSpecField('holderIdentity'),
-  keepsSpecField('leaseDurationSeconds'),
+  keepsSpecFieldCel('holderIdentity'),
+  keepsSpecFieldCel('leaseDurationSeconds'),
   newLeaseCel.isHeld,
   `size(${newLeaseCel.holder}) <= ${holderCharactersMax}`,
   newLeaseCel.hasDuration,
-  isMicroTime(newLeaseCel.renewTime, years),
-  isMicroTime(oldLeaseCel.renewTime, years),
+  isMicroTimeCel(newLeaseCel.renewTime, years),
+  isMicroTimeCel(oldLeaseCel.renewTime, years),
   `${newLeaseCel.renewTime} > ${oldLeaseCel.renewTime}`,
   stampedByThisWrite(
-    entryOwns.renewTime,
-    [entryOwns.holder],
+    managedFieldsEntryOwnsCel.renewTime,
+    [managedFieldsEntryOwnsCel.holder],
     `${newLeaseCel.renewTime}.substring(0, ${secondCharacters})`,
   ),
 );
 
 /** A renewal with any clock: it may be far ahead, or have been set back. */
 const leaseRenewal = all(
-  keepsSpecField('holderIdentity'),
-  keepsSpecField('leaseDurationSeconds'),
+  keepsSpecFieldCel('holderIdentity'),
+  keepsSpecFieldCel('leaseDurationSeconds'),
   newLeaseCel.isHeld,
   newLeaseCel.hasDuration,
   `type(${newLeaseCel.renewTime}) == string`,
   `${newLeaseCel.renewTime} != ''`,
-  not(keepsSpecField('renewTime')),
-  stampedByThisWrite(entryOwns.renewTime, [entryOwns.holder]),
+  not(keepsSpecFieldCel('renewTime')),
+  stampedByThisWrite(managedFieldsEntryOwnsCel.renewTime, [managedFieldsEntryOwnsCel.holder]),
 );
 
 const newRecord = `object.?metadata.?annotations[?${annotation}].orValue('')`;
 const oldRecord = `oldObject.?metadata.?annotations[?${annotation}].orValue('')`;
 
-const ownsRecord: OwnershipTest = (entry) =>
+const ownsRecord: FieldOwnershipCelBuilder = (entry) =>
   `${celString(`f:${leaderAnnotation}`)} in ${entry}.?fieldsV1[?'f:metadata'][?'f:annotations'].orValue({})`;
 
 const smallRecords = all(

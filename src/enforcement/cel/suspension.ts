@@ -10,19 +10,23 @@ import { apiGroup } from '../../policy/api.ts';
 import { any, celString } from './cel.ts';
 
 /** The name of the Role, its binding, and the ServiceAccount in it. */
-export const suspensionName = 'lockwarden-suspended';
+export const suspensionRoleBindingName = 'lockwarden-suspended';
 
-export const suspensionRule = { apiGroups: [apiGroup], resources: ['suspensions'], verbs: ['use'] } as const;
+export const suspensionRbacRule = {
+  apiGroups: [apiGroup],
+  resources: ['suspensions'],
+  verbs: ['use'],
+} as const;
 
 /**
  * Whether lockwarden is suspended, in CEL. RBAC names the binding as its reason. Without that test, a cluster that allows everything to all
  * ServiceAccounts would always be suspended.
  * SOURCE: https://kubernetes.io/docs/reference/using-api/cel/#kubernetes-authorizer-library
  */
-export function isSuspendedIn(ownNamespace: string): string {
-  const [namespace, name] = [celString(ownNamespace), celString(suspensionName)];
-  const resource = `group(${celString(apiGroup)}).resource(${celString(suspensionRule.resources[0])}).namespace(${namespace})`;
-  const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${celString(suspensionRule.verbs[0])})`;
+export function isLockwardenSuspendedCel(ownNamespace: string): string {
+  const [namespace, name] = [celString(ownNamespace), celString(suspensionRoleBindingName)];
+  const resource = `group(${celString(apiGroup)}).resource(${celString(suspensionRbacRule.resources[0])}).namespace(${namespace})`;
+  const answer = `authorizer.serviceAccount(${namespace}, ${name}).${resource}.check(${celString(suspensionRbacRule.verbs[0])})`;
   return `[${answer}].exists(d, d.allowed() && d.reason().contains(${name}))`;
 }
 
@@ -36,7 +40,7 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
   }));
   if (validations.length === 0) return object;
   // Variables are evaluated on demand, so a write that passes anyway costs no authorization.
-  const isSuspended = { name: 'isSuspended', expression: isSuspendedIn(ownNamespace) };
+  const isSuspended = { name: 'isSuspended', expression: isLockwardenSuspendedCel(ownNamespace) };
   return {
     ...object,
     spec: { ...spec, variables: [...(spec.variables ?? []), isSuspended], validations },
@@ -44,6 +48,6 @@ export function withSuspensionCheck<T extends AdmissionObject>(object: T, ownNam
 }
 
 /** Whether a stored admission policy or webhook entry takes notice of a suspension. Those of earlier releases do not. */
-export function isSuspendable(object: unknown): boolean {
-  return JSON.stringify(object).includes(celString(suspensionName));
+export function hasSuspensionCheck(object: unknown): boolean {
+  return JSON.stringify(object).includes(celString(suspensionRoleBindingName));
 }

@@ -3,35 +3,35 @@ import { collectionPath, objectPath } from '../../api-server/paths.ts';
 import type { LabelSelector, ResourceRule, Webhook, WebhookConfiguration } from '../../api-server/objects.ts';
 import { webhookConfigurations } from '../../api-server/resources.ts';
 import { resourcesByGroup } from '../../core/kind-names.ts';
-import { kindTraits, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
+import { lockKindApiInfo, annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { apiGroup, clusterLockPolicy, lockPolicy } from '../../policy/api.ts';
-import { enforcementLabel, labelledEnforcement } from '../../policy/built-in.ts';
-import type { WebhookCallClass, NamespaceClasses } from '../../policy/classes.ts';
-import { apiVersion, ownLabels, selectNamespaces } from './admission-objects.ts';
+import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../policy/api.ts';
+import { enforcementLabel, defaultEnforcementFromLabels } from '../../policy/built-in.ts';
+import type { NamespacesWithWebhookSettings, NamespacesByWebhookSettings } from '../../policy/classes.ts';
+import { apiVersion, managedByLockwardenLabels, selectNamespaces } from './admission-objects.ts';
 import {
-  canaryConditions,
-  lockConditions,
-  probeCondition,
-  type ConditionName,
-  type NotALock,
+  canaryLeaseMatchConditions,
+  lockMatchConditions,
+  skipCanaryWhileSuspendedCondition,
+  type LockMatchConditionName,
+  type NonLockObjectRef,
 } from './match-conditions.ts';
-import { isSuspendable } from './suspension.ts';
+import { hasSuspensionCheck } from './suspension.ts';
 
 export const configurationName = 'lockwarden';
-export const configurationPlace = { ...webhookConfigurations, name: configurationName };
-export const configurationsPath = collectionPath(configurationPlace);
-export const configurationPath = objectPath(configurationPlace);
-export const canaryEntryName = 'canary.lockwarden.dev';
+export const webhookConfigurationPlace = { ...webhookConfigurations, name: configurationName };
+export const webhookConfigurationsApiPath = collectionPath(webhookConfigurationPlace);
+export const ownWebhookConfigurationApiPath = objectPath(webhookConfigurationPlace);
+export const canaryLeaseWebhookName = 'canary.lockwarden.dev';
 /** The webhook entry that shows why calls fail, if the canary's own entry fails open. */
-export const canaryCauseEntryName = 'canary-cause.lockwarden.dev';
+export const callFailureCauseWebhookName = 'canary-cause.lockwarden.dev';
 
 const flagLabel = 'lockwarden.dev/enforcement-flag';
 
 /** The `--enforcement` of the leader that wrote a configuration. Earlier releases have neither the flag nor its label. */
 export function enforcementFlagOf(configuration: WebhookConfiguration | null): Enforcement {
   const flag = configuration?.metadata?.labels?.[flagLabel] ?? '';
-  return labelledEnforcement({ [enforcementLabel]: flag || 'Deny' });
+  return defaultEnforcementFromLabels({ [enforcementLabel]: flag || 'Deny' });
 }
 
 /** Where the API server finds lockwarden. */
@@ -45,7 +45,7 @@ export type WebhookAddress =
       readonly path: string;
     };
 
-export interface WebhookCallClasses extends NamespaceClasses {
+export interface WebhookCallSettingsByNamespace extends NamespacesByWebhookSettings {
   /** Whether renewals are sent in the namespaces that neither list names. The failure policy there is always `Ignore`. */
   readonly renewals: 'skip' | 'inspect';
 }
@@ -54,12 +54,12 @@ export interface ConfigurationOptions {
   readonly address: WebhookAddress;
   /** The CAs for lockwarden's serving certificate, as PEM text. */
   readonly caBundle: string;
-  readonly leases: WebhookCallClasses;
+  readonly leases: WebhookCallSettingsByNamespace;
   /** How the webhook is called for ConfigMaps and Endpoints. */
-  readonly records: WebhookCallClasses;
+  readonly records: WebhookCallSettingsByNamespace;
   /** lockwarden's own namespace. The canary is the only lock that is sent from there. */
   readonly ownNamespace: string;
-  readonly notLocks: readonly NotALock[];
+  readonly notLocks: readonly NonLockObjectRef[];
   /** Whether LockFences are reviewed like policies. */
   readonly reviewsFences?: boolean;
   /** Whether the canary's entry fails open, so that no entry for Leases fails closed unless a policy asks for it. */
@@ -87,7 +87,7 @@ export function desiredConfiguration(
 ): WebhookConfiguration & { readonly webhooks: readonly Webhook[] } {
   const { version, enforcement } = options;
   const labels = {
-    ...ownLabels,
+    ...managedByLockwardenLabels,
     ...(version !== undefined && { 'app.kubernetes.io/version': version }),
     ...(enforcement !== undefined && { [flagLabel]: enforcement }),
   };
@@ -101,11 +101,15 @@ export function desiredConfiguration(
 }
 
 function lockEntries(group: keyof typeof kindsOf, options: ConfigurationOptions): readonly Webhook[] {
-  const entry = (prefix: string, condition: ConditionName, namespaceSelector: LabelSelector): Webhook => ({
+  const entry = (
+    prefix: string,
+    condition: LockMatchConditionName,
+    namespaceSelector: LabelSelector,
+  ): Webhook => ({
     name: `${prefix}${group}.lockwarden.dev`,
     ...commonFields(options),
     rules: resourcesByGroup(kindsOf[group]).map((each) => ruleFor(each.group, each.resources)),
-    matchConditions: lockConditions(group, condition, options.notLocks, options.ownNamespace),
+    matchConditions: lockMatchConditions(group, condition, options.notLocks, options.ownNamespace),
     namespaceSelector,
     failurePolicy: condition === 'fails-closed' ? 'Fail' : 'Ignore',
   });
@@ -128,7 +132,7 @@ function lockEntries(group: keyof typeof kindsOf, options: ConfigurationOptions)
 function conditionsOf({
   renewals,
   failurePolicy,
-}: WebhookCallClass): Readonly<Record<string, ConditionName>> {
+}: NamespacesWithWebhookSettings): Readonly<Record<string, LockMatchConditionName>> {
   if (failurePolicy === 'Ignore') return { 'inspect.': 'a-lock' };
   return renewals === 'inspect'
     ? { 'fail-inspect.': 'fails-closed', 'fail-renewals.': 'fails-open-or-a-plain-renewal' }
@@ -138,8 +142,8 @@ function conditionsOf({
 /** The entry that validates policies when they are written. It fails open, so an outage of lockwarden blocks no such write. */
 function policiesEntry(options: ConfigurationOptions): Webhook {
   const plurals = [
-    lockPolicy.plural,
-    clusterLockPolicy.plural,
+    lockPolicyKindDefinition.plural,
+    clusterLockPolicyKindDefinition.plural,
     ...(options.reviewsFences === true ? ['lockfences'] : []),
   ];
   return {
@@ -161,26 +165,31 @@ function policiesEntry(options: ConfigurationOptions): Webhook {
  */
 function canaryEntries(options: ConfigurationOptions): readonly Webhook[] {
   const entry: Webhook = {
-    name: canaryEntryName,
+    name: canaryLeaseWebhookName,
     ...commonFields(options),
-    rules: [{ ...ruleFor(kindTraits.Lease.group, [kindTraits.Lease.resource]), operations: ['UPDATE'] }],
-    matchConditions: canaryConditions,
+    rules: [
+      { ...ruleFor(lockKindApiInfo.Lease.group, [lockKindApiInfo.Lease.resource]), operations: ['UPDATE'] },
+    ],
+    matchConditions: canaryLeaseMatchConditions,
     namespaceSelector: selectNamespaces('In', [options.ownNamespace]),
     failurePolicy: 'Fail',
   };
-  const matchConditions = [...canaryConditions, probeCondition(options.ownNamespace)];
+  const matchConditions = [
+    ...canaryLeaseMatchConditions,
+    skipCanaryWhileSuspendedCondition(options.ownNamespace),
+  ];
   if (options.canaryFailsOpen !== true) return [{ ...entry, matchConditions }];
   const configMaps = { ...ruleFor('', ['configmaps']), operations: ['CREATE'] };
   return [
     { ...entry, matchConditions, failurePolicy: 'Ignore' },
-    { ...entry, name: canaryCauseEntryName, rules: [configMaps] },
+    { ...entry, name: callFailureCauseWebhookName, rules: [configMaps] },
   ];
 }
 
 /** Whether a stored configuration has `probeCondition`. That of an earlier release does not. */
-export function revealsSuspension(configuration: WebhookConfiguration | null): boolean {
-  const entry = configuration?.webhooks?.find(({ name }) => name === canaryEntryName);
-  return isSuspendable(entry?.matchConditions ?? []);
+export function skipsCanaryWhileSuspended(configuration: WebhookConfiguration | null): boolean {
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
+  return hasSuspensionCheck(entry?.matchConditions ?? []);
 }
 
 function commonFields({ address, caBundle }: ConfigurationOptions): Webhook {

@@ -23,7 +23,10 @@ export function webhookDrift(
 type WithSpec = KubeObject & { readonly spec?: object };
 
 /** Like `webhookDrift`, for an object whose whole `spec` lockwarden owns. `desired` must spell out all non-empty API server defaults. */
-export function specDrift(actual: WithSpec | null | undefined, desired: WithSpec): readonly string[] {
+export function driftedSpecFieldPaths(
+  actual: WithSpec | null | undefined,
+  desired: WithSpec,
+): readonly string[] {
   const paths = differences(actual?.spec ?? {}, desired.spec ?? {}, 'spec');
   return [...labelDrift(actual, desired), ...paths].slice(0, pathsMax);
 }

@@ -38,9 +38,9 @@ const tasks = {
 
 export type ReplicaTask = keyof typeof tasks;
 
-export const taskNames = Object.keys(tasks) as readonly ReplicaTask[];
+export const replicaTaskNames = Object.keys(tasks) as readonly ReplicaTask[];
 
-export interface Failure {
+export interface ReplicaTaskFailure {
   readonly replica: string;
   /** The name of the task that fails: a `ReplicaTask`, or one that only a later release knows. */
   readonly task: string;
@@ -51,44 +51,47 @@ export interface Failure {
 /** LIMIT: a rejection by a quota or an admission policy has about 250 characters. */
 export const failureReasonLengthMax = 400;
 
-export function taskTraitsOf({ task }: Failure): TaskTraits {
+export function failedTaskTraitsOf({ task }: ReplicaTaskFailure): TaskTraits {
   return Object.hasOwn(tasks, task)
     ? tasks[task as ReplicaTask]
     : { words: `do its task ${printable(task, 64)}` };
 }
 
-export function limitsProtection(failure: Failure): boolean {
-  const { opens, outdatesSettings = false } = taskTraitsOf(failure);
+export function failureWeakensProtection(failure: ReplicaTaskFailure): boolean {
+  const { opens, outdatesSettings = false } = failedTaskTraitsOf(failure);
   return opens !== undefined || outdatesSettings;
 }
 
 /** The failure that limits protection most. */
-export function worstFailureOf(failures: readonly Failure[]): Failure | undefined {
-  return failures.find((each) => taskTraitsOf(each).outdatesSettings) ?? failures.find(limitsProtection);
+export function worstFailureOf(failures: readonly ReplicaTaskFailure[]): ReplicaTaskFailure | undefined {
+  return (
+    failures.find((each) => failedTaskTraitsOf(each).outdatesSettings) ??
+    failures.find(failureWeakensProtection)
+  );
 }
 
 /** A failure as printable text, such as `cannot look up pods: …`. */
-export function describeFailure(failure: Failure): string {
-  return `cannot ${taskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
+export function describeFailure(failure: ReplicaTaskFailure): string {
+  return `cannot ${failedTaskTraitsOf(failure).words}: ${printable(failure.reason, failureReasonLengthMax)}`;
 }
 
 /** Why nobody can tell by which settings the replicas judge; null if they follow the stored policies. */
-export function doubtAboutSettings(failures: readonly Failure[] = []): string | null {
-  const failure = failures.find((each) => taskTraitsOf(each).outdatesSettings);
+export function whySettingsMayBeStale(failures: readonly ReplicaTaskFailure[] = []): string | null {
+  const failure = failures.find((each) => failedTaskTraitsOf(each).outdatesSettings);
   return failure === undefined ? null : `a replica ${describeFailure(failure)}`;
 }
 
 /** Stands in the place of a replica's name if a command has tried the replica's write itself. */
-export const ownDryRunLabel = 'a dry run by this command';
+export const replicaNameForCommandDryRun = 'a dry run by this command';
 
 /** A failure without its reason, such as `a replica cannot look up pods`. */
-export function failureHeadlineOf(failure: Failure): string {
-  return `${failure.replica === ownDryRunLabel ? ownDryRunLabel : 'a replica'} cannot ${taskTraitsOf(failure).words}`;
+export function failureHeadlineOf(failure: ReplicaTaskFailure): string {
+  return `${failure.replica === replicaNameForCommandDryRun ? replicaNameForCommandDryRun : 'a replica'} cannot ${failedTaskTraitsOf(failure).words}`;
 }
 
-export function blockingFailureOf(
-  failures: readonly Failure[],
+export function findFailureThatBlocks(
+  failures: readonly ReplicaTaskFailure[],
   what: 'calls' | 'proof',
-): Failure | undefined {
-  return failures.find((each) => taskTraitsOf(each).blocks === what);
+): ReplicaTaskFailure | undefined {
+  return failures.find((each) => failedTaskTraitsOf(each).blocks === what);
 }

@@ -1,10 +1,10 @@
 /** Why a theft passes, and what would stop it. The cause is read from the decisions on that theft, and put into words last. Pure. */
 import { isExempt, isSharedIdentity } from '../../core/identity.ts';
 import type { Requester } from '../../core/lock.ts';
-import type { Reason } from '../../core/reasons.ts';
+import type { ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
 import { printable } from '../../text/print/text.ts';
-import { listed } from '../../text/print/words.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
 import { lacksManagedFields, type TheftAttempt, type TheftTarget, type TheftMethod } from './thefts.ts';
 
 /** Each cause, with the reason and the remedy for people. The keys are public: JSON has them. */
@@ -64,23 +64,23 @@ const causes = {
   ],
 } as const satisfies Record<string, readonly [why: string, remedy: string]>;
 
-export type GapCause = keyof typeof causes;
+export type ProtectionGapCause = keyof typeof causes;
 
 /** A reason for which thefts pass. */
 export interface ProtectionGap {
-  readonly cause: GapCause;
+  readonly cause: ProtectionGapCause;
   readonly ways: readonly TheftMethod[];
   /** The rules, users or settings that the cause refers to. */
   readonly subjects: readonly string[];
 }
 
 /** Locks whose gaps have the same key can be reported in one sentence. */
-export function keyOfGap({ cause, subjects }: ProtectionGap): string {
+export function protectionGapGroupingKey({ cause, subjects }: ProtectionGap): string {
   return JSON.stringify([cause, subjects]);
 }
 
 /** The causes of a gap that lie in the lock or its holder, and not in a setting. */
-export const gapCausesInLock: readonly GapCause[] = [
+export const gapCausesInLockOrHolder: readonly ProtectionGapCause[] = [
   'NoRecord',
   'ShortLease',
   'NoStamps',
@@ -90,7 +90,7 @@ export const gapCausesInLock: readonly GapCause[] = [
 ];
 
 /** The rules that stop thefts. Others may warn of the same write, and are not meant to reject it. */
-const againstTheft: readonly Reason[] = [
+const againstTheft: readonly ViolationReason[] = [
   'PrematureTakeover',
   'PrematureRecreation',
   'ForeignRelease',
@@ -101,7 +101,7 @@ const againstTheft: readonly Reason[] = [
 ];
 
 /** Why a simulated theft was not rejected. */
-export function gapCauseOf(
+export function whyTheftPassed(
   { decisions, bindings }: Omit<TheftAttempt, 'isRejected'>,
   target: TheftTarget,
   settings: Settings,
@@ -117,7 +117,7 @@ export function gapCauseOf(
     const groups = thief.groups.filter((group) => settings.exempt.groups.includes(group));
     return { cause: 'Exempt', subjects: groups.length > 0 ? groups : [thief.username] };
   }
-  const inLock = (cause: GapCause): Omit<ProtectionGap, 'ways'> => ({ cause, subjects: [] });
+  const inLock = (cause: ProtectionGapCause): Omit<ProtectionGap, 'ways'> => ({ cause, subjects: [] });
   if (expiry.verdict !== 'live') {
     if (lacksManagedFields(target)) return inLock('NoStamps');
     return inLock(settings.toleranceMs > builtInDefaults.toleranceMs ? 'Tolerance' : 'ShortLease');
@@ -140,13 +140,13 @@ const firstSteps: Readonly<Record<TheftMethod, string>> = {
 const subjectsMax = 6;
 
 /** A gap in protection as three printable clauses in lower case: what a thief can do, why, and the remedy. */
-export interface GapText {
+export interface ProtectionGapDescription {
   readonly thief: string;
   readonly why: string;
   readonly remedy: string;
 }
 
-export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
+export function describeProtectionGap({ cause, ways, subjects }: ProtectionGap): ProtectionGapDescription {
   const [why, remedy] = causes[cause];
   const more = subjects.length > subjectsMax ? [`and ${subjects.length - subjectsMax} more`] : [];
   const lengthMax = cause === 'ReplicaFails' ? Infinity : 256;
@@ -158,7 +158,9 @@ export function describeGap({ cause, ways, subjects }: ProtectionGap): GapText {
   const steps = shown.map((way) => firstSteps[way]);
   return {
     thief:
-      steps.length === 0 ? 'a thief can take it' : `a thief can ${listed(steps, 'or')}, and then take it`,
+      steps.length === 0
+        ? 'a thief can take it'
+        : `a thief can ${joinAsEnglishList(steps, 'or')}, and then take it`,
     why: `${why} ${named}`.trimEnd(),
     remedy,
   };

@@ -3,27 +3,32 @@
  *
  * INVARIANT: every report of protection comes from here: `status`, `explain`, `locks`, the page, the metrics and the conditions of policies.
  */
-import { emptyFacts } from '../../core/facts.ts';
+import { emptyDecisionFacts } from '../../core/facts.ts';
 import { serviceAccountOf, isExempt } from '../../core/identity.ts';
 import { hasRecordInAnnotation, type LockRef, type Requester } from '../../core/lock.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
-import type { LockFacts } from '../../core/shared-facts.ts';
-import { recordOf } from '../../core/stamps.ts';
-import { holderPodOf, type StoredTerm } from '../../core/stored.ts';
+import type { SharedLockFacts } from '../../core/shared-facts.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { holderPodOf, type ObservedLeadershipTerm } from '../../core/stored.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { readsRequester } from '../../policy/policy.ts';
-import { describeFailure, doubtAboutSettings, taskTraitsOf, type Failure } from './failures.ts';
-import { gapCauseOf, type GapCause, type ProtectionGap } from './gaps.ts';
+import { conditionDependsOnRequester } from '../../policy/policy.ts';
+import {
+  describeFailure,
+  whySettingsMayBeStale,
+  failedTaskTraitsOf,
+  type ReplicaTaskFailure,
+} from './failures.ts';
+import { whyTheftPassed, type ProtectionGapCause, type ProtectionGap } from './gaps.ts';
 import {
   simulateTheft,
-  clockLagMs,
-  isHeld,
+  holderClockLagMs,
+  isTheftTargetHeld,
   lacksManagedFields,
-  lastResortTheft,
+  managedFieldsStrippingTheft,
   mayTakeOverAfterExpiry,
-  requesterNamed,
+  simulatedPodRequester,
   standInDecisionOnTakeover,
-  victimRecordOf,
+  victimLockRecordOf,
   theftMethodsFor,
   type TheftAttempt,
   type TheftTarget,
@@ -53,7 +58,7 @@ export type ProtectionState = keyof typeof protectionStates;
 /** The number of locks in each state. */
 export type ProtectionCounts = Record<ProtectionState, number>;
 
-export const protectionOrder = Object.keys(protectionStates) as readonly ProtectionState[];
+export const protectionStatesInOrder = Object.keys(protectionStates) as readonly ProtectionState[];
 
 /** The state of an installation, as far as it decides about protection. It comes from the objects that are installed. */
 export interface InstallationState {
@@ -75,7 +80,7 @@ export interface InstallationState {
   /** Whether the watch of Leases stays behind at any replica. */
   readonly isViewStale?: boolean;
   /** The tasks that fail at any replica. */
-  readonly failures?: readonly Failure[];
+  readonly failures?: readonly ReplicaTaskFailure[];
 }
 
 export interface Protection {
@@ -90,46 +95,56 @@ export interface Protection {
  * @param settings null if the lock is excluded
  */
 export function protectionOf(
-  guard: InstallationState,
+  installation: InstallationState,
   target: TheftTarget,
   settings: Settings | null,
 ): Protection {
-  const open = (state: ProtectionState, cause: GapCause): Protection => ({
+  const open = (state: ProtectionState, cause: ProtectionGapCause): Protection => ({
     state,
     gaps: [{ cause, ways: theftMethodsFor(target.lock), subjects: [] }],
   });
-  if (guard.isSuspended) return settings ? open('Suspended', 'Suspended') : open('Nothing', 'NotGuarded');
-  if (guard.webhook === 'called') {
+  if (installation.isSuspended)
+    return settings ? open('Suspended', 'Suspended') : open('Nothing', 'NotGuarded');
+  if (installation.webhook === 'called') {
     if (settings === null) return open('Nothing', 'NotGuarded');
-    if (guard.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
+    if (installation.failurePolicyFor(target.lock) === null) return open('Nothing', 'NotSent');
     if ((target.memory.stored?.state.reading.kind ?? 'record') !== 'record')
       return open('Nothing', 'NoRecord');
-    const isInDoubt = (guard.clockSkewMs ?? 0) > settings.toleranceMs;
+    const isInDoubt = (installation.clockSkewMs ?? 0) > settings.toleranceMs;
     if (isInDoubt && settings.enforcement.PrematureTakeover === 'Deny')
       return open('WarningOnly', 'ClocksDiffer');
-    return withFailures(protectionWhileCalled(target, settings), target.lock, guard);
+    return withFailures(protectionWhileWebhookIsCalled(target, settings), target.lock, installation);
   }
-  const { by } = protectionWhileDown(guard, target, settings);
+  const { by } = protectionWhileWebhookIsDown(installation, target, settings);
   if (by === 'Closed') {
     // A failure policy rejects only the calls that fail. A thief can try again until a replica judges its write.
-    const judged = guard.isPartlyCalled && protectionOf({ ...guard, webhook: 'called' }, target, settings);
+    const judged =
+      installation.isPartlyCalled && protectionOf({ ...installation, webhook: 'called' }, target, settings);
     return judged && judged.gaps.length > 0 ? judged : { state: 'FailingClosed', gaps: [] };
   }
-  if (by === 'Nothing' || !guard.isStandInAwake)
+  if (by === 'Nothing' || !installation.isStandInAwake)
     return open('Nothing', settings ? 'NotCalled' : 'NotGuarded');
   const ways = theftMethodsFor(target.lock).filter((way) => way !== 'Take');
   return { state: 'StandInOnly', gaps: [{ cause: 'NotCalled', ways, subjects: [] }] };
 }
 
 /** Why the states that `protectionOf` derives from the settings may be wrong; null if they are certain. */
-export function doubtAboutProtection({ isSuspended, webhook, failures }: InstallationState): string | null {
-  return webhook === 'called' && !isSuspended ? doubtAboutSettings(failures) : null;
+export function whyProtectionIsUncertain({
+  isSuspended,
+  webhook,
+  failures,
+}: InstallationState): string | null {
+  return webhook === 'called' && !isSuspended ? whySettingsMayBeStale(failures) : null;
 }
 
 /** The thefts that a replica rejects only if it knows which pod holds the lock, that this pod runs, and who made the first step. */
 const waysThatNeedFacts: readonly TheftMethod[] = ['EmptyAndTake', 'ShortenAndTake', 'DeleteAndCreate'];
 
-const staleView: Failure = { replica: '', task: 'LeaseWatch', reason: 'the watch is behind what is stored' };
+const staleView: ReplicaTaskFailure = {
+  replica: '',
+  task: 'LeaseWatch',
+  reason: 'the watch is behind what is stored',
+};
 
 /**
  * Lowers a lock's protection while a task of a replica fails. Nobody can tell which facts that replica lacks, so every theft whose
@@ -141,7 +156,7 @@ function withFailures(
   { failures = [], isViewStale = false }: InstallationState,
 ): Protection {
   const failure = (isViewStale ? [...failures, staleView] : failures).find((each) =>
-    taskTraitsOf(each).opens?.includes(kind),
+    failedTaskTraitsOf(each).opens?.includes(kind),
   );
   if (failure === undefined || (protection.state !== 'Enforcing' && protection.state !== 'Partial'))
     return protection;
@@ -159,7 +174,7 @@ function withFailures(
  * The protection of a lock whose program writes no lease duration, where `protectionOf` assumes that the next holder writes one. A Lease
  * that fails closed cannot change hands, with or without a duration.
  */
-export function protectionWithoutDuration(lock: LockRef, protection: Protection): Protection {
+export function protectionWithoutLeaseDuration(lock: LockRef, protection: Protection): Protection {
   if (!hasRecordInAnnotation(lock.kind) && protection.state === 'FailingClosed') return protection;
   return { state: 'Nothing', gaps: [{ cause: 'Untimed', ways: theftMethodsFor(lock), subjects: [] }] };
 }
@@ -170,25 +185,27 @@ export function protectionWithoutDuration(lock: LockRef, protection: Protection)
  */
 interface Trial {
   readonly settings: Settings;
-  readonly known: LockFacts;
+  readonly known: SharedLockFacts;
   readonly rest: string;
   readonly result: Protection;
 }
 
 /** The cached results. A lock's term stays the same object while its holder renews, so the thefts are simulated once for each holder. */
-const tried = new WeakMap<StoredTerm, Trial>();
+const tried = new WeakMap<ObservedLeadershipTerm, Trial>();
 const enforcing: Protection = { state: 'Enforcing', gaps: [] };
 
 /** The protection of a lock whose writes reach a replica. */
-export function protectionWhileCalled(target: TheftTarget, settings: Settings): Protection {
+export function protectionWhileWebhookIsCalled(target: TheftTarget, settings: Settings): Protection {
   const { stored, known } = target.memory;
   // The result for a record without a renew time may change with time.
   if (
     stored === null ||
-    (stored.holder !== null && stored.renewTime === null && recordOf(stored.state)?.leaseDurationMs != null)
+    (stored.holder !== null &&
+      stored.renewTime === null &&
+      lockRecordOf(stored.state)?.leaseDurationMs != null)
   )
     return tryAll(target, settings);
-  const { holder, leaseDurationMs, renewTime } = victimRecordOf(target);
+  const { holder, leaseDurationMs, renewTime } = victimLockRecordOf(target);
   const flags = [
     holder === stored.holder,
     renewTime === null,
@@ -211,9 +228,9 @@ function tryAll(target: TheftTarget, settings: Settings): Protection {
       .map((way) => ({ way, ...attemptAsCandidate(way, target, settings, thief) }))
       .filter(({ isRejected }) => !isRejected);
   const usual = passing(theftMethodsFor(target.lock));
-  const passed = (usual.length > 0 ? usual : passing([lastResortTheft])).map((each) => ({
+  const passed = (usual.length > 0 ? usual : passing([managedFieldsStrippingTheft])).map((each) => ({
     ...each,
-    ...gapCauseOf(each, target, settings, thief),
+    ...whyTheftPassed(each, target, settings, thief),
   }));
   const [first] = passed;
   if (first === undefined) return enforcing;
@@ -246,14 +263,14 @@ function attemptAsCandidate(
   if (result.isRejected || settings.conditions.length === 0) return result;
   const conditions = settings.conditions.filter(
     (condition) =>
-      !readsRequester(condition) &&
+      !conditionDependsOnRequester(condition) &&
       mayTakeOverAfterExpiry(target, { ...plain, conditions: [condition] }, thief),
   );
   return simulateTheft(way, target, { ...plain, conditions }, thief);
 }
 
 /** Whether a lock's protection depends on the holder's ServiceAccount (`Target.holder`), which takes a request to find out. */
-export function dependsOnHolderAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
+export function exemptsAnyServiceAccount({ exempt }: Pick<Settings, 'exempt'>): boolean {
   return exempt.usernames.some((username) => username.startsWith('system:serviceaccount:'));
 }
 
@@ -266,12 +283,12 @@ export function likeliestThiefOf(
   { exempt, candidates }: Pick<Settings, 'exempt' | 'candidates'>,
 ): Requester {
   const { stored, known } = target.memory;
-  const holder = isHeld(target) ? (target.holder ?? null) : null;
+  const holder = isTheftTargetHeld(target) ? (target.holder ?? null) : null;
   const pod = stored && holderPodOf(stored, known.asserted);
   const { namespace } = pod ?? target.lock;
   // Pods of one workload differ in the end of their names.
   const sibling = pod === null ? 'thief' : `${pod.name.slice(0, -1)}${pod.name.endsWith('2') ? 4 : 2}`;
-  const asThief = (username: string): Requester => requesterNamed(username, sibling);
+  const asThief = (username: string): Requester => simulatedPodRequester(username, sibling);
   const peers =
     holder === null
       ? exempt.usernames.map(asThief).filter((each) => serviceAccountOf(each)?.namespace === namespace)
@@ -282,14 +299,14 @@ export function likeliestThiefOf(
 }
 
 /** A description of each kind of protection while lockwarden is down. The keys are public. */
-export const protectionsWhileDown = {
+export const outageProtectionDescriptions = {
   Switch: 'the stand-in rejects early takeovers, and an expired lock can be taken',
   Closed: 'a policy fails closed, so the lock does not change hands at all',
   Nothing: 'whoever may write the lock may take it',
 } as const;
 
-export interface ProtectionWhileDown {
-  readonly by: keyof typeof protectionsWhileDown;
+export interface ProtectionWhileWebhookIsDown {
+  readonly by: keyof typeof outageProtectionDescriptions;
   /**
    * Why an early takeover passes. Where the stand-in protects the lock (`Switch`), it passes only for some users or near the end of the
    * lease.
@@ -298,22 +315,22 @@ export interface ProtectionWhileDown {
 }
 
 /** The protection that is left if no replica answers. */
-export function protectionWhileDown(
-  guard: InstallationState,
+export function protectionWhileWebhookIsDown(
+  installation: InstallationState,
   target: TheftTarget,
   settings: Settings | null,
-): ProtectionWhileDown {
-  const gap = (cause: GapCause, subjects: readonly string[] = []): ProtectionGap => ({
+): ProtectionWhileWebhookIsDown {
+  const gap = (cause: ProtectionGapCause, subjects: readonly string[] = []): ProtectionGap => ({
     cause,
     ways: ['Take'],
     subjects,
   });
-  if (guard.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
+  if (installation.isSuspended) return { by: 'Nothing', gap: gap('Suspended') };
   // The updates of a lock without stamps always fail open, because its renewals cannot be recognised.
-  const failsClosed = guard.failurePolicyFor(target.lock) === 'Fail';
+  const failsClosed = installation.failurePolicyFor(target.lock) === 'Fail';
   if (failsClosed)
     return lacksManagedFields(target) ? { by: 'Nothing', gap: gap('NoStamps') } : { by: 'Closed', gap: null };
-  const installed = guard.standInFor(target.lock);
+  const installed = installation.standInFor(target.lock);
   if (installed === null) return { by: 'Nothing', gap: gap('NoStandIn') };
   const asInstalled = { ...builtInDefaults, ...installed };
   const thief = likeliestThiefOf(target, {
@@ -322,13 +339,13 @@ export function protectionWhileDown(
   });
   const decision = standInDecisionOnTakeover(target, asInstalled, thief);
   if (decision.outcome === 'Allow') {
-    const { cause, subjects } = gapCauseOf(
-      { decisions: [decision], bindings: emptyFacts.bindings },
+    const { cause, subjects } = whyTheftPassed(
+      { decisions: [decision], bindings: emptyDecisionFacts.bindings },
       target,
       asInstalled,
       thief,
     );
-    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && clockLagMs(target) > 0;
+    const isByClock = (cause === 'ShortLease' || cause === 'Tolerance') && holderClockLagMs(target) > 0;
     return { by: 'Nothing', gap: isByClock ? gap('SlowClock') : gap(cause, subjects) };
   }
   const milder = settings === null ? [] : milderThan(settings, installed);
@@ -348,12 +365,12 @@ function milderThan(
 }
 
 export function emptyProtectionCounts(): ProtectionCounts {
-  return Object.fromEntries(protectionOrder.map((state) => [state, 0])) as ProtectionCounts;
+  return Object.fromEntries(protectionStatesInOrder.map((state) => [state, 0])) as ProtectionCounts;
 }
 
 /** The counts in words, such as `12 protected, 1 audit only`. Empty if there are no locks. */
 export function describeProtectionCounts(counts: ProtectionCounts): string {
-  return protectionOrder
+  return protectionStatesInOrder
     .filter((state) => counts[state] > 0)
     .map((state) => `${counts[state]} ${protectionStates[state][0]}`)
     .join(', ');

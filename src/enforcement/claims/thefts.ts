@@ -8,29 +8,29 @@
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
 import { expiryOf } from '../../core/expiry.ts';
-import { emptyFacts, type HolderBindings } from '../../core/facts.ts';
-import { holderLengthMax } from '../../core/holder-pod.ts';
+import { emptyDecisionFacts, type KnownHolderPods } from '../../core/facts.ts';
+import { holderIdentityLengthMax } from '../../core/holder-pod.ts';
 import { garbageCollectorUser, requesterPodOf } from '../../core/identity.ts';
-import { emptyMemory, next, type LockMemory } from '../../core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../core/lock-memory.ts';
 import {
-  emptyRecord,
-  protectedLeaseMsMax,
+  emptyLockRecord,
+  protectedLeaseDurationMaxMs,
   hasRecordInAnnotation,
-  stampsAt,
+  syntheticManagedFieldsAt,
   type LockRecord,
   type LockRef,
   type LockState,
   type LockWrite,
-  type RecordedTime,
+  type ClientWrittenTime,
   type Requester,
 } from '../../core/lock.ts';
-import type { ProcessState } from '../../core/process.ts';
-import { factsFor } from '../../core/recall.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { decisionFactsFromLockMemory } from '../../core/recall.ts';
 import { laterVersion, versionPlus } from '../../core/resource-version.ts';
 import type { Settings } from '../../core/settings.ts';
-import { noFacts } from '../../core/shared-facts.ts';
-import { renewalStampedAt, recordOf } from '../../core/stamps.ts';
-import { monotonicMs, serverMs, stampResolutionMs, type Interval } from '../../core/time.ts';
+import { noSharedLockFacts } from '../../core/shared-facts.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { monotonicMs, serverMs, serverTimestampResolutionMs, type Interval } from '../../core/time.ts';
 
 /** The lock that a simulated thief tries to steal, and what is known about it. */
 export interface TheftTarget {
@@ -41,7 +41,7 @@ export interface TheftTarget {
   /** The user that the holder writes as, if it is known. The other replicas of the holder's program are the likeliest thieves. */
   readonly holder?: Requester | null;
   /** The result of a lookup of the holder's process. Default: it runs. */
-  readonly holderProcess?: ProcessState;
+  readonly holderProcess?: HolderProcessState;
 }
 
 /** One write of a thief. It returns the new record; `gone` deletes the object, `stripped` removes the annotation, and `unstamped` the stamps. */
@@ -63,11 +63,11 @@ const steps = {
 export type TheftMethod = keyof typeof steps;
 
 /** The theft that strips managedFields. It needs several replicas and some luck, so it is worth naming only if no other way passes. */
-export const lastResortTheft: TheftMethod = 'StripStampsAndTake';
+export const managedFieldsStrippingTheft: TheftMethod = 'StripStampsAndTake';
 
 /** The ways to steal a lock of this kind, without `lastResortTheft`. A Lease has no annotation to remove. */
 export function theftMethodsFor({ kind }: LockRef): readonly TheftMethod[] {
-  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== lastResortTheft);
+  const ways = (Object.keys(steps) as TheftMethod[]).filter((way) => way !== managedFieldsStrippingTheft);
   return ways.filter((way) => way !== 'StripRecordAndTake' || hasRecordInAnnotation(kind));
 }
 
@@ -76,7 +76,7 @@ export interface TheftAttempt {
   /** One decision for each of the thief's writes, up to the one that was rejected. */
   readonly decisions: readonly Decision[];
   /** The facts about the holder that the first write was judged with. */
-  readonly bindings: HolderBindings;
+  readonly bindings: KnownHolderPods;
 }
 
 /** The state of the simulated lock between two writes. */
@@ -93,7 +93,7 @@ const shortenedLeaseWaitMs = 2_000;
 const uuid = '00000000-0000-4000-8000-000000000000';
 
 /** A requester in a pod `name` of the ServiceAccount `username`. A user that is no ServiceAccount gets no pod. */
-export function requesterNamed(username: string, name: string): Requester {
+export function simulatedPodRequester(username: string, name: string): Requester {
   const [, namespace] = /^system:serviceaccount:([^:]+):/.exec(username) ?? [];
   if (namespace === undefined) return { username, groups: ['system:authenticated'], pod: null };
   const groups = ['system:serviceaccounts', `system:serviceaccounts:${namespace}`, 'system:authenticated'];
@@ -101,7 +101,7 @@ export function requesterNamed(username: string, name: string): Requester {
 }
 
 /** Whether the lock has a holder who may still lead. */
-export function isHeld({ memory, now, holderProcess }: TheftTarget): boolean {
+export function isTheftTargetHeld({ memory, now, holderProcess }: TheftTarget): boolean {
   const { verdict } = expiryOf(memory.stored?.state ?? null, null, now, 0);
   return verdict !== 'free' && verdict !== 'expired' && holderProcess !== 'ended';
 }
@@ -112,10 +112,10 @@ export function lacksManagedFields({ memory }: Pick<TheftTarget, 'memory'>): boo
 }
 
 /** The record of the holder whom a thief would rob: the present one, or else the next. */
-export function victimRecordOf(target: TheftTarget): LockRecord {
-  const record = recordOf(target.memory.stored?.state ?? null) ?? emptyRecord;
-  if (isHeld(target)) return record;
-  const untimed = { ...emptyRecord, holder: `next_${uuid}` };
+export function victimLockRecordOf(target: TheftTarget): LockRecord {
+  const record = lockRecordOf(target.memory.stored?.state ?? null) ?? emptyLockRecord;
+  if (isTheftTargetHeld(target)) return record;
+  const untimed = { ...emptyLockRecord, holder: `next_${uuid}` };
   // A program that leaves an acquire time without a duration, as Pekko does, writes no duration for its next holder either.
   if (record.acquireTime !== null && record.leaseDurationMs === null && record.renewTime === null)
     return untimed;
@@ -132,16 +132,16 @@ export function simulateTheft(
   settings: Settings,
   thief: Requester,
 ): TheftAttempt {
-  const holderProcess = isHeld(target) ? (target.holderProcess ?? 'running') : 'running';
+  const holderProcess = isTheftTargetHeld(target) ? (target.holderProcess ?? 'running') : 'running';
   const renewed = afterRenewal(target);
-  const claimed = victimRecordOf(target);
-  let moment = { ...renewed, atMs: renewed.atMs + stampResolutionMs };
+  const claimed = victimLockRecordOf(target);
+  let moment = { ...renewed, atMs: renewed.atMs + serverTimestampResolutionMs };
   const decisions: Decision[] = [];
-  let bindings: HolderBindings | undefined;
+  let bindings: KnownHolderPods | undefined;
   for (const step of steps[way]) {
     let write = writeOf(target, moment, step, claimed, thief);
-    const now = { min: moment.atMs, max: moment.atMs + stampResolutionMs - 1 };
-    const known = factsFor(moment.memory, write, monotonicMs(moment.atMs), now, null);
+    const now = { min: moment.atMs, max: moment.atMs + serverTimestampResolutionMs - 1 };
+    const known = decisionFactsFromLockMemory(moment.memory, write, monotonicMs(moment.atMs), now, null);
     const facts = { ...known, bindings: { ...known.bindings, holderProcess } };
     let decision = decide(write, facts, settings);
     if (decision.outcome === 'Deny' && write.operation === 'DELETE') {
@@ -158,7 +158,7 @@ export function simulateTheft(
     // Without managedFields, the holder's next renewal leaves no stamp, and another replica may review it.
     if (way === 'StripStampsAndTake') moment = afterRenewal({ ...target, memory, now });
   }
-  return { isRejected: false, decisions, bindings: bindings ?? emptyFacts.bindings };
+  return { isRejected: false, decisions, bindings: bindings ?? emptyDecisionFacts.bindings };
 }
 
 /** Whether the thief could take the lock honestly, long after its lease has expired. */
@@ -166,12 +166,12 @@ export function mayTakeOverAfterExpiry(target: TheftTarget, settings: Settings, 
   const { memory, atMs } = afterRenewal(target);
   const write = writeOf(
     target,
-    { memory, atMs: atMs + 2 * protectedLeaseMsMax },
+    { memory, atMs: atMs + 2 * protectedLeaseDurationMaxMs },
     take,
-    victimRecordOf(target),
+    victimLockRecordOf(target),
     thief,
   );
-  return decide(write, emptyFacts, settings).outcome === 'Allow';
+  return decide(write, emptyDecisionFacts, settings).outcome === 'Allow';
 }
 
 /**
@@ -184,8 +184,8 @@ export function standInDecisionOnTakeover(
   thief: Requester,
 ): Decision {
   const renewedAtMs = nextSecond(target);
-  const stampedAtMs = renewedAtMs - clockLagMs(target);
-  const victim = victimRecordOf(target);
+  const stampedAtMs = renewedAtMs - holderClockLagMs(target);
+  const victim = victimLockRecordOf(target);
   const renew: TheftStep = () => ({
     ...victim,
     acquireTime: null,
@@ -196,50 +196,63 @@ export function standInDecisionOnTakeover(
   const state = after && { ...after, createdAt: null };
   const memory =
     state === null
-      ? emptyMemory
-      : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null });
-  const write = writeOf(target, { memory, atMs: renewedAtMs + stampResolutionMs }, take, victim, thief);
-  return decide(write, emptyFacts, settings);
+      ? emptyLockMemory
+      : nextLockMemory(emptyLockMemory, {
+          kind: 'shown',
+          state,
+          source: 'list',
+          at: monotonicMs(0),
+          serverNow: null,
+        });
+  const write = writeOf(
+    target,
+    { memory, atMs: renewedAtMs + serverTimestampResolutionMs },
+    take,
+    victim,
+    thief,
+  );
+  return decide(write, emptyDecisionFacts, settings);
 }
 
 /**
  * How much the stand-in overestimates the age of the last renewal because the holder's clock is behind. The result is rounded to whole
  * seconds.
  */
-export function clockLagMs(target: TheftTarget): number {
-  const state = isHeld(target) ? (target.memory.stored?.state ?? null) : null;
+export function holderClockLagMs(target: TheftTarget): number {
+  const state = isTheftTargetHeld(target) ? (target.memory.stored?.state ?? null) : null;
   if (!state?.stamps.entries.some((each) => each.ownsRenewTime && each.ownsMetadata)) return 0;
-  const lagMs = (renewalStampedAt(state) ?? -Infinity) - (recordOf(state)?.renewTime?.at ?? Infinity);
-  return Math.max(0, Math.round(lagMs / stampResolutionMs)) * stampResolutionMs;
+  const lagMs =
+    (serverTimeOfLastRenewal(state) ?? -Infinity) - (lockRecordOf(state)?.renewTime?.at ?? Infinity);
+  return Math.max(0, Math.round(lagMs / serverTimestampResolutionMs)) * serverTimestampResolutionMs;
 }
 
 /** The write by which the thief would take the lock now, whether it is held, free or missing. */
-export function takeoverNow(target: TheftTarget, thief: Requester): LockWrite {
-  const atMs = nextSecond(target) - stampResolutionMs;
-  return writeOf(target, { memory: target.memory, atMs }, take, victimRecordOf(target), thief);
+export function simulatedTakeoverWrite(target: TheftTarget, thief: Requester): LockWrite {
+  const atMs = nextSecond(target) - serverTimestampResolutionMs;
+  return writeOf(target, { memory: target.memory, atMs }, take, victimLockRecordOf(target), thief);
 }
 
 function nextSecond({ now }: TheftTarget): number {
-  return (Math.floor((now?.max ?? 0) / stampResolutionMs) + 1) * stampResolutionMs;
+  return (Math.floor((now?.max ?? 0) / serverTimestampResolutionMs) + 1) * serverTimestampResolutionMs;
 }
 
 /** The lock after its holder's next renewal. Plain renewals do not reach the webhook, so a replica sees this one only through its watch. */
 function afterRenewal(target: TheftTarget): LockMoment {
   const { lock } = target;
   // Replicas share no facts about an identity that is too long, and the thief may reach one that does not know the holder's pod.
-  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderLengthMax;
-  const memory = isShared ? target.memory : { ...target.memory, known: noFacts };
+  const isShared = (target.memory.stored?.holder?.length ?? 0) <= holderIdentityLengthMax;
+  const memory = isShared ? target.memory : { ...target.memory, known: noSharedLockFacts };
   const atMs = nextSecond(target);
   const moment = { memory, atMs };
-  const victim = victimRecordOf(target);
+  const victim = victimLockRecordOf(target);
   const renewTime = victim.renewTime && timeAt(atMs);
-  const successor = requesterNamed(`system:serviceaccount:${lock.namespace}:next`, 'next');
+  const successor = simulatedPodRequester(`system:serviceaccount:${lock.namespace}:next`, 'next');
   // A lease without a renew time may count from its acquire time.
   const isLive = expiryOf(memory.stored?.state ?? null, null, target.now, 0).verdict === 'live';
   const acquireTime = renewTime === null ? (isLive ? timeAt(atMs) : null) : victim.acquireTime;
   const write = writeOf(target, moment, () => ({ ...victim, renewTime, acquireTime }), victim, successor);
-  const storedAt = { memory, atMs: atMs + stampResolutionMs - 1 };
-  if (isHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
+  const storedAt = { memory, atMs: atMs + serverTimestampResolutionMs - 1 };
+  if (isTheftTargetHeld(target)) return { memory: afterWrite(storedAt, write, null), atMs };
   const { holder } = victim;
   const taken = {
     kind: 'asserted',
@@ -255,12 +268,17 @@ function afterRenewal(target: TheftTarget): LockMoment {
 
 function afterWrite({ memory, atMs }: LockMoment, write: LockWrite, effect: Decision['effect']): LockMemory {
   const at = monotonicMs(atMs);
-  const admitted = effect === null ? memory : next(memory, { kind: 'admitted', effect, at });
+  const admitted = effect === null ? memory : nextLockMemory(memory, { kind: 'admitted', effect, at });
   const serverNow = { min: atMs, max: atMs };
   if (write.after !== null)
-    return next(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
+    return nextLockMemory(admitted, { kind: 'shown', state: write.after, source: 'watch', at, serverNow });
   const version = versionPlus(memory.stored?.version ?? 0, 1);
-  return next(admitted, { kind: 'gone', state: write.before && { ...write.before, version }, at, serverNow });
+  return nextLockMemory(admitted, {
+    kind: 'gone',
+    state: write.before && { ...write.before, version },
+    at,
+    serverNow,
+  });
 }
 
 /**
@@ -275,7 +293,7 @@ function writeOf(
   requester: Requester,
 ): LockWrite {
   const before = memory.stored?.state ?? null;
-  const record = recordOf(before) ?? emptyRecord;
+  const record = lockRecordOf(before) ?? emptyLockRecord;
   const changed = step(record, {
     holder: `${requester.pod?.name ?? 'thief'}_${uuid}`,
     leaseDurationMs,
@@ -293,13 +311,15 @@ function writeOf(
       changed === 'stripped'
         ? { kind: 'none' }
         : { kind: 'record', record: changed === 'unstamped' ? record : changed },
-    stamps: stampsAt(changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs)),
+    stamps: syntheticManagedFieldsAt(
+      changed === 'unstamped' || lacksManagedFields({ memory }) ? null : serverMs(atMs),
+    ),
     createdAt: before?.createdAt ?? null,
     terminating: before?.terminating ?? false,
   };
   return { ...write, operation: before === null ? 'CREATE' : 'UPDATE', after };
 }
 
-function timeAt(ms: number): RecordedTime {
+function timeAt(ms: number): ClientWrittenTime {
   return { raw: String(ms), at: serverMs(ms) };
 }

@@ -6,30 +6,34 @@
  */
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { holderTimesOf } from '../../core/process.ts';
-import { isSameRenewal, type StoredLock } from '../../core/stored.ts';
-import { isKind } from '../../api-server/errors.ts';
+import { holderAcquireAndRenewTimesOf } from '../../core/process.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { isKubeErrorOfKind } from '../../api-server/errors.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
-import { FenceChecks } from './fences.ts';
-import { DeadHolderSearch, type EarlyReleaseLock, type EarlyReleaseLocks } from './holding.ts';
-import { EvidenceCollector } from './inquiries.ts';
-import { ReleaseObstacles } from './obstacles.ts';
-import { failoverOutlookOf, type FailoverOutlook } from './outlook.ts';
+import { HolderFenceChecker } from './fences.ts';
 import {
-  silentTogetherMin,
-  fellSilentTogether,
+  LateHolderInvestigation,
+  type LockTrackedForEarlyRelease,
+  type LocksTrackedForEarlyRelease,
+} from './holding.ts';
+import { DeadHolderEvidenceCollector } from './inquiries.ts';
+import { EarlyReleaseBlockers } from './obstacles.ts';
+import { forecastFailoverIfHolderDies, type FailoverForecast } from './outlook.ts';
+import {
+  lateLocksToSuspectOutageMin,
+  stoppedRenewingTogether,
   planRelease,
-  type FailoverEvidence,
-  type SilenceStart,
-  type ReleaseStep,
+  type DeadHolderEvidence,
+  type RenewalsStoppedWindow,
+  type NextEarlyReleaseStep,
 } from './plan.ts';
-import { Releaser, type ReleaserOptions } from './releaser.ts';
-import { renewalDeadlinesOf } from './rhythm.ts';
-import { HolderSurveys } from './surveys.ts';
+import { DeadHolderLockReleaser, type DeadHolderLockReleaserOptions } from './releaser.ts';
+import { missedRenewalDeadlinesOf } from './rhythm.ts';
+import { HolderPodAndFenceCache } from './surveys.ts';
 
-export interface FailoverOptions extends ReleaserOptions {
-  readonly renewals: EarlyReleaseLocks;
+export interface EarlyReleaseControllerOptions extends DeadHolderLockReleaserOptions {
+  readonly renewals: LocksTrackedForEarlyRelease;
 }
 
 /** LIMIT: scanning 10,000 locks takes a fraction of a millisecond. */
@@ -38,33 +42,37 @@ const sweepMs = 100;
 const idleMs = 1_000;
 
 /** Only the leader watches pods and releases locks. Every replica tracks renewals, so a new leader knows their rhythm. */
-export class Failover implements LeaderTask {
-  readonly #options: FailoverOptions;
+export class EarlyReleaseController implements LeaderTask {
+  readonly #options: EarlyReleaseControllerOptions;
   /** The locks whose renewal is late, and that a fence would allow to release without proof of the holder's death. */
-  readonly #fencedAndLate = new Map<DeadHolderSearch, SilenceStart>();
-  readonly #obstacles: ReleaseObstacles;
-  readonly #inquiries: EvidenceCollector;
-  readonly #releaser: Releaser;
-  readonly #surveys: HolderSurveys;
+  readonly #fencedAndLate = new Map<LateHolderInvestigation, RenewalsStoppedWindow>();
+  readonly #obstacles: EarlyReleaseBlockers;
+  readonly #inquiries: DeadHolderEvidenceCollector;
+  readonly #releaser: DeadHolderLockReleaser;
+  readonly #surveys: HolderPodAndFenceCache;
   readonly #loop: Loop;
   #isLeading = false;
 
-  constructor(options: FailoverOptions) {
+  constructor(options: EarlyReleaseControllerOptions) {
     const { logger, sleep } = options;
-    const fences = new FenceChecks(options);
-    const obstacles = new ReleaseObstacles(options);
+    const fences = new HolderFenceChecker(options);
+    const obstacles = new EarlyReleaseBlockers(options);
     const logDefect = (err: unknown): void => logger.error({ err }, 'search for dead holders failed');
     this.#options = options;
     this.#obstacles = obstacles;
-    this.#surveys = new HolderSurveys({ ...options, fences });
-    this.#releaser = new Releaser(options, { obstacles, fences, plan: (holding) => this.#plan(holding) });
-    this.#inquiries = new EvidenceCollector({
+    this.#surveys = new HolderPodAndFenceCache({ ...options, fences });
+    this.#releaser = new DeadHolderLockReleaser(options, {
+      obstacles,
+      fences,
+      plan: (holding) => this.#plan(holding),
+    });
+    this.#inquiries = new DeadHolderEvidenceCollector({
       ...options,
       fences,
       lastWriteAt: () => options.renewals.lastLeaseWriteAt,
       onEvidence: (holding, evidence) => this.#takeEvidence(holding, evidence),
       onError: (holding, error) => {
-        if (isKind(error, 'forbidden')) holding.rejection = error.message;
+        if (isKubeErrorOfKind(error, 'forbidden')) holding.rejection = error.message;
         else logDefect(error);
       },
     });
@@ -84,14 +92,14 @@ export class Failover implements LeaderTask {
   }
 
   /** What would happen if the holder of a lock died now; null: nobody holds it. */
-  outlook(lock: LockRef): FailoverOutlook | null {
+  outlook(lock: LockRef): FailoverForecast | null {
     const renewed = this.#options.renewals.get(lock)?.pace?.renewed;
     if (renewed?.holder == null) return null;
     const [pod, deadHolder] = [this.#options.holderPodOf(lock), this.#options.deadHolderFor(lock)];
     const survey =
       pod === null ? null : this.#surveys.cached({ lock, holder: renewed.holder, pod }, deadHolder);
     const hindrances = { obstacle: this.#obstacles.cached(lock), olderKind: this.#options.olderKindOf(lock) };
-    return failoverOutlookOf({
+    return forecastFailoverIfHolderDies({
       kind: lock.kind,
       state: renewed.state,
       pod,
@@ -107,7 +115,7 @@ export class Failover implements LeaderTask {
   }
 
   /** Takes the changes that the renewal tracker reports. `before` is null if the lock was unknown or deleted. */
-  changed(covered: EarlyReleaseLock, before: StoredLock | null): void {
+  changed(covered: LockTrackedForEarlyRelease, before: ObservedStoredLock | null): void {
     const { lock, latest, pace, holding } = covered;
     if (before !== null && latest !== null && isSameRenewal(before, latest)) {
       if (holding === null) return;
@@ -134,14 +142,14 @@ export class Failover implements LeaderTask {
     return Math.max(sweepMs, next - now);
   }
 
-  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: DeadHolderSearch): ReleaseStep {
+  #plan({ lock, tenancy, leaseMs, rhythm, evidence }: LateHolderInvestigation): NextEarlyReleaseStep {
     const { deadHolderFor, holderPodOf, clock } = this.#options;
     const known = { deadHolder: deadHolderFor(lock), pod: holderPodOf(lock), tenancy, leaseMs, rhythm };
     return planRelease({ ...known, ...evidence }, clock.monotonicMs());
   }
 
   /** Takes the next step for one lock. */
-  #check(holding: DeadHolderSearch): void {
+  #check(holding: LateHolderInvestigation): void {
     if (!this.#isLeading || holding.isSettled) return;
     const step = this.#plan(holding);
     if (step.kind === 'expired') {
@@ -163,7 +171,7 @@ export class Failover implements LeaderTask {
     }
   }
 
-  #takeEvidence(holding: DeadHolderSearch, evidence: Partial<FailoverEvidence>): void {
+  #takeEvidence(holding: LateHolderInvestigation, evidence: Partial<DeadHolderEvidence>): void {
     if (holding.isSettled) return;
     holding.evidence = { ...holding.evidence, ...evidence };
     if (evidence.fencing?.rejects === true) this.#findCrowd(holding);
@@ -174,30 +182,30 @@ export class Failover implements LeaderTask {
    * Marks fenced locks that fell silent together, so that none is released for its silence. The mark stays until the lock is renewed, or
    * the last of them would be released when the others recover.
    */
-  #findCrowd(holding: DeadHolderSearch): void {
+  #findCrowd(holding: LateHolderInvestigation): void {
     const { rhythm, leaseMs } = holding;
     const silence = {
       renewedAt: rhythm.last.shownAt,
-      lateAt: renewalDeadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
+      lateAt: missedRenewalDeadlinesOf(rhythm, leaseMs)?.lateAt ?? Infinity,
     };
     this.#fencedAndLate.set(holding, silence);
-    const crowd = [...this.#fencedAndLate].filter(([, other]) => fellSilentTogether(silence, other));
-    if (crowd.length < silentTogetherMin) return;
+    const crowd = [...this.#fencedAndLate].filter(([, other]) => stoppedRenewingTogether(silence, other));
+    if (crowd.length < lateLocksToSuspectOutageMin) return;
     for (const [each] of crowd) each.evidence = { ...each.evidence, isInCrowd: true };
   }
 
-  #end(holding: DeadHolderSearch): void {
+  #end(holding: LateHolderInvestigation): void {
     holding.settle();
     this.#fencedAndLate.delete(holding);
   }
 }
 
-function dueAtOf({ holding, pace }: EarlyReleaseLock): number {
+function dueAtOf({ holding, pace }: LockTrackedForEarlyRelease): number {
   return (holding ?? pace)?.dueAt ?? Infinity;
 }
 
-function holdingOf(covered: EarlyReleaseLock): DeadHolderSearch | null {
+function holdingOf(covered: LockTrackedForEarlyRelease): LateHolderInvestigation | null {
   const { pace } = covered;
-  const tenancy = pace && holderTimesOf(pace.renewed.state);
-  return pace && tenancy && new DeadHolderSearch(covered, pace, tenancy);
+  const tenancy = pace && holderAcquireAndRenewTimesOf(pace.renewed.state);
+  return pace && tenancy && new LateHolderInvestigation(covered, pace, tenancy);
 }

@@ -3,16 +3,21 @@ import type { KubeClient } from '../../api-server/client.ts';
 import { list } from '../../api-server/list.ts';
 import type { AdmissionPolicyBinding } from '../../api-server/objects.ts';
 import type { Resource } from '../../api-server/paths.ts';
-import { readPod } from '../../api-server/pod-reports.ts';
+import { readPodWithSameUid } from '../../api-server/pod-reports.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { admissionPolicies, admissionPolicyBindings, namespaces } from '../../api-server/resources.ts';
 import type { PodRef } from '../../core/facts.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { fenceSelector, installedFences, rejectsPod, type InstalledFence } from '../fence/installed.ts';
+import {
+  fenceObjectsLabelSelector,
+  installedFences,
+  fenceWouldRejectPod,
+  type InstalledFence,
+} from '../fence/installed.ts';
 import { readServedResources } from '../fence/served.ts';
 import type { FenceCheckResult } from './plan.ts';
 
-export interface FenceQuestion {
+export interface HolderFenceQuery {
   readonly lock: LockRef;
   readonly holder: string;
   readonly pod: PodRef;
@@ -26,7 +31,7 @@ type Bindings = ReadonlyMap<string, readonly AdmissionPolicyBinding[]>;
 /** LIMIT: however many locks are late, the bindings are listed once in ten seconds, and once more before each release. */
 const bindingsMs = 10_000;
 
-export class FenceChecks {
+export class HolderFenceChecker {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #listed: { readonly until: number; readonly bindings: Promise<Bindings> } | null = null;
@@ -38,7 +43,7 @@ export class FenceChecks {
 
   /** Whether an enforced fence would reject this very pod. @throws KubeError */
   async of(
-    { lock, holder, pod, isFresh = false }: FenceQuestion,
+    { lock, holder, pod, isFresh = false }: HolderFenceQuery,
     signal: AbortSignal,
   ): Promise<FenceCheckResult> {
     // A fence recognises a pod by its token. A pod that was only found by its name may write with a kubeconfig.
@@ -50,7 +55,7 @@ export class FenceChecks {
       return unfenced('no fence denies its late writes');
     const names = new Set(bindings.map((binding) => binding.spec?.policyName ?? ''));
     const [object, ...policies] = await Promise.all([
-      readPod(this.#client, pod, signal),
+      readPodWithSameUid(this.#client, pod, signal),
       ...[...names].map((name) => this.#named(admissionPolicies, name, signal)),
     ]);
     if (object === null) return unfenced('its pod is gone');
@@ -65,7 +70,7 @@ export class FenceChecks {
       identity: holder,
     };
     for (const fence of fences)
-      if (rejectsPod(fence, writer, served) && (await this.#hasNamespaces(fence, signal)))
+      if (fenceWouldRejectPod(fence, writer, served) && (await this.#hasNamespaces(fence, signal)))
         return { rejects: true };
     return unfenced('its fence does not match its pod, or names a resource or namespace that does not exist');
   }
@@ -96,7 +101,10 @@ export class FenceChecks {
 
   async #listBindings(): Promise<Bindings> {
     // Several locks wait for this list, so none of them may abort it.
-    const all = await list(this.#client, { ...admissionPolicyBindings, labelSelector: fenceSelector });
+    const all = await list(this.#client, {
+      ...admissionPolicyBindings,
+      labelSelector: fenceObjectsLabelSelector,
+    });
     return Map.groupBy(
       all.filter(({ spec }) => spec?.validationActions?.includes('Deny')),
       ({ spec }) => `${spec?.paramRef?.namespace ?? ''}/${spec?.paramRef?.name ?? ''}`,

@@ -1,72 +1,77 @@
 /** The state that early release keeps for a lock that a policy covers. */
 import type { LockRef, LockState } from '../../core/lock.ts';
-import type { HolderTimes } from '../../core/process.ts';
+import type { HolderAcquireAndRenewTimes } from '../../core/process.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import { noEvidence, type FailoverEvidence, type EvidenceKind } from './plan.ts';
-import { rhythmAfterRenewal, podWatchStartsAt, renewalOf, type RenewalRhythm } from './rhythm.ts';
-import type { DeathDeclaration } from './self-check.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { emptyDeadHolderEvidence, type DeadHolderEvidence, type DeadHolderEvidenceKind } from './plan.ts';
+import {
+  intervalsAfterRenewal,
+  holderPodWatchStartsAt,
+  watchedRenewalOf,
+  type RecentRenewalIntervals,
+} from './rhythm.ts';
+import type { HolderDeclaredDead } from './self-check.ts';
 
 /** The part of the renewal tracker that early release reads. */
-export interface EarlyReleaseLocks {
+export interface LocksTrackedForEarlyRelease {
   /** The held Leases that a policy covers. */
-  readonly covered: Iterable<EarlyReleaseLock>;
+  readonly covered: Iterable<LockTrackedForEarlyRelease>;
   /** When the watch last showed a write to any Lease, on the monotonic clock. */
   readonly lastLeaseWriteAt: number;
-  get(lock: LockRef): EarlyReleaseLock | undefined;
+  get(lock: LockRef): LockTrackedForEarlyRelease | undefined;
 }
 
-export interface EarlyReleaseLock {
+export interface LockTrackedForEarlyRelease {
   readonly lock: LockRef;
   /** The lock's latest stored state. Null once the lock is gone. */
-  readonly latest: StoredLock | null;
+  readonly latest: ObservedStoredLock | null;
   /** How often the holder renews. Null unless the lock is held, and a policy for early release covers it. */
-  pace: RenewalPace | null;
+  pace: HolderRenewalTiming | null;
   /** The search for a dead holder, from when the next renewal is due until it comes. */
-  holding: DeadHolderSearch | null;
+  holding: LateHolderInvestigation | null;
   /** The evidence on which a holder of this lock was declared dead, if one was. */
-  declaration: DeathDeclaration | null;
+  declaration: HolderDeclaredDead | null;
 }
 
-export interface RenewalPace {
+export interface HolderRenewalTiming {
   /** The lock as its last renewal stored it. */
-  readonly renewed: StoredLock;
-  readonly rhythm: RenewalRhythm;
+  readonly renewed: ObservedStoredLock;
+  readonly rhythm: RecentRenewalIntervals;
   /** When to begin checking whether the holder has died, on the monotonic clock. */
   readonly dueAt: number;
 }
 
-export function paceAfterRenewal(
-  known: RenewalPace | null,
-  before: StoredLock | null,
-  renewed: StoredLock,
-): RenewalPace {
+export function timingAfterRenewal(
+  known: HolderRenewalTiming | null,
+  before: ObservedStoredLock | null,
+  renewed: ObservedStoredLock,
+): HolderRenewalTiming {
   const leaseMs = leaseMsOf(renewed.state);
   // A holder that changes its lease duration may change its renewal interval with it.
   const goesOn = before?.holder === renewed.holder && leaseMsOf(before.state) === leaseMs;
-  const rhythm = rhythmAfterRenewal(goesOn ? (known?.rhythm ?? null) : null, renewalOf(renewed));
-  return { renewed, rhythm, dueAt: podWatchStartsAt(rhythm, leaseMs) };
+  const rhythm = intervalsAfterRenewal(goesOn ? (known?.rhythm ?? null) : null, watchedRenewalOf(renewed));
+  return { renewed, rhythm, dueAt: holderPodWatchStartsAt(rhythm, leaseMs) };
 }
 
 function leaseMsOf(state: LockState): number {
-  return recordOf(state)?.leaseDurationMs ?? 0;
+  return lockRecordOf(state)?.leaseDurationMs ?? 0;
 }
 
 /**
  * The search for a dead holder, after one renewal.
  * INVARIANT: the next renewal ends it, so an answer that arrives late cannot count against a later renewal.
  */
-export class DeadHolderSearch {
-  readonly covered: EarlyReleaseLock;
+export class LateHolderInvestigation {
+  readonly covered: LockTrackedForEarlyRelease;
   readonly lock: LockRef;
-  readonly tenancy: HolderTimes;
+  readonly tenancy: HolderAcquireAndRenewTimes;
   /** The lock as the renewal stored it. */
-  readonly renewed: StoredLock;
-  readonly rhythm: RenewalRhythm;
+  readonly renewed: ObservedStoredLock;
+  readonly rhythm: RecentRenewalIntervals;
   /** The lock as it is now. Somebody may have labelled it since. */
   state: LockState;
-  evidence: FailoverEvidence = noEvidence;
+  evidence: DeadHolderEvidence = emptyDeadHolderEvidence;
   /** When to plan the next step, on the monotonic clock. */
   dueAt: number;
   /** Why the lock is not released, for the log. Null if there is nothing to log. */
@@ -81,9 +86,13 @@ export class DeadHolderSearch {
   isSettled = false;
   /** The version at which a release met a conflict. The watch will show a later one. */
   outdated: ResourceVersion | null = null;
-  readonly #tasks = new Map<EvidenceKind | 'release', AbortController>();
+  readonly #tasks = new Map<DeadHolderEvidenceKind | 'release', AbortController>();
 
-  constructor(covered: EarlyReleaseLock, { renewed, rhythm, dueAt }: RenewalPace, tenancy: HolderTimes) {
+  constructor(
+    covered: LockTrackedForEarlyRelease,
+    { renewed, rhythm, dueAt }: HolderRenewalTiming,
+    tenancy: HolderAcquireAndRenewTimes,
+  ) {
     this.covered = covered;
     this.lock = covered.lock;
     this.tenancy = tenancy;
@@ -97,12 +106,15 @@ export class DeadHolderSearch {
     return leaseMsOf(this.state);
   }
 
-  isRunning(task: EvidenceKind | 'release'): boolean {
+  isRunning(task: DeadHolderEvidenceKind | 'release'): boolean {
     return this.#tasks.has(task);
   }
 
   /** Runs `work` unless the task is running already. Its signal aborts when the search ends. */
-  async run(task: EvidenceKind | 'release', work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  async run(
+    task: DeadHolderEvidenceKind | 'release',
+    work: (signal: AbortSignal) => Promise<void>,
+  ): Promise<void> {
     const tasks = this.#tasks;
     if (tasks.has(task)) return;
     const controller = new AbortController();
@@ -114,7 +126,7 @@ export class DeadHolderSearch {
     }
   }
 
-  stop(task: EvidenceKind): void {
+  stop(task: DeadHolderEvidenceKind): void {
     this.#tasks.get(task)?.abort();
   }
 

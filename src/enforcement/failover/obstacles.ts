@@ -1,12 +1,12 @@
 /** The reasons not to release a lock early: the stop after a wrong proof, the rate limit, and missing permissions. */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { isAllowed } from '../../api-server/login/identity.ts';
+import { isAllowedByRbac } from '../../api-server/login/identity.ts';
 import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
-import { ReleaseLimit } from './release-limit.ts';
-import { readStopReason, stopReleases } from './stop.ts';
+import { EarlyReleaseRateLimiter } from './release-limit.ts';
+import { readEarlyReleaseStopReason, stopEarlyReleasesInNamespace } from './stop.ts';
 
-export interface ReleaseObstaclesOptions {
+export interface EarlyReleaseBlockersOptions {
   readonly client: KubeClient;
   readonly namespace: string;
   readonly clock: MonotonicClock;
@@ -16,16 +16,16 @@ export interface ReleaseObstaclesOptions {
 /** LIMIT: a granted permission or a lifted stop shows in a policy's status within a minute. */
 const cacheMs = 60_000;
 
-export class ReleaseObstacles {
-  readonly #options: ReleaseObstaclesOptions;
-  readonly #limit = new ReleaseLimit();
+export class EarlyReleaseBlockers {
+  readonly #options: EarlyReleaseBlockersOptions;
+  readonly #limit = new EarlyReleaseRateLimiter();
   /** The reasons why early releases were stopped, by namespace, until they are written to their ConfigMaps. */
   readonly #unwrittenStops = new Map<string, string>();
   /** The result of the last check of stops and permissions, by namespace. */
   readonly #cache = new Map<string, { readonly at: number; readonly obstacle: string | null }>();
   readonly #withoutPermission = new Set<string>();
 
-  constructor(options: ReleaseObstaclesOptions) {
+  constructor(options: EarlyReleaseBlockersOptions) {
     this.#options = options;
   }
 
@@ -75,10 +75,10 @@ export class ReleaseObstacles {
     const { client, namespace: ownNamespace } = this.#options;
     const unwritten = this.#unwrittenStops.get(namespace);
     if (unwritten !== undefined) {
-      await stopReleases(client, ownNamespace, namespace, unwritten);
+      await stopEarlyReleasesInNamespace(client, ownNamespace, namespace, unwritten);
       this.#unwrittenStops.delete(namespace);
     }
-    return readStopReason(client, ownNamespace, namespace);
+    return readEarlyReleaseStopReason(client, ownNamespace, namespace);
   }
 
   #limitReason(lock: LockRef): string | null {
@@ -90,13 +90,13 @@ export class ReleaseObstacles {
     const reason = await this.#stopReason(namespace);
     if (reason !== null) return reason;
     const access = { group: 'coordination.k8s.io', resource: 'leases', verb: 'patch', namespace };
-    const hasPermission = await isAllowed(this.#options.client, access);
+    const hasPermission = await isAllowedByRbac(this.#options.client, access);
     if (hasPermission) this.#withoutPermission.delete(namespace);
     else this.#withoutPermission.add(namespace);
-    return hasPermission ? null : missingPermission(namespace);
+    return hasPermission ? null : missingPatchPermissionMessage(namespace);
   }
 }
 
-export function missingPermission(namespace: string): string {
+export function missingPatchPermissionMessage(namespace: string): string {
   return `lockwarden may not patch Leases in ${namespace} (docs/failover.md has the command)`;
 }

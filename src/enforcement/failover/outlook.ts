@@ -2,17 +2,17 @@
 import type { PodRef } from '../../core/facts.ts';
 import type { LockKind, LockState } from '../../core/lock.ts';
 import {
-  clockBehindMs,
+  holderClockBehindMs,
   isIdentityOfOneProcess,
-  holderTimesOf,
-  whyNoProofOfEnd,
-  type PodReport,
+  holderAcquireAndRenewTimesOf,
+  whyHolderCrashIsUnprovable,
+  type PodProcessStatus,
 } from '../../core/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { whyDualLockIsKept } from './dual-lock.ts';
+import { whyDualLockIsNotReleased } from './dual-lock.ts';
 import type { FenceCheckResult } from './plan.ts';
 
-export interface HeldLock {
+export interface FailoverForecastInput {
   readonly kind: LockKind;
   readonly state: LockState;
   /** The pod that lockwarden saw take the lock; null: none, or nobody knows. */
@@ -23,13 +23,13 @@ export interface HeldLock {
   /** The kind of another lock that the holder has under this name, if one is known. */
   readonly olderKind?: LockKind | null;
   /** The state of the holder's pod, if it was read. */
-  readonly report?: PodReport | null;
+  readonly report?: PodProcessStatus | null;
   /** Whether a fence rejects the holder's pod, if that was checked. */
   readonly fencing?: FenceCheckResult | null;
 }
 
 /** What would happen if a holder died now: the `action`, and a clause that says `why`. */
-export interface FailoverOutlook {
+export interface FailoverForecast {
   readonly action: DeadHolderSettings['action'];
   readonly why: string;
 }
@@ -38,19 +38,19 @@ export interface FailoverOutlook {
 const clockOffMs = 5_000;
 
 /** What would happen to a lock if its holder died now. Null if nobody holds it. */
-export function failoverOutlookOf(held: HeldLock): FailoverOutlook | null {
+export function forecastFailoverIfHolderDies(held: FailoverForecastInput): FailoverForecast | null {
   const { kind, state, deadHolder, obstacle, olderKind = null, fencing = null } = held;
   const { action, container } = deadHolder;
-  const tenancy = holderTimesOf(state);
+  const tenancy = holderAcquireAndRenewTimesOf(state);
   if (tenancy === null) return null;
   if (action === 'Wait') return waits('no policy releases it early');
   if (kind !== 'Lease') return waits('only Leases are released early');
-  if (olderKind !== null) return waits(whyDualLockIsKept(olderKind));
+  if (olderKind !== null) return waits(whyDualLockIsNotReleased(olderKind));
   if (action !== 'Record' && obstacle !== null) return waits(obstacle);
   if (held.pod === null) return waits('lockwarden has not seen a pod take it');
 
   const pod = held.report ?? held.pod;
-  const noProof = whyNoProofOfEnd(pod, { ...tenancy, container });
+  const noProof = whyHolderCrashIsUnprovable(pod, { ...tenancy, container });
   const ended = container === null ? 'every container of its pod has' : `container ${container} has`;
   // An identity without a generated UUID is usually the pod's name, which the next run of the container has again.
   const restart = isIdentityOfOneProcess(pod, tenancy.holder) ? '' : ' and will not be started again';
@@ -66,12 +66,15 @@ export function failoverOutlookOf(held: HeldLock): FailoverOutlook | null {
 }
 
 /** What must end before a lock is released early: the holder's `container`, or its whole `pod`. */
-export type ReleasingEnd = 'container' | 'pod';
+export type TerminationNeededForRelease = 'container' | 'pod';
 
 /** What must end before this lock is released early. Null if a wrong clock may prevent the proof. */
-export function releasingEndOf(pod: PodReport, state: LockState): ReleasingEnd | null {
+export function terminationNeededForRelease(
+  pod: PodProcessStatus,
+  state: LockState,
+): TerminationNeededForRelease | null {
   if (clockRemark(state) !== '') return null;
-  return isIdentityOfOneProcess(pod, holderTimesOf(state)?.holder ?? '') ? 'container' : 'pod';
+  return isIdentityOfOneProcess(pod, holderAcquireAndRenewTimesOf(state)?.holder ?? '') ? 'container' : 'pod';
 }
 
 /**
@@ -79,14 +82,14 @@ export function releasingEndOf(pod: PodReport, state: LockState): ReleasingEnd |
  * the API server's, and the node may have either.
  */
 function clockRemark(state: LockState): string {
-  const behindMs = clockBehindMs(state) ?? 0;
+  const behindMs = holderClockBehindMs(state) ?? 0;
   if (Math.abs(behindMs) <= clockOffMs) return '';
   return behindMs > 0
     ? ', but no proof will come if its node’s clock is as far behind as the times that it writes'
     : ', but no proof will come unless its node’s clock is as far ahead as the times that it writes';
 }
 
-function waits(why: string): FailoverOutlook {
+function waits(why: string): FailoverForecast {
   return { action: 'Wait', why };
 }
 
@@ -98,6 +101,6 @@ const consequences: Readonly<Record<DeadHolderSettings['action'], string>> = {
 };
 
 /** The outlook as a sentence. */
-export function describeFailoverOutlook({ action, why }: FailoverOutlook): string {
+export function describeFailoverForecast({ action, why }: FailoverForecast): string {
   return `If its holder died now, ${consequences[action]}: ${why}.`;
 }

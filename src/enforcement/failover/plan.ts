@@ -1,47 +1,57 @@
 /** Decides whether a held lock is released now, and what must be found out first. Pure. */
 import type { PodRef } from '../../core/facts.ts';
-import { hasPodName, workloadOf } from '../../core/pod-names.ts';
+import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
 import {
-  hasLeftLockHeld,
+  podCompletedLeavingLockHeld,
   isHolderPod,
-  processEnd,
+  proveHolderProcessEnded,
   type ProcessEndProof,
-  type PodReport,
-  type HolderTimes,
+  type PodProcessStatus,
+  type HolderAcquireAndRenewTimes,
 } from '../../core/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { provenSilenceMs, type LockReadChain } from './read-chain.ts';
-import { renewalDeadlinesOf, podWatchStartsAt, type RenewalDeadlines, type RenewalRhythm } from './rhythm.ts';
+import { provenTimeWithoutRenewalMs, type ConsecutiveReadsWithoutRenewal } from './read-chain.ts';
+import {
+  missedRenewalDeadlinesOf,
+  holderPodWatchStartsAt,
+  type MissedRenewalDeadlines,
+  type RecentRenewalIntervals,
+} from './rhythm.ts';
 
 /** Whether a fence rejects the late writes of the holder's pod; if not, why. */
 export type FenceCheckResult = { readonly rejects: true } | { readonly rejects: false; readonly why: string };
 
 /** What has been found out about a late holder since its last renewal. Null: nothing yet. */
-export interface FailoverEvidence {
-  readonly report: PodReport | null;
+export interface DeadHolderEvidence {
+  readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
-  readonly reads: LockReadChain | null;
+  readonly reads: ConsecutiveReadsWithoutRenewal | null;
   /** Other fenced locks were late at the same time. */
   readonly isInCrowd: boolean;
 }
 
-export const noEvidence: FailoverEvidence = { report: null, fencing: null, reads: null, isInCrowd: false };
+export const emptyDeadHolderEvidence: DeadHolderEvidence = {
+  report: null,
+  fencing: null,
+  reads: null,
+  isInCrowd: false,
+};
 
-export interface LateLockFacts extends FailoverEvidence {
+export interface EarlyReleasePlanInput extends DeadHolderEvidence {
   readonly deadHolder: DeadHolderSettings;
   /** The pod that lockwarden saw take the lock, or has found for its holder. */
   readonly pod: PodRef | null;
-  readonly tenancy: HolderTimes;
+  readonly tenancy: HolderAcquireAndRenewTimes;
   readonly leaseMs: number;
-  readonly rhythm: RenewalRhythm;
+  readonly rhythm: RecentRenewalIntervals;
 }
 
-export type ReleaseGround = ProcessEndProof | 'Silent';
+export type EarlyReleaseReason = ProcessEndProof | 'Silent';
 /** The evidence to collect. `pod`: watch the holder's pod. `fence`: look for a fence. `lock`: read the lock again and again. */
-export type EvidenceKind = 'pod' | 'fence' | 'lock';
+export type DeadHolderEvidenceKind = 'pod' | 'fence' | 'lock';
 
-export type ReleaseStep =
-  | { readonly kind: 'release'; readonly ground: ReleaseGround }
+export type NextEarlyReleaseStep =
+  | { readonly kind: 'release'; readonly ground: EarlyReleaseReason }
   | Wait
   /** The lease has expired, so there is nothing to gain. */
   | { readonly kind: 'expired' };
@@ -50,7 +60,7 @@ interface Wait {
   readonly kind: 'wait';
   /** When the plan must be made again, even without new evidence. */
   readonly until: number;
-  readonly inquiries: readonly EvidenceKind[];
+  readonly inquiries: readonly DeadHolderEvidenceKind[];
   /** Why the lock is not released. Null if nothing speaks for a release. */
   readonly why: string | null;
 }
@@ -59,35 +69,35 @@ interface Wait {
  * LIMIT: three leaders rarely die at once. If that many fall silent together, the cause is more likely between them and etcd, and their
  * successors would fare no better.
  */
-export const silentTogetherMin = 3;
+export const lateLocksToSuspectOutageMin = 3;
 /** LIMIT: clients that lose the API server notice it, and return, within a few seconds of each other. */
 const crowdSlackMs = 5_000;
 /** LIMIT: a changed policy, or the holder's pod as another replica reports it, is noticed after a second, or a fifteenth of a long lease. */
 const recheckMs = (leaseMs: number): number => Math.min(Math.max(1_000, leaseMs / 15), 10_000);
 
 /** When a late lock fell silent: after its last renewal, and before the next one was late. */
-export interface SilenceStart {
+export interface RenewalsStoppedWindow {
   readonly renewedAt: number;
   readonly lateAt: number;
 }
 
 /** Whether one event may have silenced two late locks: neither had been late for long when the other was last renewed. */
-export function fellSilentTogether(a: SilenceStart, b: SilenceStart): boolean {
+export function stoppedRenewingTogether(a: RenewalsStoppedWindow, b: RenewalsStoppedWindow): boolean {
   return Math.max(a.renewedAt, b.renewedAt) <= Math.min(a.lateAt, b.lateAt) + crowdSlackMs;
 }
 
 /** The next step for a lock at `now`, on the monotonic clock. */
-export function planRelease(situation: LateLockFacts, now: number): ReleaseStep {
+export function planRelease(situation: EarlyReleasePlanInput, now: number): NextEarlyReleaseStep {
   const { deadHolder, pod, rhythm, leaseMs } = situation;
   const endsAt = rhythm.last.shownAt + leaseMs;
   if (now >= endsAt) return { kind: 'expired' };
-  const from = podWatchStartsAt(rhythm, leaseMs);
+  const from = holderPodWatchStartsAt(rhythm, leaseMs);
   if (now < from) return wait(Math.min(from, endsAt));
   const soon = Math.min(now + recheckMs(leaseMs), endsAt);
   if (deadHolder.action === 'Wait') return wait(soon);
   if (pod === null) return wait(soon, [], 'lockwarden has not seen a pod take it');
 
-  const deadlines = renewalDeadlinesOf(rhythm, leaseMs);
+  const deadlines = missedRenewalDeadlinesOf(rhythm, leaseMs);
   const dead = byProof(situation, deadlines, now);
   if (dead.kind === 'release') return dead;
   const silent = deadHolder.action === 'ReleaseSilent' ? bySilence(situation, deadlines, now) : wait(soon);
@@ -96,21 +106,26 @@ export function planRelease(situation: LateLockFacts, now: number): ReleaseStep 
   return wait(Math.min(soon, dead.until, silent.until), [...dead.inquiries, ...silent.inquiries], why);
 }
 
-type Verdict = Exclude<ReleaseStep, { kind: 'expired' }>;
+type Verdict = Exclude<NextEarlyReleaseStep, { kind: 'expired' }>;
 
 const unknownRhythm = 'it has not renewed often enough to tell when it is late';
 
-function byProof(situation: LateLockFacts, deadlines: RenewalDeadlines | null, now: number): Verdict {
+function byProof(
+  situation: EarlyReleasePlanInput,
+  deadlines: MissedRenewalDeadlines | null,
+  now: number,
+): Verdict {
   const { report, pod, tenancy, deadHolder } = situation;
   if (report === null || pod === null || !isHolderPod(report, pod, tenancy))
     return wait(Infinity, ['pod'], 'nobody has reported that its process has ended');
-  const end = processEnd(report, { ...tenancy, container: deadHolder.container });
+  const end = proveHolderProcessEnded(report, { ...tenancy, container: deadHolder.container });
   if (end.proof === null) return wait(Infinity, ['pod'], end.why);
-  if (hasLeftLockHeld(report, tenancy))
+  if (podCompletedLeavingLockHeld(report, tenancy))
     return wait(Infinity, [], 'its pod has completed without renewing, and may have locked for later steps');
   // The proof of death may be wrong: a policy may name the wrong container, a UUID may be shared, and another pod may have the same name.
   // So it counts only together with a missing renewal.
-  const isBeyondDoubt = isOnlyPodOf(tenancy.holder, pod) && processEnd(report, tenancy).proof !== null;
+  const isBeyondDoubt =
+    isOnlyPodOf(tenancy.holder, pod) && proveHolderProcessEnded(report, tenancy).proof !== null;
   if (isBeyondDoubt || (deadlines !== null && now >= deadlines.lateAt))
     return { kind: 'release', ground: end.proof };
   return wait(deadlines?.lateAt ?? Infinity, ['pod'], deadlines === null ? unknownRhythm : null);
@@ -122,12 +137,12 @@ function byProof(situation: LateLockFacts, deadlines: RenewalDeadlines | null, n
  */
 function isOnlyPodOf(holder: string, { name, isFound }: PodRef): boolean {
   const isUnique = isFound !== true || (workloadOf(name)?.kind ?? 'StatefulSet') !== 'StatefulSet';
-  return isUnique && hasPodName(holder, name);
+  return isUnique && identityContainsPodName(holder, name);
 }
 
 function bySilence(
-  { fencing, reads, isInCrowd }: LateLockFacts,
-  deadlines: RenewalDeadlines | null,
+  { fencing, reads, isInCrowd }: EarlyReleasePlanInput,
+  deadlines: MissedRenewalDeadlines | null,
   now: number,
 ): Verdict {
   if (deadlines === null) return wait(Infinity, [], unknownRhythm);
@@ -139,11 +154,15 @@ function bySilence(
   // Reading starts one period, and a little more, before the silence can be long enough.
   const readFrom = silentAt - 2 * periodMs;
   if (now < readFrom) return wait(readFrom);
-  if (provenSilenceMs(reads, now) < periodMs)
+  if (provenTimeWithoutRenewalMs(reads, now) < periodMs)
     return wait(Infinity, ['lock'], 'lockwarden may not have heard a renewal');
   return now < silentAt ? wait(silentAt, ['lock']) : { kind: 'release', ground: 'Silent' };
 }
 
-function wait(until: number, inquiries: readonly EvidenceKind[] = [], why: string | null = null): Wait {
+function wait(
+  until: number,
+  inquiries: readonly DeadHolderEvidenceKind[] = [],
+  why: string | null = null,
+): Wait {
   return { kind: 'wait', until, inquiries, why: why === '' ? null : why };
 }

@@ -7,7 +7,7 @@
  */
 
 /** An unbroken series of reads of a lock that showed no renewal. Times are on the monotonic clock. */
-export interface LockReadChain {
+export interface ConsecutiveReadsWithoutRenewal {
   /** When the first read was answered. */
   readonly from: number;
   /** When the watch showed a write to another Lease after the first read. Null: not yet. */
@@ -17,7 +17,7 @@ export interface LockReadChain {
 }
 
 /** A read that showed no renewal. */
-export interface LockRead {
+export interface LockReadWithoutRenewal {
   readonly sentAt: number;
   readonly answeredAt: number;
   /** When the watch last showed a write to any Lease. */
@@ -25,14 +25,14 @@ export interface LockRead {
 }
 
 /** LIMIT: only a few locks are read at a time (`silentTogetherMin`), so this costs the API server a few requests a second. */
-export const readEveryMs = 400;
+export const lateLockReadIntervalMs = 400;
 /** LIMIT: a pause or stall of more than about a second breaks the chain. A shorter one cannot hide a whole missed renewal. */
 const breakMs = 1_500;
 
-export function chainAfterRead(
-  before: LockReadChain | null,
-  { sentAt, answeredAt, otherWriteAt }: LockRead,
-): LockReadChain {
+export function addReadWithoutRenewal(
+  before: ConsecutiveReadsWithoutRenewal | null,
+  { sentAt, answeredAt, otherWriteAt }: LockReadWithoutRenewal,
+): ConsecutiveReadsWithoutRenewal {
   if (before === null || isBroken(before, answeredAt))
     return { from: answeredAt, countsFrom: null, until: sentAt };
   const countsFrom = before.countsFrom ?? (otherWriteAt >= before.from ? otherWriteAt : null);
@@ -40,11 +40,14 @@ export function chainAfterRead(
 }
 
 /** For how long the lock has certainly not been renewed at `now`. */
-export function provenSilenceMs(reads: LockReadChain | null, now: number): number {
+export function provenTimeWithoutRenewalMs(
+  reads: ConsecutiveReadsWithoutRenewal | null,
+  now: number,
+): number {
   if (reads?.countsFrom == null || isBroken(reads, now)) return 0;
   return Math.max(0, reads.until - reads.countsFrom);
 }
 
-function isBroken({ until }: LockReadChain, now: number): boolean {
+function isBroken({ until }: ConsecutiveReadsWithoutRenewal, now: number): boolean {
   return now - until > breakMs;
 }

@@ -9,7 +9,7 @@ const releasesMax = 3;
 const windowMs = 600_000;
 
 /** The early releases of the last ten minutes. */
-export class ReleaseLimit {
+export class EarlyReleaseRateLimiter {
   readonly #releasedAt = new Map<string, readonly MonotonicMs[]>();
 
   allows(lock: string, now: MonotonicMs): boolean {

@@ -1,11 +1,11 @@
 /** The write that releases a Lease for a holder that has died. */
 import type { LockRef } from '../../core/lock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { lockPlace } from '../../api-server/lock-resources.ts';
+import { lockApiLocation } from '../../api-server/lock-resources.ts';
 import type { Lease } from '../../api-server/objects.ts';
 import { patch } from '../../api-server/requests.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import { microTime } from '../../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../core/locks/recorded-time.ts';
 
 /** Releases a Lease, unless it has changed. @throws KubeError; `conflict` if the Lease was written after `version` */
 export async function releaseLease(
@@ -14,7 +14,7 @@ export async function releaseLease(
   version: ResourceVersion,
   atMs: number,
 ): Promise<void> {
-  await patch(client, lockPlace(lock), releasePatch(version, atMs), {
+  await patch(client, lockApiLocation(lock), releasePatch(version, atMs), {
     query: { fieldManager: 'lockwarden' },
     // The request is not repeated after throttling: the holder may be throttled too, so the release must be decided anew.
     isRepeated: false,
@@ -26,7 +26,7 @@ export async function releaseLease(
  * empty string: with null, the .NET client considers the Lease missing and never acquires it again.
  */
 export function releasePatch(version: ResourceVersion, atMs: number): Lease {
-  const now = microTime(atMs);
+  const now = formatMicroTime(atMs);
   return {
     metadata: { resourceVersion: String(version) },
     spec: { holderIdentity: '', leaseDurationSeconds: 1, acquireTime: now, renewTime: now },

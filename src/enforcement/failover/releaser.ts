@@ -1,26 +1,26 @@
 /** Carries out a release, reports it, and checks afterwards that the holder stays dead. */
-import { isKind, isTransient, isUnanswered } from '../../api-server/errors.ts';
+import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../api-server/errors.ts';
 import type { EventContent } from '../../api-server/event.ts';
 import type { Sleep } from '../../runtime/ports.ts';
 import type { PodRef } from '../../core/facts.ts';
 import { describeLock, type LockRef, type LockKind, type LockState } from '../../core/lock.ts';
-import { quote, seconds, shortened } from '../../core/message.ts';
-import { clockBehindMs, holderTimesOf } from '../../core/process.ts';
+import { quoteUntrustedText, formatDurationInSeconds, truncateText } from '../../core/message.ts';
+import { holderClockBehindMs, holderAcquireAndRenewTimesOf } from '../../core/process.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import { whyDualLockIsKept } from './dual-lock.ts';
-import type { FenceChecks } from './fences.ts';
-import type { EarlyReleaseLock, DeadHolderSearch } from './holding.ts';
-import type { ReleaseObstacles, ReleaseObstaclesOptions } from './obstacles.ts';
-import type { ReleaseGround, ReleaseStep } from './plan.ts';
+import { whyDualLockIsNotReleased } from './dual-lock.ts';
+import type { HolderFenceChecker } from './fences.ts';
+import type { LockTrackedForEarlyRelease, LateHolderInvestigation } from './holding.ts';
+import type { EarlyReleaseBlockers, EarlyReleaseBlockersOptions } from './obstacles.ts';
+import type { EarlyReleaseReason, NextEarlyReleaseStep } from './plan.ts';
 import { releaseLease } from './release.ts';
-import { isDeathRefuted } from './self-check.ts';
-import { releaseStopNameOf } from './stop.ts';
+import { wasHolderWronglyDeclaredDead } from './self-check.ts';
+import { earlyReleaseStopConfigMapName } from './stop.ts';
 
 /** The outcome for a holder that did not renew in time. */
-export type DeadHolderOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
+export type EarlyReleaseOutcome = 'released' | 'recorded' | 'unproven' | 'conflict' | 'prevented' | 'wrong';
 
-export interface ReleaserOptions extends ReleaseObstaclesOptions {
+export interface DeadHolderLockReleaserOptions extends EarlyReleaseBlockersOptions {
   readonly sleep: Sleep;
   readonly deadHolderFor: (lock: LockRef) => DeadHolderSettings;
   /** The pod that lockwarden saw take a lock for its present holder. */
@@ -30,14 +30,14 @@ export interface ReleaserOptions extends ReleaseObstaclesOptions {
   /** The API server's time, in Unix milliseconds. */
   readonly nowMs: () => number;
   readonly recordEvent: (event: EventContent) => void;
-  readonly count: (outcome: DeadHolderOutcome) => void;
+  readonly count: (outcome: EarlyReleaseOutcome) => void;
 }
 
 interface Parts {
-  readonly obstacles: ReleaseObstacles;
-  readonly fences: FenceChecks;
+  readonly obstacles: EarlyReleaseBlockers;
+  readonly fences: HolderFenceChecker;
   /** Plans the next step for a lock at this moment. */
-  readonly plan: (holding: DeadHolderSearch) => ReleaseStep;
+  readonly plan: (holding: LateHolderInvestigation) => NextEarlyReleaseStep;
 }
 
 /** LIMIT: one attempt a second for a lease of fifteen seconds, and no more attempts for a longer one. */
@@ -46,29 +46,33 @@ const retryMs = 1_000;
 /** LIMIT: a tenant's own webhook or admission policy may reject a release with a message of any length. */
 const whyLengthMax = 1_024;
 
-export class Releaser {
-  readonly #options: ReleaserOptions;
+export class DeadHolderLockReleaser {
+  readonly #options: DeadHolderLockReleaserOptions;
   readonly #parts: Parts;
 
-  constructor(options: ReleaserOptions, parts: Parts) {
+  constructor(options: DeadHolderLockReleaserOptions, parts: Parts) {
     this.#options = options;
     this.#parts = parts;
   }
 
   /** Releases the lock, or logs that it could have. The search stays open if another attempt makes sense. Never throws. */
-  async release(holding: DeadHolderSearch, ground: ReleaseGround, signal: AbortSignal): Promise<void> {
+  async release(
+    holding: LateHolderInvestigation,
+    ground: EarlyReleaseReason,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { deadHolderFor, olderKindOf, sleep, count } = this.#options;
     const { version } = holding.state;
     const olderKind = olderKindOf(holding.lock);
     try {
-      if (olderKind !== null) this.notReleased(holding, 'prevented', whyDualLockIsKept(olderKind));
+      if (olderKind !== null) this.notReleased(holding, 'prevented', whyDualLockIsNotReleased(olderKind));
       else if (deadHolderFor(holding.lock).action === 'Record') this.#conclude(holding, ground, 'recorded');
       else await this.#write(holding, ground, signal);
     } catch (error) {
-      if (isKind(error, 'conflict')) {
+      if (isKubeErrorOfKind(error, 'conflict')) {
         holding.outdated = version;
         count('conflict');
-      } else if (isTransient(error)) {
+      } else if (isTransientError(error)) {
         holding.why = error.message;
         // The holder's renewals may have failed in the same way.
         holding.evidence = { ...holding.evidence, reads: null };
@@ -78,7 +82,11 @@ export class Releaser {
   }
 
   /** @throws KubeError */
-  async #write(holding: DeadHolderSearch, ground: ReleaseGround, signal: AbortSignal): Promise<void> {
+  async #write(
+    holding: LateHolderInvestigation,
+    ground: EarlyReleaseReason,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { client, deadHolderFor, holderPodOf, nowMs, logger } = this.#options;
     const { obstacles, fences, plan } = this.#parts;
     const { lock, tenancy } = holding;
@@ -102,9 +110,13 @@ export class Releaser {
     // The watch may show the release before the answer arrives. So the request must outlive `signal`, and the holder's pod was noted before
     // it.
     await releaseLease(client, lock, version, nowMs()).catch((error: unknown) => {
-      if (isUnanswered(error))
+      if (isOutcomeUnknownError(error))
         logger.warn(
-          { ...this.#logFields(holding, pod), proof: ground, reason: shortened(error.message, whyLengthMax) },
+          {
+            ...this.#logFields(holding, pod),
+            proof: ground,
+            reason: truncateText(error.message, whyLengthMax),
+          },
           'release of a lock not confirmed',
         );
       throw error;
@@ -114,8 +126,8 @@ export class Releaser {
   }
 
   #conclude(
-    holding: DeadHolderSearch,
-    proof: ReleaseGround,
+    holding: LateHolderInvestigation,
+    proof: EarlyReleaseReason,
     outcome: 'released' | 'recorded',
     pod = this.#options.holderPodOf(holding.lock),
   ): void {
@@ -127,7 +139,7 @@ export class Releaser {
       holding.covered.declaration = {
         tenancy,
         version: state.version,
-        behindMs: clockBehindMs(state),
+        behindMs: holderClockBehindMs(state),
         report: evidence.report,
       };
     }
@@ -143,43 +155,43 @@ export class Releaser {
       type: 'Normal',
       reason: 'DeadHolderReleased',
       action: 'Release',
-      note: `its holder ${quote(fields.holder)} ${what}; released ${seconds(savedMs)} before its lease would have expired`,
+      note: `its holder ${quoteUntrustedText(fields.holder)} ${what}; released ${formatDurationInSeconds(savedMs)} before its lease would have expired`,
     });
   }
 
-  notReleased(holding: DeadHolderSearch, outcome: 'unproven' | 'prevented', why: string | null): void {
+  notReleased(holding: LateHolderInvestigation, outcome: 'unproven' | 'prevented', why: string | null): void {
     const { count, logger, holderPodOf } = this.#options;
     holding.settle();
     count(outcome);
     if (why !== null)
       logger.info(
-        { ...this.#logFields(holding, holderPodOf(holding.lock)), why: shortened(why, whyLengthMax) },
+        { ...this.#logFields(holding, holderPodOf(holding.lock)), why: truncateText(why, whyLengthMax) },
         'silent holder not released',
       );
   }
 
-  #logFields({ lock, tenancy, rhythm }: DeadHolderSearch, pod: PodRef | null) {
+  #logFields({ lock, tenancy, rhythm }: LateHolderInvestigation, pod: PodRef | null) {
     return {
       lock: describeLock(lock),
       pod: pod === null ? null : `${pod.namespace}/${pod.name}`,
-      holder: shortened(tenancy.holder),
+      holder: truncateText(tenancy.holder),
       silentMs: Math.round(this.#options.clock.monotonicMs() - rhythm.last.shownAt),
     };
   }
 
   /** Stops early releases in the lock's namespace if a holder that was declared dead has written the lock. */
-  checkWrite(covered: EarlyReleaseLock, state: LockState): void {
+  checkWrite(covered: LockTrackedForEarlyRelease, state: LockState): void {
     const { holderPodOf, count, logger } = this.#options;
     const { lock, declaration } = covered;
-    const tenancy = declaration && holderTimesOf(state);
+    const tenancy = declaration && holderAcquireAndRenewTimesOf(state);
     if (declaration === null || tenancy === null) return;
     const key = describeLock(lock);
     const podUid = holderPodOf(lock)?.uid ?? null;
     if (
-      !isDeathRefuted(declaration, {
+      !wasHolderWronglyDeclaredDead(declaration, {
         tenancy,
         version: state.version,
-        behindMs: clockBehindMs(state),
+        behindMs: holderClockBehindMs(state),
         podUid,
       })
     )
@@ -187,9 +199,9 @@ export class Releaser {
     covered.declaration = null;
     count('wrong');
     const { namespace } = lock;
-    const holder = shortened(tenancy.holder);
+    const holder = truncateText(tenancy.holder);
     logger.error(
-      { lock: key, holder, namespace, configMap: releaseStopNameOf(namespace) },
+      { lock: key, holder, namespace, configMap: earlyReleaseStopConfigMapName(namespace) },
       'dead holder writes again: no lock is released early any more',
     );
     this.#parts.obstacles.stop(namespace, `${holder} had been declared dead, and has written ${key} again`);

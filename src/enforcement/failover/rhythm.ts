@@ -1,7 +1,7 @@
 /** How often a holder renews its lock, and so when its next renewal is late. Pure. */
-import { renewalStampedAt, recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
 
 /** One renewal. */
 export interface WatchedRenewal {
@@ -13,7 +13,7 @@ export interface WatchedRenewal {
   readonly writtenAt: number | null;
 }
 
-export interface RenewalRhythm {
+export interface RecentRenewalIntervals {
   readonly last: WatchedRenewal;
   /** The times between the latest renewals, oldest first. */
   readonly gapsMs: readonly number[];
@@ -39,16 +39,19 @@ const gapsSettled = 8;
 /** The pods of holders that renew less often are always watched. Waiting for a late renewal would waste most of the time to be saved. */
 const rareMs = 10_000;
 
-export function renewalOf({ state, since }: StoredLock): WatchedRenewal {
+export function watchedRenewalOf({ state, since }: ObservedStoredLock): WatchedRenewal {
   return {
     shownAt: since.max,
-    stampedAt: renewalStampedAt(state),
-    writtenAt: recordOf(state)?.renewTime?.at ?? null,
+    stampedAt: serverTimeOfLastRenewal(state),
+    writtenAt: lockRecordOf(state)?.renewTime?.at ?? null,
   };
 }
 
 /** Adds a renewal. `before` is null for a new holder. */
-export function rhythmAfterRenewal(before: RenewalRhythm | null, last: WatchedRenewal): RenewalRhythm {
+export function intervalsAfterRenewal(
+  before: RecentRenewalIntervals | null,
+  last: WatchedRenewal,
+): RecentRenewalIntervals {
   if (before === null) return { last, gapsMs: [] };
   const gapMs = gapBetween(before.last, last);
   return { last, gapsMs: gapMs === null ? [] : [...before.gapsMs.slice(1 - gapsMax), gapMs] };
@@ -64,27 +67,27 @@ function gapBetween(first: WatchedRenewal, second: WatchedRenewal): number | nul
   );
   if (stampedMs == null || stampedMs < 0) return null;
   const isConfirmed =
-    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= stampResolutionMs;
-  return isConfirmed ? writtenMs : stampedMs + stampResolutionMs;
+    writtenMs != null && writtenMs >= 0 && Math.abs(writtenMs - stampedMs) <= serverTimestampResolutionMs;
+  return isConfirmed ? writtenMs : stampedMs + serverTimestampResolutionMs;
 }
 
 /** The longest of the last three gaps between renewals. Null if the holder has renewed only right after acquiring. */
-function recentMs({ gapsMs }: RenewalRhythm): number | null {
+function recentMs({ gapsMs }: RecentRenewalIntervals): number | null {
   const longestMs = Math.max(0, ...gapsMs.slice(-3));
   return longestMs > atOnceMs ? longestMs : null;
 }
 
 /** Whether the holder renews so rarely that its pod is watched all the time. Until it has renewed, a long lease suggests that. */
-export function renewsRarely(rhythm: RenewalRhythm, leaseMs: number): boolean {
+export function renewsRarely(rhythm: RecentRenewalIntervals, leaseMs: number): boolean {
   return expectedGapMs(rhythm, leaseMs) > rareMs;
 }
 
-function expectedGapMs(rhythm: RenewalRhythm, leaseMs: number): number {
+function expectedGapMs(rhythm: RecentRenewalIntervals, leaseMs: number): number {
   return recentMs(rhythm) ?? leaseMs / renewalsInLease;
 }
 
 /** When to start watching the holder's pod. This is a guess, since looking too early does no harm. */
-export function podWatchStartsAt(rhythm: RenewalRhythm, leaseMs: number): number {
+export function holderPodWatchStartsAt(rhythm: RecentRenewalIntervals, leaseMs: number): number {
   const { shownAt } = rhythm.last;
   return renewsRarely(rhythm, leaseMs) ? shownAt : shownAt + overdueMs(expectedGapMs(rhythm, leaseMs));
 }
@@ -94,7 +97,7 @@ function overdueMs(gapMs: number): number {
 }
 
 /** The forecast of the next renewal from a known rhythm. Times are on the monotonic clock. */
-export interface RenewalDeadlines {
+export interface MissedRenewalDeadlines {
   /** A holder that is on time renews at least once in any period of this length. */
   readonly periodMs: number;
   /** From this time on, one renewal is missing. */
@@ -104,10 +107,10 @@ export interface RenewalDeadlines {
 }
 
 /** When the holder's next renewals count as missing. Null while its rhythm is unknown. */
-export function renewalDeadlinesOf(
-  { last, gapsMs }: RenewalRhythm,
+export function missedRenewalDeadlinesOf(
+  { last, gapsMs }: RecentRenewalIntervals,
   leaseMs: number,
-): RenewalDeadlines | null {
+): MissedRenewalDeadlines | null {
   const longestMs = Math.max(0, ...gapsMs);
   // A much shorter gap is an extra write, such as the renewal right after acquiring.
   const regular = gapsMs.filter((each) => each >= longestMs / 4);

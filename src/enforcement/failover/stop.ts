@@ -2,21 +2,21 @@
  * Stops early releases in a namespace after a holder that was declared dead wrote again. The stop is a ConfigMap in lockwarden's own
  * namespace, so it survives restarts and no tenant can lift it. An administrator deletes it to enable early releases again.
  */
-import { quote } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { nullIf } from '../../api-server/errors.ts';
+import { nullOnErrorKind } from '../../api-server/errors.ts';
 import { create, get } from '../../api-server/requests.ts';
 import { configMaps } from '../../api-server/resources.ts';
 
 /** The name of the ConfigMap that stops early releases in the whole cluster. Earlier releases of lockwarden wrote it. */
 const clusterStopName = 'lockwarden-early-release-stopped';
 
-export function releaseStopNameOf(namespace: string): string {
+export function earlyReleaseStopConfigMapName(namespace: string): string {
   return `${clusterStopName}.${namespace}`;
 }
 
 /** Why early releases are stopped in `namespace`, or null if they are not. @throws KubeError */
-export async function readStopReason(
+export async function readEarlyReleaseStopReason(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
@@ -25,17 +25,17 @@ export async function readStopReason(
     const found = await get(client, { ...configMaps, namespace: ownNamespace, name });
     if (found === null) return null;
     const reason = found.data?.['reason'] ?? '';
-    return `early releases are stopped (${quote(reason)}) until somebody deletes the ConfigMap ${name}`;
+    return `early releases are stopped (${quoteUntrustedText(reason)}) until somebody deletes the ConfigMap ${name}`;
   };
   const [inCluster, inNamespace] = await Promise.all([
     read(clusterStopName),
-    read(releaseStopNameOf(namespace)),
+    read(earlyReleaseStopConfigMapName(namespace)),
   ]);
   return inCluster ?? inNamespace;
 }
 
 /** @throws KubeError */
-export async function stopReleases(
+export async function stopEarlyReleasesInNamespace(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
@@ -44,8 +44,10 @@ export async function stopReleases(
   const body = {
     apiVersion: 'v1',
     kind: 'ConfigMap',
-    metadata: { name: releaseStopNameOf(namespace) },
+    metadata: { name: earlyReleaseStopConfigMapName(namespace) },
     data: { reason },
   };
-  await create(client, { ...configMaps, namespace: ownNamespace }, body).catch(nullIf('already-exists'));
+  await create(client, { ...configMaps, namespace: ownNamespace }, body).catch(
+    nullOnErrorKind('already-exists'),
+  );
 }

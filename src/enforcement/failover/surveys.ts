@@ -1,32 +1,32 @@
 /** Reads the pods and fences of healthy holders, so that a policy's status can say in advance where no release will come. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isKind, KubeError } from '../../api-server/errors.ts';
-import { podReportOf, readPod } from '../../api-server/pod-reports.ts';
+import { isKubeErrorOfKind, KubeError } from '../../api-server/errors.ts';
+import { summarizePodProcesses, readPodWithSameUid } from '../../api-server/pod-reports.ts';
 import type { Logger, MonotonicClock } from '../../runtime/ports.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import type { PodReport } from '../../core/process.ts';
+import type { PodProcessStatus } from '../../core/process.ts';
 import type { DeadHolderSettings } from '../../policy/policy.ts';
-import type { FenceQuestion, FenceChecks } from './fences.ts';
+import type { HolderFenceQuery, HolderFenceChecker } from './fences.ts';
 import type { FenceCheckResult } from './plan.ts';
 
 /** The pod and the fences of a healthy holder. Null: not known. */
-export interface HolderSurvey {
-  readonly report: PodReport | null;
+export interface HolderPodAndFenceState {
+  readonly report: PodProcessStatus | null;
   readonly fencing: FenceCheckResult | null;
 }
 
 interface CachedSurvey {
-  readonly question: FenceQuestion;
-  survey: HolderSurvey;
+  readonly question: HolderFenceQuery;
+  survey: HolderPodAndFenceState;
   /** When to read the pod and the fences again. */
   dueAt: number;
 }
 
-export interface HolderSurveysOptions {
+export interface HolderPodAndFenceCacheOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   readonly logger: Logger;
-  readonly fences: FenceChecks;
+  readonly fences: HolderFenceChecker;
 }
 
 /** LIMIT: a changed fence shows in a policy's status within a minute. The containers of a pod do not change, so it is read once. */
@@ -34,18 +34,18 @@ const refreshMs = 60_000;
 /** LIMIT: a fence that was applied together with its policy is in force within ten seconds. */
 const unfencedMs = 10_000;
 
-export class HolderSurveys {
-  readonly #options: HolderSurveysOptions;
+export class HolderPodAndFenceCache {
+  readonly #options: HolderPodAndFenceCacheOptions;
   readonly #entries = new Map<string, CachedSurvey>();
   /** One survey runs at a time, so that a new leader does not ask for thousands of pods at once. */
   #queue: Promise<void> = Promise.resolve();
 
-  constructor(options: HolderSurveysOptions) {
+  constructor(options: HolderPodAndFenceCacheOptions) {
     this.#options = options;
   }
 
   /** What is known so far about a holder's pod and fences. Missing or outdated results are read in the background. */
-  cached(question: FenceQuestion, { action }: DeadHolderSettings): HolderSurvey {
+  cached(question: HolderFenceQuery, { action }: DeadHolderSettings): HolderPodAndFenceState {
     const key = describeLock(question.lock);
     const known = this.#entries.get(key);
     const isSame = known?.question.pod.uid === question.pod.uid && known.question.holder === question.holder;
@@ -75,11 +75,14 @@ export class HolderSurveys {
     if (this.#entries.get(describeLock(question.lock)) !== entry) return;
     try {
       if (!hasContainers(entry.survey))
-        entry.survey = { ...entry.survey, report: podReportOf(await readPod(client, question.pod), false) };
+        entry.survey = {
+          ...entry.survey,
+          report: summarizePodProcesses(await readPodWithSameUid(client, question.pod), false),
+        };
       if (needsFence)
         entry.survey = { ...entry.survey, fencing: await fences.of(question, new AbortController().signal) };
     } catch (error) {
-      if (isKind(error, 'forbidden'))
+      if (isKubeErrorOfKind(error, 'forbidden'))
         entry.survey = { ...entry.survey, fencing: { rejects: false, why: error.message } };
       else if (!(error instanceof KubeError)) logger.error({ err: error }, 'search for dead holders failed');
     }
@@ -87,6 +90,6 @@ export class HolderSurveys {
   }
 }
 
-function hasContainers({ report }: HolderSurvey): boolean {
+function hasContainers({ report }: HolderPodAndFenceState): boolean {
   return report !== null && report.containers.length > 0;
 }

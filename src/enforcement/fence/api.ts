@@ -3,21 +3,21 @@
  * and the CRD. `kubectl explain` shows its descriptions.
  */
 import { z } from 'zod';
-import { enforcements } from '../../core/reasons.ts';
+import { enforcementActions } from '../../core/reasons.ts';
 import {
   apiVersion,
-  lockPolicy,
-  type ApiKind,
-  type CustomObject,
-  type CustomResource,
+  lockPolicyKindDefinition,
+  type CustomKindDefinition,
+  type CustomResourceObject,
+  type CustomResourceEndpoint,
 } from '../../policy/api.ts';
 import { printerColumn } from '../../policy/crd.ts';
-import { labelKey, labelValue } from '../../policy/selector.ts';
+import { labelKeyRegex, labelValueRegex } from '../../policy/selector.ts';
 
 /** LIMIT: the API server's maximum length for the name of a ServiceAccount or a Lease. */
 const nameMaxLength = 253;
 /** LIMIT: every entry of a fence with selectors is a binding of its own. */
-export const listMaxItems = 32;
+export const fenceSpecListMaxItems = 32;
 
 const name = (description: string): z.ZodString =>
   z
@@ -27,7 +27,7 @@ const name = (description: string): z.ZodString =>
     .describe(description);
 
 const listOf = (text: RegExp): z.ZodArray<z.ZodString> =>
-  z.array(z.string().max(nameMaxLength).regex(text)).min(1).max(listMaxItems);
+  z.array(z.string().max(nameMaxLength).regex(text)).min(1).max(fenceSpecListMaxItems);
 
 const entry = z.object({
   apiGroups: listOf(/^([a-z0-9]([-.a-z0-9]*[a-z0-9])?)?$/)
@@ -40,7 +40,7 @@ const entry = z.object({
     .optional()
     .describe('Protects only objects in these namespaces. Default: no restriction.'),
   objects: z
-    .record(z.string().regex(labelKey), z.string().regex(labelValue))
+    .record(z.string().regex(labelKeyRegex), z.string().regex(labelValueRegex))
     .optional()
     .describe('Protects only objects that have all of these labels.'),
 });
@@ -59,10 +59,10 @@ const spec = z
     writes: z
       .array(entry)
       .min(1)
-      .max(listMaxItems)
+      .max(fenceSpecListMaxItems)
       .describe('The resources that a candidate may not write while another one leads.'),
     enforcement: z
-      .enum(enforcements)
+      .enum(enforcementActions)
       .optional()
       .describe(
         'How a candidate’s write is handled while another one leads: Deny rejects it, Warn allows it with a warning to the client, and Audit only records it in the audit log. Default: Deny.',
@@ -70,9 +70,9 @@ const spec = z
   })
   .describe('The lock, its candidates, and the protected resources.');
 
-export type FenceEntry = z.infer<typeof entry>;
+export type FencedResourceRule = z.infer<typeof entry>;
 
-export const lockFence = {
+export const lockFenceKindDefinition = {
   kind: 'LockFence',
   plural: 'lockfences',
   shortName: 'fence',
@@ -80,13 +80,16 @@ export const lockFence = {
   description:
     'LockFence lists the resources that only the holder of a lock may write, so that the API server rejects late writes of an old leader.',
   spec,
-  status: lockPolicy.status.pick({ observedGeneration: true, conditions: true }),
-} as const satisfies ApiKind;
+  status: lockPolicyKindDefinition.status.pick({ observedGeneration: true, conditions: true }),
+} as const satisfies CustomKindDefinition;
 
-export type FenceStatus = z.infer<typeof lockFence.status>;
-export type LockFenceObject = CustomObject<FenceStatus>;
+export type FenceStatus = z.infer<typeof lockFenceKindDefinition.status>;
+export type LockFenceObject = CustomResourceObject<FenceStatus>;
 
-export const lockFences: CustomResource<FenceStatus> = { apiVersion, plural: lockFence.plural };
+export const lockFenceResource: CustomResourceEndpoint<FenceStatus> = {
+  apiVersion,
+  plural: lockFenceKindDefinition.plural,
+};
 
 /** What `kubectl get lockfences` prints. */
 export const fenceColumns: readonly object[] = [

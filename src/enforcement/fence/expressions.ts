@@ -10,9 +10,15 @@
  * stamp can be rejected for as long as the cache lags.
  */
 import type { AdmissionPolicy } from '../../api-server/objects.ts';
-import { all, any, celString, not, variablesOf, type Variable } from '../cel/cel.ts';
-import { newLeaseCel, oldLeaseCel, isStamped, paramLeaseCel, printableNameCel } from '../cel/lease-cel.ts';
-import { identityPattern, podNameMax, podPattern } from './pods.ts';
+import { all, any, celString, not, celVariablesOf, type Variable } from '../cel/cel.ts';
+import {
+  newLeaseCel,
+  oldLeaseCel,
+  hasManagedFieldsTimeCel,
+  paramLeaseCel,
+  printableNameCel,
+} from '../cel/lease-cel.ts';
+import { workloadHolderIdentityPattern, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
 
 /** The pod that the writer's token is bound to, as a list of one name; empty for everybody else. */
 const writerPods = "request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([])";
@@ -27,9 +33,9 @@ const isOfPod = "h.startsWith(p) && !h.substring(size(p)).matches('^[a-z0-9]')";
 export function isWriteByStandbyCel(namespace: string, serviceAccount: string, workload: string): string {
   const isRejected = all(
     not(isOfPod),
-    `size(p) <= ${podNameMax}`,
-    `p.matches(${celString(podPattern(workload))})`,
-    `h.matches(${celString(identityPattern(workload))})`,
+    `size(p) <= ${podNameLengthMax}`,
+    `p.matches(${celString(workloadPodNamePattern(workload))})`,
+    `h.matches(${celString(workloadHolderIdentityPattern(workload))})`,
   );
   return all(
     `request.userInfo.username == ${celString(`system:serviceaccount:${namespace}:${serviceAccount}`)}`,
@@ -42,11 +48,11 @@ export function isWriteByStandbyCel(namespace: string, serviceAccount: string, w
 export const fenceRejectionSuffix = '[lockwarden F1 NotTheHolder]';
 
 const stampsOf = (entries: string): string =>
-  `${entries}.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`;
+  `${entries}.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`;
 
 /** LIMIT: seconds that the holder's clock may be ahead before a stale cache rejects a new leader. Short leases get less. */
-export const clockMarginSeconds = 2;
-const margin = `(${paramLeaseCel.duration} > 5 ? ${clockMarginSeconds} : 1)`;
+export const holderClockAheadMarginSeconds = 2;
+const margin = `(${paramLeaseCel.duration} > 5 ? ${holderClockAheadMarginSeconds} : 1)`;
 
 const lockNamespace = "params.?metadata.?namespace.orValue('')";
 const lockName = "params.?metadata.?name.orValue('')";
@@ -60,7 +66,7 @@ const refusal = [
 ].join(' +\n');
 
 /** The renew time in a rejection, which shows what that API server knows of the lock. Null for the rejections of earlier releases. */
-export function renewalInRejection(message: string): string | null {
+export function renewTimeInRejectionMessage(message: string): string | null {
   return /; last renewed at (\S+); if [^;]+; \[/.exec(message)?.[1] ?? null;
 }
 
@@ -71,8 +77,8 @@ export function renewalInRejection(message: string): string | null {
  * @param expiredRenewal a renew time whose lease is known to have expired. INVARIANT: only that very time opens the fence, so the next
  * renewal or takeover closes it again, whether lockwarden runs or not.
  */
-export function fenceVariablesFor(expiredRenewal?: string): readonly Variable[] {
-  return variablesOf({
+export function fenceCelVariablesFor(expiredRenewal?: string): readonly Variable[] {
+  return celVariablesOf({
     isTimed: all(paramLeaseCel.hasRenewTime, paramLeaseCel.hasDuration),
     // Each stamp is a lower bound on the time of this write. A deletion has no stamp of its own.
     stamps: `${stampsOf(newLeaseCel.entries)} + ${stampsOf(oldLeaseCel.entries)}`,
@@ -95,7 +101,7 @@ export function fenceVariablesFor(expiredRenewal?: string): readonly Variable[] 
 }
 
 /** The renew time that a stored fence policy treats as expired, if any. */
-export function expiredRenewalIn(policy: AdmissionPolicy): string | undefined {
+export function expiredRenewTimeInFencePolicy(policy: AdmissionPolicy): string | undefined {
   const variable = policy.spec?.variables?.find(({ name }) => name === 'wasSeenToRunOut');
   return / == '([-+.:\dTZ]+)'$/.exec(variable?.expression ?? '')?.[1];
 }

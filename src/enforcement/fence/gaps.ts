@@ -1,15 +1,15 @@
 /** Finds where a fence does not do what its author wants. Its status, `lint`, `explain` and `prove` all ask here. Pure. */
-import { quote, releaseCommand } from '../../core/message.ts';
-import type { Path } from '../../text/input/yaml.ts';
+import { quoteUntrustedText, releaseCommandLine } from '../../core/message.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { didYouMean } from '../../policy/lint/finding.ts';
-import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
-import type { FenceHolder, LeaseFacts } from './lease-facts.ts';
-import { areRivalFences } from './overlaps.ts';
-import { identityPattern, workloadNameMax } from './pods.ts';
-import { describeResource, isProtectable, resourcesProtectedBy } from './resources.ts';
+import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
+import type { FenceLockHolder, FenceNamespaceLeases } from './lease-facts.ts';
+import { fencesConflictOverSameWrites } from './overlaps.ts';
+import { workloadHolderIdentityPattern, workloadNameLengthMax } from './pods.ts';
+import { describeResource, canFenceProtectResource, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
-export interface FenceGap {
+export interface FenceProtectionGap {
   /** The kind of gap, which is also the reason of the fence's condition. */
   readonly kind:
     | 'HolderNotRecognised'
@@ -23,12 +23,12 @@ export interface FenceGap {
     | 'UnlabelledWrites';
   /** Whether somebody must correct the gap. The other gaps are narrow, may be unused, or end with the next election. */
   readonly isFault: boolean;
-  readonly path: Path;
+  readonly path: YamlFieldPath;
   readonly why: string;
   readonly suggestion: string;
 }
 
-export interface FenceFacts extends LeaseFacts {
+export interface ClusterStateForFence extends FenceNamespaceLeases {
   readonly served: ServedResources;
   /** Whether a namespace is known not to exist. */
   readonly lacksNamespace?: ((name: string) => boolean) | undefined;
@@ -39,7 +39,7 @@ export interface FenceFacts extends LeaseFacts {
 }
 
 /** A fence, with two values that only its stored admission policy has. The defaults are those of `lockwarden fence`. */
-export type EnforcedFence = LockFence & {
+export type FenceWithStoredPolicyValues = LockFence & {
   /** The pattern by which the policy recognises the identities of the fence's pods. */
   readonly identities?: string | undefined;
   /** The renew time that the policy treats as expired. */
@@ -47,43 +47,49 @@ export type EnforcedFence = LockFence & {
 };
 
 /** All gaps of a fence. The widest come first, and faults before the others. */
-export function fenceGapsOf(fence: EnforcedFence, facts: FenceFacts): readonly FenceGap[] {
+export function findFenceProtectionGaps(
+  fence: FenceWithStoredPolicyValues,
+  facts: ClusterStateForFence,
+): readonly FenceProtectionGap[] {
   const { served, holder } = facts;
-  const pathOf = (index: number): Path => ['spec', 'writes', index];
+  const pathOf = (index: number): YamlFieldPath => ['spec', 'writes', index];
   return [
     ...(holder === null ? nameGaps(fence) : holderGaps(fence, holder)),
     ...otherLockGaps(fence, facts),
     ...fence.writes.flatMap((entry, index) => resourceGaps(entry, served, pathOf(index))),
     ...fence.writes.flatMap((entry, index) => namespaceGaps(entry, facts, pathOf(index))),
     ...expiryGaps(fence, holder),
-    ...(facts.mayImpersonate === true ? [impersonationGap(fence)] : []),
+    ...(facts.mayImpersonate === true ? [impersonationProtectionGapOf(fence)] : []),
     ...fence.writes.flatMap((entry, index) => labelGaps(entry, served, pathOf(index))),
   ];
 }
 
-export function describeFenceGap({ why, suggestion }: FenceGap): string {
+export function describeFenceProtectionGap({ why, suggestion }: FenceProtectionGap): string {
   return `${why} (${suggestion})`;
 }
 
-function nameGaps(fence: LockFence): readonly FenceGap[] {
-  if (fenceWorkloadOf(fence).length <= workloadNameMax) return [];
-  const why = `it rejects nobody if its workload is a Deployment: after a name of more than ${workloadNameMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
+function nameGaps(fence: LockFence): readonly FenceProtectionGap[] {
+  if (fenceWorkloadOf(fence).length <= workloadNameLengthMax) return [];
+  const why = `it rejects nobody if its workload is a Deployment: after a name of more than ${workloadNameLengthMax} characters, Kubernetes shortens the names of pods until they cannot be told from those of other workloads`;
   const suggestion = 'give the Deployment a shorter name';
   return [{ kind: 'LongWorkloadName', isFault: true, path: ['spec', 'candidates'], why, suggestion }];
 }
 
-function holderGaps(fence: EnforcedFence, holder: FenceHolder): readonly FenceGap[] {
+function holderGaps(
+  fence: FenceWithStoredPolicyValues,
+  holder: FenceLockHolder,
+): readonly FenceProtectionGap[] {
   const { identity, username, lacksPodToken = false } = holder;
-  const { namespace, candidates, identities = identityPattern(fenceWorkloadOf(fence)) } = fence;
+  const { namespace, candidates, identities = workloadHolderIdentityPattern(fenceWorkloadOf(fence)) } = fence;
   const gap = { kind: 'HolderNotRecognised', isFault: true, path: ['spec', 'candidates'] } as const;
   if (!new RegExp(identities).test(identity)) {
     const tooLong = nameGaps(fence);
     if (tooLong.length > 0) return tooLong;
-    if (new RegExp(identityPattern(fenceWorkloadOf(fence))).test(identity)) {
+    if (new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(identity)) {
       const why = 'it rejects nobody: an earlier lockwarden wrote it, and did not know shortened pod names';
       return [{ ...gap, why, suggestion: 'print it with `lockwarden fence` and apply it again' }];
     }
-    const why = `it rejects nobody: the holder ${quote(identity)} does not begin with the name of a pod of \`${fenceWorkloadOf(fence)}\``;
+    const why = `it rejects nobody: the holder ${quoteUntrustedText(identity)} does not begin with the name of a pod of \`${fenceWorkloadOf(fence)}\``;
     const suggestion =
       'correct `candidates.workload`, or let the candidates use their pod’s name instead of a node’s name or a UUID';
     return [{ ...gap, why, suggestion }];
@@ -97,20 +103,23 @@ function holderGaps(fence: EnforcedFence, holder: FenceHolder): readonly FenceGa
   }
   if (username === null || username === `system:serviceaccount:${namespace}:${candidates.serviceAccount}`)
     return [];
-  const why = `it rejects nobody: the holder is ${quote(username)}, not the ServiceAccount \`${candidates.serviceAccount}\` of \`${namespace}\``;
+  const why = `it rejects nobody: the holder is ${quoteUntrustedText(username)}, not the ServiceAccount \`${candidates.serviceAccount}\` of \`${namespace}\``;
   return [{ ...gap, why, suggestion: 'correct `candidates.serviceAccount`' }];
 }
 
-function otherLockGaps(fence: LockFence, { holder, liveLeases = [], fences = [] }: FenceFacts): FenceGap[] {
+function otherLockGaps(
+  fence: LockFence,
+  { holder, liveLeases = [], fences = [] }: ClusterStateForFence,
+): FenceProtectionGap[] {
   const workload = fenceWorkloadOf(fence);
-  const candidate = new RegExp(identityPattern(workload));
+  const candidate = new RegExp(workloadHolderIdentityPattern(workload));
   const other = liveLeases.find(({ name, identity }) => {
     const pod = candidate.exec(identity)?.[0].replace(/[^a-z0-9]$/, '');
     // A Lease that is named after its pod is a heartbeat.
     if (name === fence.lock || pod === undefined || name.includes(pod)) return false;
     // If the other Lease has a fence for other resources, the author has said which lock protects what.
     const own = fences.filter(({ lock }) => lock === name);
-    return own.length === 0 || own.some((each) => areRivalFences(fence, each));
+    return own.length === 0 || own.some((each) => fencesConflictOverSameWrites(fence, each));
   });
   if (other === undefined) return [];
   const gap = { kind: 'OtherLock', isFault: true, path: ['spec', 'lock'] } as const;
@@ -125,7 +134,10 @@ function otherLockGaps(fence: LockFence, { holder, liveLeases = [], fences = [] 
   return [{ ...gap, why, suggestion }];
 }
 
-function expiryGaps(fence: EnforcedFence, holder: FenceHolder | null): readonly FenceGap[] {
+function expiryGaps(
+  fence: FenceWithStoredPolicyValues,
+  holder: FenceLockHolder | null,
+): readonly FenceProtectionGap[] {
   if (holder?.expiredRenewal === undefined) return [];
   const { namespace, lock, expiredRenewal } = fence;
   const gap = { kind: 'LockRunOut', isFault: false, path: ['spec', 'lock'] } as const;
@@ -134,7 +146,7 @@ function expiryGaps(fence: EnforcedFence, holder: FenceHolder | null): readonly 
     return [{ ...gap, why, suggestion: 'the next renewal or takeover puts it in force again' }];
   }
   const why = `lease/${lock} has expired, but the fence still applies when other pods delete, scale, evict or remove a finalizer`;
-  const suggestion = `if no pod takes the lock, free it with \`${releaseCommand({ kind: 'Lease', namespace, name: lock })}\``;
+  const suggestion = `if no pod takes the lock, free it with \`${releaseCommandLine({ kind: 'Lease', namespace, name: lock })}\``;
   return [{ ...gap, why, suggestion }];
 }
 
@@ -142,7 +154,9 @@ function expiryGaps(fence: EnforcedFence, holder: FenceHolder | null): readonly 
  * The gap of a fence whose ServiceAccount may impersonate. It is no fault, because the program may need the permission, as Flux does, or
  * never use it. The fence still covers its other writes.
  */
-export function impersonationGap({ candidates }: Pick<LockFence, 'candidates'>): FenceGap {
+export function impersonationProtectionGapOf({
+  candidates,
+}: Pick<LockFence, 'candidates'>): FenceProtectionGap {
   const why = `it does not reject writes that a candidate makes as another user: the ServiceAccount \`${candidates.serviceAccount}\` may impersonate, and admission sees only the impersonated user`;
   const suggestion =
     'if the program never impersonates, take that permission away; if it does, an old leader can still make those writes';
@@ -150,10 +164,10 @@ export function impersonationGap({ candidates }: Pick<LockFence, 'candidates'>):
 }
 
 function resourceGaps(
-  { apiGroups = [''], resources }: FenceEntry,
+  { apiGroups = [''], resources }: FencedResourceRule,
   served: ServedResources,
-  entry: Path,
-): FenceGap[] {
+  entry: YamlFieldPath,
+): FenceProtectionGap[] {
   const gap = { kind: 'UnknownResource', isFault: true } as const;
   const missingGroups = apiGroups.flatMap((group, index) => {
     if (served.get(group)?.size !== 0) return [];
@@ -165,7 +179,7 @@ function resourceGaps(
   const missingResources = resources.flatMap((name, index) => {
     const path = [...entry, 'resources', index];
     const candidates = groups.filter((group) => name === '*' || (served.get(group)?.has(name) ?? true));
-    if (groups.length === 0 || candidates.some((group) => isProtectable(group, name))) return [];
+    if (groups.length === 0 || candidates.some((group) => canFenceProtectResource(group, name))) return [];
     if (candidates.length > 0)
       return {
         ...gap,
@@ -183,7 +197,11 @@ function resourceGaps(
   return [...missingGroups, ...missingResources];
 }
 
-function namespaceGaps({ namespaces = [] }: FenceEntry, facts: FenceFacts, entry: Path): FenceGap[] {
+function namespaceGaps(
+  { namespaces = [] }: FencedResourceRule,
+  facts: ClusterStateForFence,
+  entry: YamlFieldPath,
+): FenceProtectionGap[] {
   return namespaces.flatMap((name, index) => {
     if (facts.lacksNamespace?.(name) !== true) return [];
     const why = `it protects nothing in the namespace \`${name}\`, which does not exist at present`;
@@ -201,7 +219,11 @@ function namespaceGaps({ namespaces = [] }: FenceEntry, facts: FenceFacts, entry
 /** The subresources for which admission sees a Scale, an Eviction or a Binding, without the labels of the object. */
 const unlabelled = ['scale', 'eviction', 'binding'];
 
-function labelGaps(entry: FenceEntry, served: ServedResources, path: Path): readonly FenceGap[] {
+function labelGaps(
+  entry: FencedResourceRule,
+  served: ServedResources,
+  path: YamlFieldPath,
+): readonly FenceProtectionGap[] {
   if (Object.keys(entry.objects ?? {}).length === 0) return [];
   const missed = resourcesProtectedBy(entry, served).flatMap(({ name, subresources }) =>
     subresources.filter((each) => unlabelled.includes(each)).map((each) => `${name}/${each}`),

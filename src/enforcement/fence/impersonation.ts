@@ -7,10 +7,10 @@ import { KubeError } from '../../api-server/errors.ts';
 import { create, type RequestOptions } from '../../api-server/requests.ts';
 import { subjectAccessReviews } from '../../api-server/resources.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import type { FenceEntry, LockFence } from './api.ts';
+import type { FencedResourceRule, LockFence } from './api.ts';
 
-export interface FencedAccount extends Pick<LockFence, 'namespace' | 'candidates'> {
-  readonly writes: readonly FenceEntry[];
+export interface FencedServiceAccount extends Pick<LockFence, 'namespace' | 'candidates'> {
+  readonly writes: readonly FencedResourceRule[];
 }
 
 /**
@@ -39,7 +39,7 @@ export function allowsImpersonation(rule: Rule, scope: 'cluster' | 'namespace'):
   );
 }
 
-export function candidateUserOf({ namespace, candidates }: FencedAccount): {
+export function fencedServiceAccountUserOf({ namespace, candidates }: FencedServiceAccount): {
   readonly user: string;
   readonly groups: readonly string[];
 } {
@@ -50,7 +50,7 @@ export function candidateUserOf({ namespace, candidates }: FencedAccount): {
 }
 
 /** The fence's own namespace, and those in its entries. */
-export function namespacesOfFence({ namespace, writes }: FencedAccount): readonly string[] {
+export function namespacesOfFence({ namespace, writes }: FencedServiceAccount): readonly string[] {
   return [...new Set([namespace, ...writes.flatMap((entry) => entry.namespaces ?? [])])];
 }
 
@@ -58,13 +58,13 @@ export function namespacesOfFence({ namespace, writes }: FencedAccount): readonl
  * Asks the API server's authorizers whether the fence's ServiceAccount may impersonate. LIMIT: they answer only about one name or all
  * names, so this misses a permission for single names, and one in a namespace that the fence does not name. @throws KubeError
  */
-export async function reviewImpersonation(
+export async function checkImpersonationPermission(
   client: KubeClient,
-  fence: FencedAccount,
+  fence: FencedServiceAccount,
   options?: RequestOptions,
 ): Promise<boolean> {
   const isAllowed = async (resourceAttributes: object): Promise<boolean> => {
-    const spec = { ...candidateUserOf(fence), resourceAttributes };
+    const spec = { ...fencedServiceAccountUserOf(fence), resourceAttributes };
     return (await create(client, subjectAccessReviews, { spec }, options)).status?.allowed === true;
   };
   const rounds = [
@@ -83,7 +83,7 @@ const answersMs = 300_000;
 const [timeoutMs, pauseMs] = [2_000, 60_000];
 
 /** Caches whether the ServiceAccounts of fences may impersonate. A failed review never holds up a fence. */
-export class ImpersonationReviews {
+export class ImpersonationPermissionCache {
   readonly #client: KubeClient;
   readonly #clock: MonotonicClock;
   #answers = new Map<string, boolean>();
@@ -97,7 +97,7 @@ export class ImpersonationReviews {
     this.#clock = clock;
   }
 
-  async mayImpersonate(fence: FencedAccount, signal: AbortSignal): Promise<boolean | null> {
+  async mayImpersonate(fence: FencedServiceAccount, signal: AbortSignal): Promise<boolean | null> {
     const now = this.#clock.monotonicMs();
     if (now >= this.#expiresAt)
       [this.#earlier, this.#answers, this.#expiresAt] = [
@@ -105,10 +105,13 @@ export class ImpersonationReviews {
         new Map<string, boolean>(),
         now + answersMs,
       ];
-    const key = [candidateUserOf(fence).user, ...namespacesOfFence(fence)].join();
+    const key = [fencedServiceAccountUserOf(fence).user, ...namespacesOfFence(fence)].join();
     if (!this.#answers.has(key) && now >= this.#pausedUntil)
       try {
-        this.#answers.set(key, await reviewImpersonation(this.#client, fence, { timeoutMs, signal }));
+        this.#answers.set(
+          key,
+          await checkImpersonationPermission(this.#client, fence, { timeoutMs, signal }),
+        );
       } catch (error) {
         if (!(error instanceof KubeError) || signal.aborted) throw error;
         this.#pausedUntil = this.#clock.monotonicMs() + pauseMs;

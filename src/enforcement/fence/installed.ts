@@ -1,10 +1,10 @@
 /** Reads fences back from the admission policies and bindings that a cluster has, whoever applied them. Pure. */
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../api-server/objects.ts';
-import { enforcements } from '../../core/reasons.ts';
-import type { FenceEntry, LockFence } from './api.ts';
-import { expiredRenewalIn } from './expressions.ts';
-import { fenceGapsOf } from './gaps.ts';
-import { isIdentityOf, podNameMax, podPattern } from './pods.ts';
+import { enforcementActions } from '../../core/reasons.ts';
+import type { FencedResourceRule, LockFence } from './api.ts';
+import { expiredRenewTimeInFencePolicy } from './expressions.ts';
+import { findFenceProtectionGaps } from './gaps.ts';
+import { identityStartsWithPodName, podNameLengthMax, workloadPodNamePattern } from './pods.ts';
 import type { ServedResources } from './served.ts';
 
 export interface InstalledFence extends LockFence {
@@ -15,7 +15,7 @@ export interface InstalledFence extends LockFence {
 }
 
 /** Selects the policies and bindings of fences. */
-export const fenceSelector = 'app.kubernetes.io/component=fence';
+export const fenceObjectsLabelSelector = 'app.kubernetes.io/component=fence';
 
 /**
  * The fences that these admission objects enforce. A policy without a binding, or a binding without a policy, rejects nothing and gives no
@@ -37,7 +37,7 @@ export function installedFences(
 }
 
 /** Whether the fence is known to reject this pod's writes to all of its resources once another pod of the workload holds the lock. */
-export function rejectsPod(
+export function fenceWouldRejectPod(
   fence: InstalledFence,
   pod: { readonly name: string; readonly serviceAccount: string; readonly identity: string },
   served: ServedResources,
@@ -46,11 +46,11 @@ export function rejectsPod(
   const holder = { identity, username: `system:serviceaccount:${fence.namespace}:${serviceAccount}` };
   return (
     fence.enforcement === 'Deny' &&
-    name.length <= podNameMax &&
-    isIdentityOf(name, identity) &&
-    new RegExp(podPattern(fence.candidates.workload ?? '')).test(name) &&
+    name.length <= podNameLengthMax &&
+    identityStartsWithPodName(name, identity) &&
+    new RegExp(workloadPodNamePattern(fence.candidates.workload ?? '')).test(name) &&
     fence.writes.every(({ apiGroups = [''] }) => apiGroups.every((group) => served.has(group))) &&
-    fenceGapsOf(fence, { served, holder }).every(({ isFault }) => !isFault)
+    findFenceProtectionGaps(fence, { served, holder }).every(({ isFault }) => !isFault)
   );
 }
 
@@ -64,7 +64,7 @@ function fenceOf(
   const [identities, workload] = find(/\bh\.matches\('(\^([-a-z0-9[\].]+)-\([^']+)'\)/);
   const [, name] = /^lockwarden-fence-[^.]+\.(.+)$/.exec(policy.metadata?.name ?? '') ?? [];
   const { paramRef, validationActions } = bindings[0]?.spec ?? {};
-  const enforcement = enforcements.find((each) => validationActions?.includes(each) === true);
+  const enforcement = enforcementActions.find((each) => validationActions?.includes(each) === true);
   if (
     name === undefined ||
     serviceAccount === undefined ||
@@ -81,11 +81,11 @@ function fenceOf(
     writes: bindings.flatMap((binding) => entriesOf(policy, binding)),
     enforcement,
     identities,
-    expiredRenewal: expiredRenewalIn(policy),
+    expiredRenewal: expiredRenewTimeInFencePolicy(policy),
   };
 }
 
-function entriesOf(policy: AdmissionPolicy, binding: AdmissionPolicyBinding): readonly FenceEntry[] {
+function entriesOf(policy: AdmissionPolicy, binding: AdmissionPolicyBinding): readonly FencedResourceRule[] {
   const match = binding.spec?.matchResources;
   const own = match?.resourceRules ?? [];
   const requirement = match?.namespaceSelector?.matchExpressions?.[0];

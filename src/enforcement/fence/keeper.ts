@@ -5,38 +5,38 @@
 import { admissionPolicies, admissionPolicyBindings } from '../../api-server/resources.ts';
 import { get, patch } from '../../api-server/requests.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { isTransient, isKind, nullIf } from '../../api-server/errors.ts';
-import { KeptObject } from '../../api-server/kept-object.ts';
+import { isTransientError, isKubeErrorOfKind, nullOnErrorKind } from '../../api-server/errors.ts';
+import { ObjectReconciler } from '../../api-server/kept-object.ts';
 import { withSuspensionCheck } from '../cel/suspension.ts';
 import { list } from '../../api-server/list.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
-import { secondTime } from '../../core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import {
-  describeObject,
+  kindSlashNameOf,
   isBinding,
   isAdmissionPolicy,
-  nameOf,
-  admissionPlaceOf,
+  metadataNameOf,
+  admissionObjectPlaceOf,
   type AdmissionObject,
 } from '../cel/admission-paths.ts';
-import { specDrift } from '../cel/webhook-drift.ts';
-import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
+import { driftedSpecFieldPaths } from '../cel/webhook-drift.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { lockFences, type LockFence } from './api.ts';
-import { ImpersonationReviews } from './impersonation.ts';
+import { lockFenceResource, type LockFence } from './api.ts';
+import { ImpersonationPermissionCache } from './impersonation.ts';
 import { installedFences, type InstalledFence } from './installed.ts';
-import type { LeaseFacts } from './lease-facts.ts';
+import type { FenceNamespaceLeases } from './lease-facts.ts';
 import { FenceQuota } from './limits.ts';
 import { listFences, type ListedFence } from './listed.ts';
-import { fenceObjectsOpenFor, policyNameOf } from './objects.ts';
+import { fenceObjectsWithExpiredRenewTime, fenceAdmissionPolicyNameOf } from './objects.ts';
 import { readServedResources, type ServedResources } from './served.ts';
 import {
   notReadyCondition,
-  overLimitCondition,
+  fenceOverQuotaCondition,
   readyConditionOf,
-  reasonsWithoutPolicy,
+  notReadyReasonsWithoutPolicy,
   type ReadyCondition,
 } from './status.ts';
 
@@ -44,14 +44,14 @@ import {
  * Why fences reject nothing at present. The API server notices a suspension by itself. After `TurnedOff`, the keeper makes all fences only
  * audit.
  */
-export type FenceStop = keyof typeof stopMessages;
+export type FencesDisabledReason = keyof typeof stopMessages;
 
 const stopMessages = {
   Suspended: 'lockwarden is suspended, so the fence rejects nothing',
   TurnedOff: 'lockwarden’s webhook configuration is deleted, so the fence only audits',
 };
 
-export interface FenceKeeperOptions {
+export interface FenceReconcilerOptions {
   readonly client: KubeClient;
   readonly clock: MonotonicClock;
   /** The API server's time, in Unix milliseconds; null: not known yet. */
@@ -59,13 +59,13 @@ export interface FenceKeeperOptions {
   readonly logger: Logger;
   readonly sleep: Sleep;
   /** What the replica knows of a fence's lock, and of the Leases beside it. Default: nothing. */
-  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<LeaseFacts>;
+  readonly leaseFactsOf?: (fence: LockFence, signal: AbortSignal) => Promise<FenceNamespaceLeases>;
   /** Whether an administrator has lifted the limits for a namespace. Default: for none. */
   readonly isUnlimited?: (namespace: string) => boolean;
   /** Whether a namespace is known not to exist. Default: none is. */
   readonly lacksNamespace?: (name: string) => boolean;
   /** lockwarden's namespace, and whether an administrator has stopped lockwarden. Default: it cannot be stopped. */
-  readonly stops?: { readonly namespace: string; readonly current: () => FenceStop | null };
+  readonly stops?: { readonly namespace: string; readonly current: () => FencesDisabledReason | null };
   /** Resolves once the replica has listed the locks and namespaces that the other options look up. */
   readonly synced?: Promise<unknown>;
 }
@@ -90,18 +90,18 @@ interface Pass {
   readonly unclaimed: Map<string, readonly AdmissionObject[]>;
 }
 
-export class FenceKeeper implements LeaderTask {
-  readonly #options: FenceKeeperOptions;
-  readonly #reviews: ImpersonationReviews;
+export class FenceReconciler implements LeaderTask {
+  readonly #options: FenceReconcilerOptions;
+  readonly #reviews: ImpersonationPermissionCache;
   #loop: Loop | null = null;
   /** Whether lockwarden was suspended or turned off at the last pass. */
-  #stop: FenceStop | null = null;
+  #stop: FencesDisabledReason | null = null;
   /** How long the last list of fences took. */
   #lastListMs = 0;
 
-  constructor(options: FenceKeeperOptions) {
+  constructor(options: FenceReconcilerOptions) {
     this.#options = options;
-    this.#reviews = new ImpersonationReviews(options);
+    this.#reviews = new ImpersonationPermissionCache(options);
   }
 
   wake(): void {
@@ -117,7 +117,7 @@ export class FenceKeeper implements LeaderTask {
       onError: (error, retryInMs) =>
         logger.warn({ reason: messageOf(error), retryInMs }, 'fences not written'),
       // A pass lists three kinds in the whole cluster, so an API server in trouble gets none sooner than usual.
-      retryAfterMs: (error) => (isTransient(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
+      retryAfterMs: (error) => (isTransientError(error) ? Math.max(tickMs, error.retryAfterMs) : 0),
       sleep,
     });
     await this.#loop.run(term.signal);
@@ -136,7 +136,9 @@ export class FenceKeeper implements LeaderTask {
     const unclaimed = await this.#managedObjects(term.signal);
     const all = [...byNamespace.values()].flat();
     const versions = all.flatMap((listed) =>
-      'lock' in listed.content ? listed.content : storedVersionsOf(unclaimed.get(policyNameOf(listed))),
+      'lock' in listed.content
+        ? listed.content
+        : storedVersionsOf(unclaimed.get(fenceAdmissionPolicyNameOf(listed))),
     );
     const served = await readServedResources(client, versions, term.signal);
     for (const [namespace, ofNamespace] of byNamespace) {
@@ -161,17 +163,17 @@ export class FenceKeeper implements LeaderTask {
       ...policies.map((each) => ({ ...each, kind: 'ValidatingAdmissionPolicy' })),
     ];
     return Map.groupBy(found, (object) =>
-      isAdmissionPolicy(object) ? nameOf(object) : (object.spec?.policyName ?? ''),
+      isAdmissionPolicy(object) ? metadataNameOf(object) : (object.spec?.policyName ?? ''),
     );
   }
 
   /** Writes the policy and bindings of one fence, and marks those that must not be deleted. */
   async #keep(listed: ListedFence, allowance: FenceQuota | null, pass: Pass): Promise<ReadyCondition> {
     const { content, namespace } = listed;
-    const policyName = policyNameOf(listed);
+    const policyName = fenceAdmissionPolicyNameOf(listed);
     const stored = pass.unclaimed.get(policyName) ?? [];
     const limit = 'lock' in content ? (allowance?.add(content) ?? null) : null;
-    if (limit !== null) return overLimitCondition(namespace, limit);
+    if (limit !== null) return fenceOverQuotaCondition(namespace, limit);
     const ready = 'lock' in content ? await this.#enforce(content, pass) : content;
     // The previous policy stays in force until a mistake is corrected, so it counts against the limits.
     const isMistake = ready.reason === 'Invalid' || ready.reason === 'Refused';
@@ -182,7 +184,7 @@ export class FenceKeeper implements LeaderTask {
 
   async #enforce(fence: LockFence, { term, served, fences, unclaimed }: Pass): Promise<ReadyCondition> {
     const stored = new Map(
-      unclaimed.get(policyNameOf(fence))?.map((object) => [describeObject(object), object]),
+      unclaimed.get(fenceAdmissionPolicyNameOf(fence))?.map((object) => [kindSlashNameOf(object), object]),
     );
     const leases = await this.#options.leaseFactsOf?.(fence, term.signal);
     // An earlier expired renew time stays in the policy. It lets nothing pass any more, and a leader that has just started may not know
@@ -192,16 +194,17 @@ export class FenceKeeper implements LeaderTask {
     const desired = this.#desired(fence, expiredRenewal);
     try {
       for (const object of desired)
-        if (!stored.has(describeObject(object)) && (await this.#isAppliedByHand(object, term)))
+        if (!stored.has(kindSlashNameOf(object)) && (await this.#isAppliedByHand(object, term)))
           return notReadyCondition(
             'AppliedByHand',
-            `${describeObject(object)} was applied by hand, and stays as it is. Delete it, or give this LockFence another name`,
+            `${kindSlashNameOf(object)} was applied by hand, and stays as it is. Delete it, or give this LockFence another name`,
           );
       for (const object of desired) {
-        if (specDrift(stored.get(describeObject(object)), object).length > 0) await this.#write(object, term);
-        stored.delete(describeObject(object));
+        if (driftedSpecFieldPaths(stored.get(kindSlashNameOf(object)), object).length > 0)
+          await this.#write(object, term);
+        stored.delete(kindSlashNameOf(object));
       }
-      unclaimed.set(policyNameOf(fence), [...stored.values()]);
+      unclaimed.set(fenceAdmissionPolicyNameOf(fence), [...stored.values()]);
       if (this.#stop !== null) return notReadyCondition(this.#stop, stopMessages[this.#stop]);
       const { lacksNamespace } = this.#options;
       const mayImpersonate = await this.#reviews.mayImpersonate(fence, term.signal);
@@ -209,7 +212,7 @@ export class FenceKeeper implements LeaderTask {
       return readyConditionOf({ ...fence, expiredRenewal }, facts, leases?.holder !== null);
     } catch (error) {
       // One rejected fence must not block the others.
-      if (!isKind(error, 'invalid') && !isKind(error, 'forbidden')) throw error;
+      if (!isKubeErrorOfKind(error, 'invalid') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
       return notReadyCondition('Refused', error.message);
     }
   }
@@ -217,35 +220,38 @@ export class FenceKeeper implements LeaderTask {
   #desired(fence: LockFence, expiredRenewal: string | undefined): readonly AdmissionObject[] {
     const { stops } = this.#options;
     const enforced: LockFence = this.#stop === 'TurnedOff' ? { ...fence, enforcement: 'Audit' } : fence;
-    const objects = fenceObjectsOpenFor(enforced, expiredRenewal).map(withLabel);
+    const objects = fenceObjectsWithExpiredRenewTime(enforced, expiredRenewal).map(withLabel);
     return stops === undefined
       ? objects
       : objects.map((object) => withSuspensionCheck(object, stops.namespace));
   }
 
   async #isAppliedByHand(object: AdmissionObject, { signal }: Term): Promise<boolean> {
-    const found = await get(this.#options.client, admissionPlaceOf(object), { signal });
+    const found = await get(this.#options.client, admissionObjectPlaceOf(object), { signal });
     return found !== null && !isManaged(found);
   }
 
   async #write(desired: AdmissionObject, term: Term): Promise<void> {
-    const result = await this.#objectOf(desired).keep(desired, { ...writeLimitsOf(term), mayCreate: true });
+    const result = await this.#objectOf(desired).keep(desired, {
+      ...leaderOnlyWriteOptions(term),
+      mayCreate: true,
+    });
     if (result.kind === 'missing' && result.rejection !== null) throw result.rejection;
-    this.#options.logger.info({ object: describeObject(desired) }, 'fence written');
+    this.#options.logger.info({ object: kindSlashNameOf(desired) }, 'fence written');
   }
 
   async #remove(object: AdmissionObject, term: Term): Promise<void> {
     term.guard();
     await this.#objectOf(object).remove(isManaged, term.signal);
-    this.#options.logger.info({ object: describeObject(object) }, 'fence removed');
+    this.#options.logger.info({ object: kindSlashNameOf(object) }, 'fence removed');
   }
 
-  #objectOf(object: AdmissionObject): KeptObject<AdmissionObject> {
+  #objectOf(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
     const { client, clock } = this.#options;
     // Somebody may have applied an object of this name since the last look.
     const drift = (stored: AdmissionObject, desired: AdmissionObject): readonly string[] =>
-      isManaged(stored) ? specDrift(stored, desired) : [];
-    return new KeptObject({ client, clock, place: admissionPlaceOf(object), drift });
+      isManaged(stored) ? driftedSpecFieldPaths(stored, desired) : [];
+    return new ObjectReconciler({ client, clock, place: admissionObjectPlaceOf(object), drift });
   }
 
   /** Writes the fence's `Ready` condition if it has changed. */
@@ -262,14 +268,17 @@ export class FenceKeeper implements LeaderTask {
     if (ready.status === 'False' && ready.reason !== this.#stop)
       logger.warn(
         fields,
-        reasonsWithoutPolicy.includes(ready.reason) ? 'fence not written' : 'fence has a gap',
+        notReadyReasonsWithoutPolicy.includes(ready.reason) ? 'fence not written' : 'fence has a gap',
       );
-    const lastTransitionTime = before?.status === ready.status ? before.lastTransitionTime : secondTime(now);
+    const lastTransitionTime =
+      before?.status === ready.status ? before.lastTransitionTime : formatMetaV1Time(now);
     const conditions = [{ type: 'Ready', ...ready, observedGeneration, lastTransitionTime }];
     term.guard();
-    const place = { ...lockFences, namespace, name, subresource: 'status' };
+    const place = { ...lockFenceResource, namespace, name, subresource: 'status' };
     // A fence that was deleted meanwhile must not hold up the others.
-    await patch(client, place, { status: { observedGeneration, conditions } }).catch(nullIf('not-found'));
+    await patch(client, place, { status: { observedGeneration, conditions } }).catch(
+      nullOnErrorKind('not-found'),
+    );
   }
 }
 

@@ -3,24 +3,24 @@
  * commands derive both here. Pure.
  */
 import type { Pod } from '../../api-server/objects.ts';
-import { expiryOf, isTimedLease } from '../../core/expiry.ts';
+import { expiryOf, isLeaseWithDurationAndTime } from '../../core/expiry.ts';
 import type { RenewalObservation, PodRef } from '../../core/facts.ts';
-import { resolvePod } from '../../core/holder-pod.ts';
+import { resolveHolderPod } from '../../core/holder-pod.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
-import { recordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
 import { holderPodsOf, holderPodOf } from '../../core/stored.ts';
 import type { Interval } from '../../core/time.ts';
-import { isIdentityOf } from './pods.ts';
+import { identityStartsWithPodName } from './pods.ts';
 
-export interface LeaseFacts {
+export interface FenceNamespaceLeases {
   /** The holder of the fence's lock. Null if nobody holds it, or that is not known. */
-  readonly holder: FenceHolder | null;
+  readonly holder: FenceLockHolder | null;
   /** The Leases of the namespace that are held and have not expired. */
   readonly liveLeases?: readonly LiveLease[];
 }
 
-export interface FenceHolder {
+export interface FenceLockHolder {
   readonly identity: string;
   /** The user name of the pod that holds the lock; null: not known. */
   readonly username: string | null;
@@ -36,32 +36,38 @@ export interface LiveLease {
 }
 
 /** The evidence for the age of a lease. `now` bounds the API server's time. */
-export interface LeaseAge {
+export interface LeaseAgeEvidence {
   readonly observation: RenewalObservation | null;
   readonly now: Interval | null;
 }
 
 /** LIMIT: each fence compares its workload with this many Leases. An ordinary namespace has a handful. */
-export const comparedLeasesMax = 500;
+export const leasesComparedPerFenceMax = 500;
 
 /** The Lease as a list of one, if it is live. */
-export function liveLease(name: string, state: LockState, { observation, now }: LeaseAge): LiveLease[] {
+export function leaseIfLive(
+  name: string,
+  state: LockState,
+  { observation, now }: LeaseAgeEvidence,
+): LiveLease[] {
   const expiry = expiryOf(state, observation, now, 0);
-  return isTimedLease(expiry) && expiry.verdict !== 'expired' ? [{ name, identity: expiry.holder }] : [];
+  return isLeaseWithDurationAndTime(expiry) && expiry.verdict !== 'expired'
+    ? [{ name, identity: expiry.holder }]
+    : [];
 }
 
 /** The holder's pod, which must be read to learn its ServiceAccount. Null if the holder names none. */
-export function holderPodIn(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
+export function holderPodNamedInIdentity(lock: LockRef, { stored, known }: LockMemory): PodRef | null {
   if (stored?.holder == null) return null;
-  const pod = resolvePod(lock, stored.holder, holderPodOf(stored, known.asserted));
+  const pod = resolveHolderPod(lock, stored.holder, holderPodOf(stored, known.asserted));
   // A pod that only wrote another pod's identity into the lock is not the holder.
-  return pod !== null && isIdentityOf(pod.name, stored.holder) ? pod : null;
+  return pod !== null && identityStartsWithPodName(pod.name, stored.holder) ? pod : null;
 }
 
-export type PodAccount = Required<Pick<FenceHolder, 'username' | 'lacksPodToken'>>;
+export type PodServiceAccountInfo = Required<Pick<FenceLockHolder, 'username' | 'lacksPodToken'>>;
 
 /** The user that a pod writes as, and whether it lacks a pod-bound token. `pod` is null if it could not be read. */
-export function podAccountOf(pod: Pod | null): PodAccount {
+export function podServiceAccountInfoOf(pod: Pod | null): PodServiceAccountInfo {
   const [namespace, account] = [pod?.metadata?.namespace ?? '', pod?.spec?.serviceAccountName ?? ''];
   const volumes = pod?.spec?.volumes ?? [];
   const hasToken = volumes
@@ -78,7 +84,11 @@ export function podAccountOf(pod: Pod | null): PodAccount {
 }
 
 /** The holder of a fence's lock. Null if nobody holds it. */
-export function fenceHolderOf(memory: LockMemory, account: PodAccount, age: LeaseAge): FenceHolder | null {
+export function fenceLockHolderOf(
+  memory: LockMemory,
+  account: PodServiceAccountInfo,
+  age: LeaseAgeEvidence,
+): FenceLockHolder | null {
   const { stored, known } = memory;
   if (stored?.holder == null) return null;
   const { state, holder: identity } = stored;
@@ -94,6 +104,6 @@ export function fenceHolderOf(memory: LockMemory, account: PodAccount, age: Leas
     identity,
     username: account.username,
     lacksPodToken: isSeen ? author === null : account.lacksPodToken,
-    expiredRenewal: hasRunOut ? recordOf(state)?.renewTime?.raw : undefined,
+    expiredRenewal: hasRunOut ? lockRecordOf(state)?.renewTime?.raw : undefined,
   };
 }

@@ -3,28 +3,28 @@
  * evaluation for each binding that matches, whoever writes. Pure.
  */
 import { listAt, objectAt } from '../../core/locks/json.ts';
-import type { FenceEntry, LockFence } from './api.ts';
-import { hasSelectors } from './objects.ts';
+import type { FencedResourceRule, LockFence } from './api.ts';
+import { hasNamespaceOrLabelSelectors } from './objects.ts';
 import { describeResource, resourcesProtectedBy } from './resources.ts';
 import type { ServedResources } from './served.ts';
 
 /** LIMIT: two fences with as many entries as the CRD allows. */
-export const bindingsMax = 64;
+export const policyBindingsPerNamespaceMax = 64;
 /**
  * LIMIT: the number of API groups, resources, namespaces and labels in the fences of one namespace. The API server parses the selectors
  * again for each write.
  */
-export const fenceNamesMax = 512;
+export const fenceSpecNamesPerNamespaceMax = 512;
 /** LIMIT: each binding adds about 0.2 ms to a write that it covers (`bench/fences.ts`), so these add a millisecond. */
-export const bindingsPerWriteMax = 5;
+export const policyBindingsPerWriteMax = 5;
 
 /** The label on lockwarden's own namespace by which an administrator lifts the limits for a namespace. Tenants can often label their own. */
-export function unlimitedLabel(namespace: string): string {
+export function fenceQuotaExemptionLabel(namespace: string): string {
   return `fences.lockwarden.dev/${namespace}`;
 }
 
 /** The number of names in a fence's `spec`, which need not be valid. */
-export function countFenceNames(spec: unknown): number {
+export function countNamesInFenceSpec(spec: unknown): number {
   const counts = listAt(spec, 'writes').map(
     (entry) =>
       ['apiGroups', 'resources', 'namespaces'].reduce((sum, key) => sum + listAt(entry, key).length, 0) +
@@ -33,8 +33,8 @@ export function countFenceNames(spec: unknown): number {
   return counts.reduce((sum, count) => sum + count, 0);
 }
 
-export const tooManyBindings = `the fences of a namespace may have ${bindingsMax} bindings together`;
-export const tooManyNames = `the fences of a namespace may name ${fenceNamesMax} API groups, resources, namespaces and labels together`;
+export const tooManyPolicyBindingsMessage = `the fences of a namespace may have ${policyBindingsPerNamespaceMax} bindings together`;
+export const tooManyFenceSpecNamesMessage = `the fences of a namespace may name ${fenceSpecNamesPerNamespaceMax} API groups, resources, namespaces and labels together`;
 
 /**
  * The writes outside the fence's own namespace that one binding covers: the namespaces for each resource. The empty string means all
@@ -54,24 +54,27 @@ export class FenceQuota {
 
   /** Counts the fence and returns null, or returns the limit that it would exceed. */
   add(fence: LockFence): string | null {
-    const names = this.#names + countFenceNames(fence);
-    if (names > fenceNamesMax) return tooManyNames;
-    const bindings = hasSelectors(fence) ? fence.writes.map((entry) => [entry]) : [fence.writes];
-    if (this.#reaches.length + bindings.length > bindingsMax) return tooManyBindings;
+    const names = this.#names + countNamesInFenceSpec(fence);
+    if (names > fenceSpecNamesPerNamespaceMax) return tooManyFenceSpecNamesMessage;
+    const bindings = hasNamespaceOrLabelSelectors(fence)
+      ? fence.writes.map((entry) => [entry])
+      : [fence.writes];
+    if (this.#reaches.length + bindings.length > policyBindingsPerNamespaceMax)
+      return tooManyPolicyBindingsMessage;
     const added = bindings.map((entries) => reachOf(entries, fence.namespace, this.#served));
     const reaches = [...this.#reaches, ...added];
     const crowded = [...new Set(added.flatMap((reach) => [...reach.keys()]))].find(
-      (resource) => mostCovering(reaches, resource) > bindingsPerWriteMax,
+      (resource) => mostCovering(reaches, resource) > policyBindingsPerWriteMax,
     );
     if (crowded !== undefined)
-      return `at most ${bindingsPerWriteMax} fences or entries of a namespace may cover the same \`${crowded}\` outside it, because each slows down every write there`;
+      return `at most ${policyBindingsPerWriteMax} fences or entries of a namespace may cover the same \`${crowded}\` outside it, because each slows down every write there`;
     this.#reaches = reaches;
     this.#names = names;
     return null;
   }
 }
 
-function reachOf(entries: readonly FenceEntry[], own: string, served: ServedResources): Reach {
+function reachOf(entries: readonly FencedResourceRule[], own: string, served: ServedResources): Reach {
   const reach = new Map<string, ReadonlySet<string>>();
   for (const entry of entries) {
     const { apiGroups = [''], resources, namespaces = [''] } = entry;

@@ -1,12 +1,12 @@
 /** Finds mistakes in fences, and fences that get in each other's way. Pure: text in, findings out. */
 import { readManifests, type SourceFile } from '../../text/input/manifests.ts';
-import type { PathFault } from '../../text/input/yaml.ts';
-import { findingsOf, type LintFinding, type LintRemark } from '../../policy/lint/finding.ts';
-import { at, textAt } from '../../core/locks/json.ts';
+import type { ErrorAtFieldPath } from '../../text/input/yaml.ts';
+import { locateLintRemarksInFile, type LintFinding, type LintRemark } from '../../policy/lint/finding.ts';
+import { jsonValueAt, textAt } from '../../core/locks/json.ts';
 import { describeFence, fenceWorkloadOf, type LockFence } from './api.ts';
-import { fenceGapsOf } from './gaps.ts';
-import { bindingsPerWriteMax, FenceQuota, unlimitedLabel } from './limits.ts';
-import { areRivalFences, fencesOverlap } from './overlaps.ts';
+import { findFenceProtectionGaps } from './gaps.ts';
+import { policyBindingsPerWriteMax, FenceQuota, fenceQuotaExemptionLabel } from './limits.ts';
+import { fencesConflictOverSameWrites, fencesOverlap } from './overlaps.ts';
 import { readFences } from './parse.ts';
 import { builtInResources } from './resources.ts';
 
@@ -22,7 +22,8 @@ export function lintFences(files: readonly SourceFile[]): {
   const allowances = new Map(valid.map(({ namespace }) => [namespace, new FenceQuota(builtInResources)]));
   const onNodes = valid.length === 0 ? [] : files.flatMap(hostNetworkWorkloads);
   for (const { manifest, parsed } of read) {
-    if ('faults' in parsed) faults.push(...findingsOf(manifest, parsed.faults.map(faultRemark)));
+    if ('faults' in parsed)
+      faults.push(...locateLintRemarksInFile(manifest, parsed.faults.map(invalidFenceLintRemark)));
     else {
       const { fence } = parsed;
       const overlapping = [...overlapRemarks(fence, valid)];
@@ -30,16 +31,21 @@ export function lintFences(files: readonly SourceFile[]): {
       // `CostlyFences` and an exceeded limit have the same cause and the same remedy, so only one is reported.
       const isSaid = overlapping.some(({ rule }) => rule === 'CostlyFences');
       const limits = limit === null || isSaid ? [] : [limitRemark(fence, limit)];
-      faults.push(...findingsOf(manifest, [...gapRemarks(fence), ...nodeRemarks(fence, onNodes)]));
-      conflicts.push(...findingsOf(manifest, [...overlapping, ...limits]));
+      faults.push(
+        ...locateLintRemarksInFile(manifest, [
+          ...fenceProtectionGapLintRemarks(fence),
+          ...nodeRemarks(fence, onNodes),
+        ]),
+      );
+      conflicts.push(...locateLintRemarksInFile(manifest, [...overlapping, ...limits]));
     }
   }
   return { fences: read.length, findings: [...faults, ...conflicts] };
 }
 
 /** The gaps that can be seen without a cluster. */
-export function* gapRemarks(fence: LockFence): Generator<LintRemark> {
-  for (const { kind, path, why, suggestion } of fenceGapsOf(fence, {
+export function* fenceProtectionGapLintRemarks(fence: LockFence): Generator<LintRemark> {
+  for (const { kind, path, why, suggestion } of findFenceProtectionGaps(fence, {
     served: builtInResources,
     holder: null,
   }))
@@ -60,7 +66,7 @@ export function* gapRemarks(fence: LockFence): Generator<LintRemark> {
 function hostNetworkWorkloads(file: SourceFile): readonly string[] {
   const read = file.text.includes('hostNetwork') ? readManifests(file) : { manifests: [] };
   return ('manifests' in read ? read.manifests : [])
-    .filter(({ value }) => at(value, 'spec', 'template', 'spec', 'hostNetwork') === true)
+    .filter(({ value }) => jsonValueAt(value, 'spec', 'template', 'spec', 'hostNetwork') === true)
     .map(({ value }) => `${textAt(value, 'metadata', 'namespace')}/${textAt(value, 'metadata', 'name')}`);
 }
 
@@ -80,17 +86,17 @@ function limitRemark({ namespace }: LockFence, limit: string): LintRemark {
     rule: 'OverLimit',
     path: ['spec', 'writes'],
     message: `as a LockFence in a cluster it would have no effect: ${limit}`,
-    suggestion: `narrow or merge them, or put the label \`${unlimitedLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
+    suggestion: `narrow or merge them, or put the label \`${fenceQuotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`,
   };
 }
 
-export function faultRemark(fault: PathFault): LintRemark {
+export function invalidFenceLintRemark(fault: ErrorAtFieldPath): LintRemark {
   return { ...fault, rule: 'InvalidFence', suggestion: 'correct it; until then the fence is not enforced' };
 }
 
 function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator<LintRemark> {
   const others = all.filter((other) => other !== fence);
-  const rival = others.find((other) => areRivalFences(fence, other));
+  const rival = others.find((other) => fencesConflictOverSameWrites(fence, other));
   if (rival !== undefined)
     yield {
       rule: 'RivalFences',
@@ -104,7 +110,7 @@ function* overlapRemarks(fence: LockFence, all: readonly LockFence[]): Generator
   const slowing = others.filter((other) =>
     fencesOverlap(fence, other, (a, b) => (a.objects ?? b.objects) === undefined),
   );
-  if (slowing.length >= bindingsPerWriteMax)
+  if (slowing.length >= policyBindingsPerWriteMax)
     yield {
       rule: 'CostlyFences',
       path: ['spec', 'writes'],

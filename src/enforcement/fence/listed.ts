@@ -5,10 +5,22 @@ import type { KubeClient } from '../../api-server/client.ts';
 import { listPages } from '../../api-server/list.ts';
 import type { WatchedObject } from '../../api-server/resource.ts';
 import { apiVersion } from '../../policy/api.ts';
-import { lockFence, lockFences, type FenceStatus, type LockFence, type LockFenceObject } from './api.ts';
-import { bindingsMax, countFenceNames, fenceNamesMax, tooManyBindings, tooManyNames } from './limits.ts';
+import {
+  lockFenceKindDefinition,
+  lockFenceResource,
+  type FenceStatus,
+  type LockFence,
+  type LockFenceObject,
+} from './api.ts';
+import {
+  policyBindingsPerNamespaceMax,
+  countNamesInFenceSpec,
+  fenceSpecNamesPerNamespaceMax,
+  tooManyPolicyBindingsMessage,
+  tooManyFenceSpecNamesMessage,
+} from './limits.ts';
 import { parseFence } from './parse.ts';
-import { notReadyCondition, overLimitCondition, type ReadyCondition } from './status.ts';
+import { notReadyCondition, fenceOverQuotaCondition, type ReadyCondition } from './status.ts';
 
 export interface ListedFence {
   readonly namespace: string;
@@ -34,35 +46,41 @@ export async function listFences(
     const createdAt = object.metadata?.creationTimestamp ?? '';
     const position = fences.findLastIndex((other) => other.createdAt <= createdAt) + 1;
     const isLimited = !isUnlimited(namespace);
-    const tooMany = overLimitCondition(namespace, tooManyBindings);
-    const content = isLimited && position >= bindingsMax ? tooMany : contentOf(watched, isLimited);
+    const tooMany = fenceOverQuotaCondition(namespace, tooManyPolicyBindingsMessage);
+    const content =
+      isLimited && position >= policyBindingsPerNamespaceMax ? tooMany : contentOf(watched, isLimited);
     const generation = object.metadata?.generation;
     fences.splice(position, 0, { namespace, name, generation, createdAt, status: object.status, content });
     // Each fence needs a binding, so the fence after the first `bindingsMax` cannot get any.
-    const displaced = fences[bindingsMax];
+    const displaced = fences[policyBindingsPerNamespaceMax];
     if (isLimited && displaced !== undefined) displaced.content = tooMany;
   };
-  await listPages(client, lockFences, (page) => page.forEach(add), signal);
+  await listPages(client, lockFenceResource, (page) => page.forEach(add), signal);
   return byNamespace;
 }
 
 /** LIMIT: far more names than a valid fence within the limits has. Validating a larger fence would take too long. */
-const checkedNamesMax = 4 * fenceNamesMax;
+const checkedNamesMax = 4 * fenceSpecNamesPerNamespaceMax;
 
 function contentOf(
   { namespace, name, object }: WatchedObject<LockFenceObject>,
   isLimited: boolean,
 ): ListedFence['content'] {
   const { spec } = object;
-  if (isLimited && countFenceNames(spec) > checkedNamesMax)
-    return overLimitCondition(namespace, tooManyNames);
-  const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata: { namespace, name }, spec });
+  if (isLimited && countNamesInFenceSpec(spec) > checkedNamesMax)
+    return fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage);
+  const parsed = parseFence({
+    apiVersion,
+    kind: lockFenceKindDefinition.kind,
+    metadata: { namespace, name },
+    spec,
+  });
   if ('faults' in parsed)
     return notReadyCondition(
       'Invalid',
       parsed.faults.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '),
     );
-  return isLimited && countFenceNames(spec) > fenceNamesMax
-    ? overLimitCondition(namespace, tooManyNames)
+  return isLimited && countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax
+    ? fenceOverQuotaCondition(namespace, tooManyFenceSpecNamesMessage)
     : parsed.fence;
 }

@@ -5,19 +5,19 @@ import type {
   AdmissionPolicyBinding,
   MatchResources,
   ResourceRule,
-  Validation,
+  AdmissionPolicyValidation,
 } from '../../api-server/objects.ts';
 import {
   admissionBinding,
   admissionPolicy,
-  leaseKind,
+  leaseParamKind,
   leaseParamRef,
   admissionMetadataOf,
   selectNamespaces,
 } from '../cel/admission-objects.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { describeFence, fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
-import { isWriteByStandbyCel, fenceVariablesFor } from './expressions.ts';
+import { describeFence, fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
+import { isWriteByStandbyCel, fenceCelVariablesFor } from './expressions.ts';
 
 const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Deny: ['Deny', 'Audit'],
@@ -25,35 +25,38 @@ const actions: Readonly<Record<Enforcement, readonly string[]>> = {
   Audit: ['Audit'],
 };
 
-export const policyPrefix = 'lockwarden-fence-';
+export const fencePolicyNamePrefix = 'lockwarden-fence-';
 
 /** The name of a fence's policy. Fence names have no dots, so binding names with a `.N` suffix cannot collide with it. */
-export function policyNameOf({ namespace, name }: Pick<LockFence, 'namespace' | 'name'>): string {
-  return `${policyPrefix}${namespace}.${name}`;
+export function fenceAdmissionPolicyNameOf({
+  namespace,
+  name,
+}: Pick<LockFence, 'namespace' | 'name'>): string {
+  return `${fencePolicyNamePrefix}${namespace}.${name}`;
 }
 
 const conditionName = 'another-pod-holds-the-lock';
 
 /** Recognises the admission policy of a fence by its name or its content, because labels may have been replaced on the way into the cluster. */
 export function isFencePolicy(policy: AdmissionPolicy): boolean {
-  if ((policy.metadata?.name ?? '').includes(policyPrefix)) return true;
+  if ((policy.metadata?.name ?? '').includes(fencePolicyNamePrefix)) return true;
   return (policy.spec?.matchConditions ?? []).some((each) => each.name === conditionName);
 }
 
 /** The policy and its bindings, the policy first. Equal fences give equal objects. */
-export function fenceObjects(fence: LockFence): readonly AdmissionObject[] {
-  return fenceObjectsOpenFor(fence, undefined);
+export function fencePolicyAndBindings(fence: LockFence): readonly AdmissionObject[] {
+  return fenceObjectsWithExpiredRenewTime(fence, undefined);
 }
 
 /** The policy and bindings of a fence, which reject nobody for as long as the lock has the renew time `expiredRenewal`. */
-export function fenceObjectsOpenFor(
+export function fenceObjectsWithExpiredRenewTime(
   fence: LockFence,
   expiredRenewal: string | undefined,
 ): readonly AdmissionObject[] {
   return [policyOf(fence, expiredRenewal), ...bindingsOf(fence)];
 }
 
-const validation: Validation = {
+const validation: AdmissionPolicyValidation = {
   expression: 'variables.mayPass',
   reason: 'Forbidden',
   message: 'another pod holds the lock',
@@ -62,7 +65,7 @@ const validation: Validation = {
 
 function policyOf(fence: LockFence, expiredRenewal: string | undefined): AdmissionPolicy {
   const annotations = { 'lockwarden.dev/fence': describeFence(fence) };
-  const metadata = { ...admissionMetadataOf('fence', policyNameOf(fence)), annotations };
+  const metadata = { ...admissionMetadataOf('fence', fenceAdmissionPolicyNameOf(fence)), annotations };
   const resourceRules = fence.writes.map(ruleOf);
   const expression = isWriteByStandbyCel(
     fence.namespace,
@@ -70,29 +73,30 @@ function policyOf(fence: LockFence, expiredRenewal: string | undefined): Admissi
     fenceWorkloadOf(fence),
   );
   return admissionPolicy(metadata, {
-    paramKind: leaseKind,
+    paramKind: leaseParamKind,
     matchConstraints: { matchPolicy: 'Equivalent', resourceRules, excludeResourceRules: neverProtected },
     matchConditions: [{ name: conditionName, expression }],
-    variables: fenceVariablesFor(expiredRenewal),
+    variables: fenceCelVariablesFor(expiredRenewal),
     validations: [validation],
   });
 }
 
 /** Whether an entry of the fence selects namespaces or labels. Each entry then needs a binding of its own. */
-export function hasSelectors({ writes }: LockFence): boolean {
+export function hasNamespaceOrLabelSelectors({ writes }: LockFence): boolean {
   return writes.some(({ namespaces, objects }) => (namespaces ?? objects) !== undefined);
 }
 
 /** One binding, or one per entry if any has selectors. The API server applies those before it evaluates any expression. */
 function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   const { namespace, lock, writes, enforcement = 'Deny' } = fence;
-  const policyName = policyNameOf(fence);
+  const policyName = fenceAdmissionPolicyNameOf(fence);
   const spec = {
     policyName,
     validationActions: actions[enforcement],
     paramRef: leaseParamRef(namespace, lock),
   };
-  if (!hasSelectors(fence)) return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
+  if (!hasNamespaceOrLabelSelectors(fence))
+    return [admissionBinding(admissionMetadataOf('fence', policyName), spec)];
   return writes.map((entry, index) => {
     const name = index === 0 ? policyName : `${policyName}.${index + 1}`;
     return admissionBinding(admissionMetadataOf('fence', name), {
@@ -102,7 +106,7 @@ function bindingsOf(fence: LockFence): readonly AdmissionPolicyBinding[] {
   });
 }
 
-function ruleOf({ apiGroups = [''], resources }: FenceEntry): ResourceRule {
+function ruleOf({ apiGroups = [''], resources }: FencedResourceRule): ResourceRule {
   return {
     apiGroups,
     apiVersions: ['*'],
@@ -122,7 +126,7 @@ const neverProtected = [
   { apiGroups: [''], resources: ['serviceaccounts/token'] },
 ].map((rule): ResourceRule => ({ ...rule, apiVersions: ['*'], operations: ['*'], scope: '*' }));
 
-function selectionOf(entry: FenceEntry): MatchResources {
+function selectionOf(entry: FencedResourceRule): MatchResources {
   const { namespaces, objects } = entry;
   return {
     matchPolicy: 'Equivalent',

@@ -1,18 +1,18 @@
 /** Finds fences that cover the same writes. Pure. */
 import { selectorMatches } from '../../policy/selector.ts';
-import { fenceWorkloadOf, type FenceEntry, type LockFence } from './api.ts';
+import { fenceWorkloadOf, type FencedResourceRule, type LockFence } from './api.ts';
 
 /** Whether the fences have entries for the same resources, for which `counts` is true. */
 export function fencesOverlap(
   one: LockFence,
   other: LockFence,
-  counts: (a: FenceEntry, b: FenceEntry) => boolean,
+  counts: (a: FencedResourceRule, b: FencedResourceRule) => boolean,
 ): boolean {
   return one.writes.some((a) => other.writes.some((b) => overlap(a, b) && counts(a, b)));
 }
 
 /** Whether two fences with different locks protect the same writes of the same pods. If two pods lead, both are then rejected. */
-export function areRivalFences(one: LockFence, other: LockFence): boolean {
+export function fencesConflictOverSameWrites(one: LockFence, other: LockFence): boolean {
   return (
     candidatesOf(one) === candidatesOf(other) &&
     one.lock !== other.lock &&
@@ -23,11 +23,11 @@ export function areRivalFences(one: LockFence, other: LockFence): boolean {
 const candidatesOf = (fence: LockFence): string =>
   `${fence.namespace}/${fence.candidates.serviceAccount}/${fenceWorkloadOf(fence)}`;
 
-const selectsAllOf = (wide: FenceEntry, narrow: FenceEntry): boolean =>
+const selectsAllOf = (wide: FencedResourceRule, narrow: FencedResourceRule): boolean =>
   selectorMatches({ matchLabels: wide.objects }, narrow.objects ?? {});
 
 /** Whether both entries cover some of the same resources, whatever their labels. */
-function overlap(a: FenceEntry, b: FenceEntry): boolean {
+function overlap(a: FencedResourceRule, b: FencedResourceRule): boolean {
   const intersect = (some?: readonly string[], others?: readonly string[]): boolean =>
     some === undefined || others === undefined || some.some((each) => others.includes(each));
   return (

@@ -1,26 +1,26 @@
 /** Parses user-written fences. Never throws: any input gives a fence or at least one fault. */
 import { isObject, textAt } from '../../core/locks/json.ts';
 import { readManifests, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
-import type { YamlFault, PathFault } from '../../text/input/yaml.ts';
-import { unknownFieldFaults } from '../../text/input/unknown-fields.ts';
+import type { YamlErrorAtPosition, ErrorAtFieldPath } from '../../text/input/yaml.ts';
+import { unknownFieldErrors } from '../../text/input/unknown-fields.ts';
 import { isValidName } from '../../policy/lint/names.ts';
 import { apiVersion } from '../../policy/api.ts';
-import { objectSchemaOf } from '../../policy/json-schema.ts';
-import { lockFence, type LockFence } from './api.ts';
+import { jsonSchemaOfKind } from '../../policy/json-schema.ts';
+import { lockFenceKindDefinition, type LockFence } from './api.ts';
 
-const schema = objectSchemaOf(lockFence);
+const schema = jsonSchemaOfKind(lockFenceKindDefinition);
 
-export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly PathFault[] };
+export type ParsedFence = { readonly fence: LockFence } | { readonly faults: readonly ErrorAtFieldPath[] };
 
 /** The fences of a file, also those in Lists. Other objects are skipped. */
 export function readFences(
   file: SourceFile,
 ):
-  | { readonly faults: readonly YamlFault[] }
+  | { readonly faults: readonly YamlErrorAtPosition[] }
   | { readonly fences: readonly { readonly manifest: Manifest; readonly parsed: ParsedFence }[] } {
   const read = readManifests(file);
   if ('faults' in read) return read;
-  const fences = read.manifests.filter(({ value }) => value['kind'] === lockFence.kind);
+  const fences = read.manifests.filter(({ value }) => value['kind'] === lockFenceKindDefinition.kind);
   return { fences: fences.map((manifest) => ({ manifest, parsed: parseFence(manifest.value) })) };
 }
 
@@ -28,7 +28,7 @@ export function parseFence(value: unknown): ParsedFence {
   const name = textAt(value, 'metadata', 'name');
   const namespace = textAt(value, 'metadata', 'namespace');
   // The API server would silently drop unknown fields, which may have been meant to narrow the fence.
-  const faults: PathFault[] = [...unknownFieldFaults(value, schema)];
+  const faults: ErrorAtFieldPath[] = [...unknownFieldErrors(value, schema)];
   if (textAt(value, 'apiVersion') !== apiVersion)
     faults.push({ path: ['apiVersion'], message: `the version must be \`${apiVersion}\`` });
   // The name is as restricted as a namespace's, because both become part of the names of the generated objects.
@@ -40,7 +40,7 @@ export function parseFence(value: unknown): ParsedFence {
     const message = 'the namespace must be given: the lock and its candidates are looked for there';
     faults.push({ path: ['metadata', 'namespace'], message });
   }
-  const parsed = lockFence.spec.safeParse(isObject(value) ? value['spec'] : undefined);
+  const parsed = lockFenceKindDefinition.spec.safeParse(isObject(value) ? value['spec'] : undefined);
   if (parsed.success && faults.length === 0) return { fence: { ...parsed.data, name, namespace } };
   for (const { path, message } of parsed.error?.issues ?? [])
     faults.push({ path: ['spec', ...path], message: message.charAt(0).toLowerCase() + message.slice(1) });

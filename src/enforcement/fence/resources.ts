@@ -1,5 +1,5 @@
 /** The resources that the entries of a fence protect. Pure. */
-import type { FenceEntry } from './api.ts';
+import type { FencedResourceRule } from './api.ts';
 import type { ServedResources, ServedResource } from './served.ts';
 
 /**
@@ -9,7 +9,7 @@ import type { ServedResources, ServedResource } from './served.ts';
 const unprotectable =
   /^(coordination\.k8s\.io\/lease(candidate)?s|(events\.k8s\.io)?\/events|admissionregistration\.k8s\.io\/\w+admissionpolic\w+)$/;
 
-export function isProtectable(apiGroup: string, resource: string): boolean {
+export function canFenceProtectResource(apiGroup: string, resource: string): boolean {
   return !unprotectable.test(`${apiGroup}/${resource}`);
 }
 
@@ -19,13 +19,13 @@ export interface ProtectedResource extends ServedResource {
 
 /** The resources of an entry that are known to exist. */
 export function resourcesProtectedBy(
-  { apiGroups = [''], resources }: FenceEntry,
+  { apiGroups = [''], resources }: FencedResourceRule,
   served: ServedResources,
 ): readonly ProtectedResource[] {
   return [...new Set(apiGroups)].flatMap((apiGroup) =>
     [...(served.get(apiGroup)?.values() ?? [])]
       .filter(({ name }) => resources.includes('*') || resources.includes(name))
-      .filter(({ name }) => isProtectable(apiGroup, name))
+      .filter(({ name }) => canFenceProtectResource(apiGroup, name))
       .map((resource) => ({ ...resource, apiGroup })),
   );
 }

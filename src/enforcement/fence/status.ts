@@ -1,7 +1,12 @@
 /** The `Ready` condition of a LockFence. Pure. */
 import type { Enforcement } from '../../core/reasons.ts';
-import { describeFenceGap, fenceGapsOf, type EnforcedFence, type FenceFacts } from './gaps.ts';
-import { unlimitedLabel } from './limits.ts';
+import {
+  describeFenceProtectionGap,
+  findFenceProtectionGaps,
+  type FenceWithStoredPolicyValues,
+  type ClusterStateForFence,
+} from './gaps.ts';
+import { fenceQuotaExemptionLabel } from './limits.ts';
 
 export interface ReadyCondition {
   readonly status: 'True' | 'False';
@@ -10,7 +15,12 @@ export interface ReadyCondition {
 }
 
 /** The reasons for which a fence gets no admission policy of its own. */
-export const reasonsWithoutPolicy: readonly string[] = ['Invalid', 'Refused', 'OverLimit', 'AppliedByHand'];
+export const notReadyReasonsWithoutPolicy: readonly string[] = [
+  'Invalid',
+  'Refused',
+  'OverLimit',
+  'AppliedByHand',
+];
 
 /** LIMIT: a condition's message needs only the first errors. The API server rejects one over 32 KiB, which would block the other fences. */
 const messageMax = 1_024;
@@ -19,8 +29,8 @@ export function notReadyCondition(reason: string, message: string): ReadyConditi
   return { status: 'False', reason, message: message.slice(0, messageMax) };
 }
 
-export function overLimitCondition(namespace: string, limit: string): ReadyCondition {
-  const remedy = `Narrow or merge them, or ask an administrator to put the label \`${unlimitedLabel(namespace)}=unlimited\` on lockwarden’s namespace`;
+export function fenceOverQuotaCondition(namespace: string, limit: string): ReadyCondition {
+  const remedy = `Narrow or merge them, or ask an administrator to put the label \`${fenceQuotaExemptionLabel(namespace)}=unlimited\` on lockwarden’s namespace`;
   return notReadyCondition('OverLimit', `it rejects nobody: ${limit}. ${remedy}`);
 }
 
@@ -34,9 +44,13 @@ const impersonationUnchecked =
   'whether its ServiceAccount may impersonate was not checked: lockwarden may not create SubjectAccessReviews, or got no answer';
 
 /** The condition of a fence whose admission policy is stored. `isHeld` is false only if the lock is known to be free or missing. */
-export function readyConditionOf(fence: EnforcedFence, facts: FenceFacts, isHeld: boolean): ReadyCondition {
-  const gaps = fenceGapsOf(fence, facts);
-  const sentences = gaps.map(describeFenceGap);
+export function readyConditionOf(
+  fence: FenceWithStoredPolicyValues,
+  facts: ClusterStateForFence,
+  isHeld: boolean,
+): ReadyCondition {
+  const gaps = findFenceProtectionGaps(fence, facts);
+  const sentences = gaps.map(describeFenceProtectionGap);
   const [widest] = gaps;
   if (widest?.isFault === true) return notReadyCondition(widest.kind, sentences.join('; '));
   // A fence is often applied before its workload, and scripts wait for it. So a free lock is no fault.

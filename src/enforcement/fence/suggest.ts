@@ -1,10 +1,10 @@
 /** Suggests the entries of a fence from the observed writes of its candidates, and gives the reasons. Pure. */
-import { listed } from '../../text/print/words.ts';
-import { describeResource, isProtectable } from './resources.ts';
-import { fenceEntriesFor, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { describeResource, canFenceProtectResource } from './resources.ts';
+import { suggestFenceForResources, isBuiltInApiGroup, type FenceProposal } from './suggested-entries.ts';
 
 /** A write that a candidate made or tried. */
-export interface PodWrite {
+export interface CandidatePodWrite {
   readonly pod: string;
   /** The pod's role at the time of the write. A pod that has not yet tried to take the lock is a standby too. */
   readonly role: 'holder' | 'former holder' | 'standby';
@@ -21,9 +21,9 @@ interface Use {
   readonly apiGroup: string;
   readonly resource: string;
   /** Where present and former holders wrote the resource. */
-  readonly places: ReadonlySet<PodWrite['place']>;
-  readonly late: PodWrite | undefined;
-  readonly standby: PodWrite | undefined;
+  readonly places: ReadonlySet<CandidatePodWrite['place']>;
+  readonly late: CandidatePodWrite | undefined;
+  readonly standby: CandidatePodWrite | undefined;
 }
 
 /** Programs keep the certificates of their webhooks in these resources, and often renew them in every pod. */
@@ -40,12 +40,15 @@ const standbyAdvice =
  * Proposes a fence for the resources that holders write, except those that a standby has tried to write too. `namespace` is that of the
  * lock.
  */
-export function proposalFromWrites(namespace: string, writes: readonly PodWrite[]): FenceProposal {
+export function suggestFenceFromObservedWrites(
+  namespace: string,
+  writes: readonly CandidatePodWrite[],
+): FenceProposal {
   const uses = usesOf(writes);
   const open = uses.filter(({ standby }) => standby !== undefined);
   const fenced = uses.filter(({ standby, places }) => standby === undefined && places.size > 0);
   const failed = uses.filter(({ standby, places }) => standby === undefined && places.size === 0);
-  const entries = fenceEntriesFor(
+  const entries = suggestFenceForResources(
     fenced.map((use) => ({ ...use, ...(isNarrow(use) && { onlyIn: namespace }) })),
     open.map(({ apiGroup }) => apiGroup),
   );
@@ -60,8 +63,8 @@ export function proposalFromWrites(namespace: string, writes: readonly PodWrite[
   return { writes: entries.writes, notes };
 }
 
-function usesOf(writes: readonly PodWrite[]): readonly Use[] {
-  const protectable = writes.filter(({ apiGroup, resource }) => isProtectable(apiGroup, resource));
+function usesOf(writes: readonly CandidatePodWrite[]): readonly Use[] {
+  const protectable = writes.filter(({ apiGroup, resource }) => canFenceProtectResource(apiGroup, resource));
   const byName = Map.groupBy(protectable, ({ apiGroup, resource }) => describeResource(apiGroup, resource));
   return [...byName].map(([name, each]) => {
     const { apiGroup = '', resource = '' } = each[0] ?? {};
@@ -81,7 +84,8 @@ function isNarrow({ apiGroup, places }: Use): boolean {
   return isBuiltInApiGroup(apiGroup) && places.size === 1 && places.has('own namespace');
 }
 
-const verbOf = ({ outcome }: PodWrite): string => (outcome === 'stored' ? 'wrote' : 'tried to write');
+const verbOf = ({ outcome }: CandidatePodWrite): string =>
+  outcome === 'stored' ? 'wrote' : 'tried to write';
 
 function standbyNote({ name, standby, late }: Use): readonly string[] {
   if (standby === undefined) return [];
@@ -102,7 +106,7 @@ function lateNote({ name, late }: Use): readonly string[] {
 function reachNotes(namespace: string, fenced: readonly Use[]): readonly string[] {
   const note = (applies: (use: Use) => boolean, text: (names: string) => string): readonly string[] => {
     const names = fenced.filter(applies).map(({ name }) => name);
-    return names.length === 0 ? [] : [text(listed(names.sort()))];
+    return names.length === 0 ? [] : [text(joinAsEnglishList(names.sort()))];
   };
   return [
     ...note(

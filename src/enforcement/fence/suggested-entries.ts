@@ -1,15 +1,15 @@
 /** Turns a list of resources into the entries of a suggested fence, within the limits of a fence. Pure. */
-import { listed } from '../../text/print/words.ts';
-import { listMaxItems, type FenceEntry } from './api.ts';
-import { countFenceNames, fenceNamesMax } from './limits.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { fenceSpecListMaxItems, type FencedResourceRule } from './api.ts';
+import { countNamesInFenceSpec, fenceSpecNamesPerNamespaceMax } from './limits.ts';
 
 export interface FenceProposal {
-  readonly writes: readonly FenceEntry[];
+  readonly writes: readonly FencedResourceRule[];
   /** Which resources were narrowed or omitted, and why. */
   readonly notes: readonly string[];
 }
 
-export interface WantedResource {
+export interface ResourceToFence {
   readonly apiGroup: string;
   readonly resource: string;
   /** Narrows the entry to this namespace. */
@@ -26,8 +26,8 @@ export const isBuiltInApiGroup = (apiGroup: string): boolean => builtIn.test(api
  * The entries of a fence for these resources. They name each resource if all fit; otherwise custom API groups are covered as a whole,
  * except those in `exactGroups`.
  */
-export function fenceEntriesFor(
-  wanted: readonly WantedResource[],
+export function suggestFenceForResources(
+  wanted: readonly ResourceToFence[],
   exactGroups: readonly string[] = [],
 ): FenceProposal {
   const exact = exactEntries(wanted);
@@ -43,16 +43,21 @@ export function fenceEntriesFor(
   const cut = sorted(all.slice(writes.length).flatMap(({ apiGroups = ['the core group'] }) => apiGroups));
   const notes = [
     `a fence cannot name all ${wanted.length} resources, so \`*\` covers whole API groups where possible`,
-    ...(cut.length > 0 ? [`resources of these API groups do not fit, and are left out: ${listed(cut)}`] : []),
+    ...(cut.length > 0
+      ? [`resources of these API groups do not fit, and are left out: ${joinAsEnglishList(cut)}`]
+      : []),
   ];
   return { writes, notes };
 }
 
-function fits(writes: readonly FenceEntry[]): boolean {
-  return writes.length <= listMaxItems && countFenceNames({ writes }) <= fenceNamesMax;
+function fits(writes: readonly FencedResourceRule[]): boolean {
+  return (
+    writes.length <= fenceSpecListMaxItems &&
+    countNamesInFenceSpec({ writes }) <= fenceSpecNamesPerNamespaceMax
+  );
 }
 
-function exactEntries(wanted: readonly WantedResource[]): readonly FenceEntry[] {
+function exactEntries(wanted: readonly ResourceToFence[]): readonly FencedResourceRule[] {
   const groups = Map.groupBy(wanted, ({ apiGroup, onlyIn = '' }) => `${apiGroup} ${onlyIn}`);
   return sorted([...groups.keys()]).flatMap((key) => {
     const [apiGroup = '', onlyIn = ''] = key.split(' ');
@@ -65,8 +70,8 @@ function exactEntries(wanted: readonly WantedResource[]): readonly FenceEntry[] 
 }
 
 function inParts(names: readonly string[]): string[][] {
-  return Array.from({ length: Math.ceil(names.length / listMaxItems) }, (_, part) =>
-    names.slice(part * listMaxItems, (part + 1) * listMaxItems),
+  return Array.from({ length: Math.ceil(names.length / fenceSpecListMaxItems) }, (_, part) =>
+    names.slice(part * fenceSpecListMaxItems, (part + 1) * fenceSpecListMaxItems),
   );
 }
 

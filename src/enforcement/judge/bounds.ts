@@ -19,10 +19,10 @@ export const reviewBytesMax = 20 * 1024 * 1024;
  * LIMIT: a thousand managedFields entries, before and after, are 40,000 values, and Endpoints with 5,000 addresses
  * 80,000. Twice that parses in about 100 ms at worst (as many different keys), and takes some 15 MB.
  */
-export const reviewValuesMax = 160_000;
+export const admissionReviewJsonValuesMax = 160_000;
 
 /** LIMIT: every body of up to this many bytes parses within 20 ms whatever it holds, so it is not worth counting. */
-export const uncountedBytesMax = 64 * 1024;
+export const bytesParsedWithoutValueCountMax = 64 * 1024;
 
 const quote = 0x22;
 const comma = 0x2c;
@@ -40,7 +40,7 @@ const loopBytes = 64;
  * Whether a JSON text holds more than `max` values, counted as opening brackets and commas outside strings. Accepts any bytes. Takes about
  * 2 ns per byte outside long strings and almost nothing inside them, and stops once `max` is exceeded.
  */
-export function holdsMoreValues(json: Buffer, max: number): boolean {
+export function hasMoreJsonValuesThan(json: Buffer, max: number): boolean {
   let values = 0;
   for (let at = 0; at < json.length; at++) {
     const byte = json[at];

@@ -2,16 +2,21 @@
  * Lets a review wait for a watch event or a shared fact that is on its way (`core/missing.ts`). Each change of the lock's memory wakes it.
  * All waits of a review, with its pod lookup, share one deadline.
  */
-import { lookupDeadlineMs } from '../../api-server/holder-processes.ts';
+import { admissionLookupDeadlineMs } from '../../api-server/holder-processes.ts';
 import type { MonotonicClock, Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { deletionDelayMs, missingInputFor, type Case, type MissingInput } from '../../core/missing.ts';
+import {
+  deletionResponseDelayMs,
+  decisionInputToWaitFor,
+  type DecisionInputs,
+  type MissingDecisionInput,
+} from '../../core/missing.ts';
 import type { MonotonicMs } from '../../core/time.ts';
 import type { LockMemories } from './lock-memories.ts';
 
 /** LIMIT: a shared fact often leads to a pod lookup, which needs the last 100 ms of the deadline. */
-const waitMs = lookupDeadlineMs - 100;
+const waitMs = admissionLookupDeadlineMs - 100;
 /**
  * LIMIT: a review that waits keeps its body and its connection. One namespace gets a sixteenth of the room for bodies (`requestLimits`), and
  * at most 128 of the 1,000 connections. Its further reviews are decided at once.
@@ -19,7 +24,7 @@ const waitMs = lookupDeadlineMs - 100;
 const namespaceBytesMax = 4 * 1024 * 1024;
 const reviewBytesMin = namespaceBytesMax / 128;
 
-export interface FactWaitPorts {
+export interface LockUpdateWaiterDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'memoryOf' | 'isWatched' | 'follow'>;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
@@ -27,25 +32,25 @@ export interface FactWaitPorts {
   readonly exists: (lock: LockRef) => Promise<boolean>;
 }
 
-export interface Review extends Case {
+export interface PendingAdmissionRequest extends DecisionInputs {
   /** When the review arrived. */
   readonly at: MonotonicMs;
   readonly bytes: number;
 }
 
-export class FactWaits {
-  readonly #ports: FactWaitPorts;
+export class LockUpdateWaiter {
+  readonly #ports: LockUpdateWaiterDependencies;
   /** The size of the waiting reviews, by namespace. There is no common limit, because one tenant could use that up. */
   readonly #bytes = new Map<string, number>();
 
-  constructor(ports: FactWaitPorts) {
+  constructor(ports: LockUpdateWaiterDependencies) {
     this.#ports = ports;
   }
 
   /**
    * Resolves once the watch event or shared fact that the review needs has arrived, or the time is up. Null if the review does not wait.
    */
-  untilKnown(review: Review): Promise<void> | null {
+  untilKnown(review: PendingAdmissionRequest): Promise<void> | null {
     if (this.#missing(review) === null) return null;
     return this.#ifRoom(review, () => this.#follow(review));
   }
@@ -54,26 +59,29 @@ export class FactWaits {
    * Delays the answer to a deletion by somebody other than the holder, until the other replicas have heard of that holder
    * (`deletionDelayMs`). Null if the answer does not wait.
    */
-  untilSpread(review: Review, decision: Decision): Promise<void> | null {
+  untilSpread(review: PendingAdmissionRequest, decision: Decision): Promise<void> | null {
     const { memories, clock, sleep } = this.#ports;
     const { write, at } = review;
     if (write.operation !== 'DELETE') return null;
-    const leftMs = at + deletionDelayMs(memories.memoryOf(write.lock), decision, at) - clock.monotonicMs();
+    const leftMs =
+      at + deletionResponseDelayMs(memories.memoryOf(write.lock), decision, at) - clock.monotonicMs();
     return leftMs > 0 ? this.#ifRoom(review, () => sleep(leftMs, new AbortController().signal)) : null;
   }
 
   /** The time that the review has left for a lookup. */
-  leftMs({ at }: Review): number {
-    return Math.max(1, at + lookupDeadlineMs - this.#ports.clock.monotonicMs());
+  leftMs({ at }: PendingAdmissionRequest): number {
+    return Math.max(1, at + admissionLookupDeadlineMs - this.#ports.clock.monotonicMs());
   }
 
-  #missing(review: Review): MissingInput | null {
+  #missing(review: PendingAdmissionRequest): MissingDecisionInput | null {
     const { memories } = this.#ports;
     const { lock } = review.write;
-    return memories.isWatched(lock) ? missingInputFor(memories.memoryOf(lock), review, review.at) : null;
+    return memories.isWatched(lock)
+      ? decisionInputToWaitFor(memories.memoryOf(lock), review, review.at)
+      : null;
   }
 
-  async #follow(review: Review): Promise<void> {
+  async #follow(review: PendingAdmissionRequest): Promise<void> {
     const { memories, sleep, exists } = this.#ports;
     const { write, at } = review;
     const known = new AbortController();
@@ -96,7 +104,7 @@ export class FactWaits {
     await sleep(waitMs, known.signal).finally(unfollow);
   }
 
-  #ifRoom({ write, bytes }: Review, wait: () => Promise<void>): Promise<void> | null {
+  #ifRoom({ write, bytes }: PendingAdmissionRequest, wait: () => Promise<void>): Promise<void> | null {
     const { namespace } = write.lock;
     const add = (amount: number): void => {
       const sum = (this.#bytes.get(namespace) ?? 0) + amount;

@@ -1,21 +1,21 @@
 /** Handles one admission request: converts it to a lock write, judges it, reports the decision and builds the answer. */
-import { isRoutineProbe, probeWarning } from '../../core/canary.ts';
+import { isWarnOnlyCanaryTakeover, canaryWouldRejectWarning } from '../../core/canary.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import { toLockWrite } from '../../core/locks/write.ts';
 import { apiGroup } from '../../policy/api.ts';
 import type { Judge } from './judge.ts';
-import { reviewObject, type PolicyReviewer } from './policy-review.ts';
+import { warningsForPolicyOrFence, type PolicyAdmissionLinter } from './policy-review.ts';
 import {
   allowedResponse,
-  uncheckedResponse,
+  allowedWithoutCheckResponse,
   rejectedResponse,
   type AdmissionReviewResponse,
 } from './response.ts';
 import type { AdmissionRequest } from './review.ts';
 
 /** Answers one review, synchronously if possible. It is never cancelled, so slow operations need their own timeouts. */
-export type ReviewHandler = (
+export type AdmissionRequestHandler = (
   request: AdmissionRequest,
   bytes?: number,
 ) => AdmissionReviewResponse | Promise<AdmissionReviewResponse>;
@@ -24,12 +24,12 @@ export type ReviewHandler = (
 export type DecisionListener = (write: LockWrite, decision: Decision, reviewUid: string) => void;
 
 /** The handler is synchronous unless it must look up a pod, or wait for a fact. It throws or rejects only on a bug, and `app.ts` then answers. */
-export function createHandler(
+export function createAdmissionRequestHandler(
   judge: Judge,
   report?: DecisionListener,
-  reviewer?: PolicyReviewer,
+  reviewer?: PolicyAdmissionLinter,
   canaryWarnings: () => readonly string[] = () => [],
-): ReviewHandler {
+): AdmissionRequestHandler {
   function conclude(uid: string, write: LockWrite, decision: Decision | null): AdmissionReviewResponse {
     if (decision === null) return allowedResponse(uid);
     if (judge.isCanary(write)) return answerCanary(uid, write, decision, canaryWarnings());
@@ -40,10 +40,10 @@ export function createHandler(
   return (request, bytes) => {
     if (request.kind.group === apiGroup)
       return allowedResponse(request.uid, {
-        warnings: reviewer?.warningsFor(request) ?? reviewObject(request),
+        warnings: reviewer?.warningsFor(request) ?? warningsForPolicyOrFence(request),
       });
     const write = toLockWrite(request);
-    if ('notALock' in write) return uncheckedResponse(request.uid, write.notALock);
+    if ('notALock' in write) return allowedWithoutCheckResponse(request.uid, write.notALock);
     const judged = judge.judge(write, bytes);
     if (!(judged instanceof Promise)) return conclude(request.uid, write, judged);
     return judged.then((decision) => conclude(request.uid, write, decision));
@@ -51,14 +51,14 @@ export function createHandler(
 }
 
 /** The key of the audit annotation that says until when a policy test runs on the lock. Only a webhook can write one under its name. */
-export const testAnnotation = 'tested-until';
+export const policyTestAuditAnnotationKey = 'tested-until';
 
 function withTestMark(review: AdmissionReviewResponse, untilMs: number | null): AdmissionReviewResponse {
   if (untilMs === null) return review;
   const { response } = review;
   const auditAnnotations = {
     ...response.auditAnnotations,
-    [testAnnotation]: new Date(untilMs).toISOString(),
+    [policyTestAuditAnnotationKey]: new Date(untilMs).toISOString(),
   };
   return { ...review, response: { ...response, auditAnnotations } };
 }
@@ -74,8 +74,8 @@ function answerCanary(
   warnings: readonly string[],
 ): AdmissionReviewResponse {
   const isExpected = decision.outcome === 'Deny' && decision.violations[0]?.reason === 'PrematureTakeover';
-  if (isExpected && isRoutineProbe(write))
-    return allowedResponse(uid, { warnings: [probeWarning, ...warnings] });
+  if (isExpected && isWarnOnlyCanaryTakeover(write))
+    return allowedResponse(uid, { warnings: [canaryWouldRejectWarning, ...warnings] });
   if (decision.outcome === 'Deny') return answer(uid, decision, warnings);
   const why = decision.violations[0]?.message ?? 'it found nothing wrong';
   return allowedResponse(uid, { warnings: [`lockwarden did not reject an attempt on its canary: ${why}`] });

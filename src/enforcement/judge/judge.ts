@@ -2,28 +2,28 @@
  * Wraps the pure decision with state and I/O: gets the facts, decides, checks the holder's process if needed, and records the effect of an
  * allowed write. That check, the read that confirms a first pod, and `fact-waits.ts` are the only waits on the admission path.
  */
-import type { ProcessAnswer } from '../../api-server/holder-processes.ts';
-import { canarySettings, isCanaryAttempt } from '../../core/canary.ts';
-import { attributionAfterLookup, decide, lookupAfterTakeover } from '../../core/decide.ts';
+import type { HolderProcessLookupResult } from '../../api-server/holder-processes.ts';
+import { canaryLeasePolicySettings, isDryRunTakeoverOfCanary } from '../../core/canary.ts';
+import { whoEndedLeaseAfterPodLookup, decide, processLookupForEarlyTakeover } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
-import type { Facts, ProcessLookup } from '../../core/facts.ts';
-import { asReleaser } from '../../core/identity.ts';
+import type { DecisionFacts, HolderProcessLookup } from '../../core/facts.ts';
+import { withReleasersGroup } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
-import type { ProcessState } from '../../core/process.ts';
-import { publishedHolderPodOf } from '../../core/second-pod.ts';
+import type { HolderProcessState } from '../../core/process.ts';
+import { holderPodInSharedFacts } from '../../core/second-pod.ts';
 import type { Settings } from '../../core/settings.ts';
-import type { LockFacts } from '../../core/shared-facts.ts';
+import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import type { FactWaits, Review } from './fact-waits.ts';
+import type { LockUpdateWaiter, PendingAdmissionRequest } from './fact-waits.ts';
 import type { LockMemories } from './lock-memories.ts';
-import { LookupBudget } from './lookup-budget.ts';
+import { PodLookupRateLimiter } from './lookup-budget.ts';
 
-export function knownProcessAnswer(state: ProcessState): ProcessAnswer {
+export function resolvedProcessLookup(state: HolderProcessState): HolderProcessLookupResult {
   const given = Promise.resolve(state);
   return { soon: given, late: given };
 }
 
-export interface JudgePorts {
+export interface JudgeDependencies {
   readonly memories: Pick<LockMemories, 'factsFor' | 'admitted' | 'attributed'>;
   readonly monotonicNow: () => MonotonicMs;
   /** The settings in force for a lock; null: it is excluded. This is synchronous, because policies are cached. */
@@ -36,11 +36,11 @@ export interface JudgePorts {
    */
   readonly isReleaser?: (write: LockWrite) => boolean;
   /** Whether the holder's process still runs. The implementation must limit the duration and number of lookups. */
-  readonly processOf: (question: ProcessLookup, deadlineMs?: number) => ProcessAnswer;
+  readonly processOf: (question: HolderProcessLookup, deadlineMs?: number) => HolderProcessLookupResult;
   /** Reads the shared facts about a lock as they are stored now; null if that took too long. Default: the memory is always up to date. */
-  readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<LockFacts | null>;
+  readonly publishedFacts?: (lock: LockRef, deadlineMs?: number) => Promise<SharedLockFacts | null>;
   /** Lets reviews wait for the watch or for other replicas. Default: no review waits. */
-  readonly waits?: FactWaits;
+  readonly waits?: LockUpdateWaiter;
   /** When the mark of a policy test on this lock expires, in Unix milliseconds; null if it has none. */
   readonly testedUntilMs?: (lock: LockRef) => number | null;
   readonly metrics?: JudgeMetrics;
@@ -51,19 +51,19 @@ interface JudgeMetrics {
   readonly decisions: { record(write: LockWrite, decision: Decision, tookMs: number): void };
 }
 
-type LookUp = JudgePorts['processOf'];
+type LookUp = JudgeDependencies['processOf'];
 
 export class Judge {
-  readonly #ports: JudgePorts;
-  readonly #lookups = new LookupBudget();
+  readonly #ports: JudgeDependencies;
+  readonly #lookups = new PodLookupRateLimiter();
 
-  constructor(ports: JudgePorts) {
+  constructor(ports: JudgeDependencies) {
     this.#ports = ports;
   }
 
   isCanary(write: LockWrite): boolean {
     const { ownNamespace } = this.#ports;
-    return ownNamespace !== undefined && isCanaryAttempt(write, ownNamespace);
+    return ownNamespace !== undefined && isDryRunTakeoverOfCanary(write, ownNamespace);
   }
 
   testedUntilMs({ lock }: LockWrite): number | null {
@@ -76,9 +76,9 @@ export class Judge {
    */
   judge(given: LockWrite, bytes = 0): Decision | null | Promise<Decision> {
     const { memories, monotonicNow, settingsFor, isReleaser, processOf, waits } = this.#ports;
-    const write = isReleaser?.(given) === true ? asReleaser(given) : given;
+    const write = isReleaser?.(given) === true ? withReleasersGroup(given) : given;
     const isCanary = this.isCanary(write);
-    const settings = isCanary ? canarySettings : settingsFor(write.lock);
+    const settings = isCanary ? canaryLeasePolicySettings : settingsFor(write.lock);
     if (settings === null) return null;
     const at = monotonicNow();
     const review = { write, facts: memories.factsFor(write, at), settings, at, bytes };
@@ -88,7 +88,7 @@ export class Judge {
     return waits.untilKnown(review)?.then(decideAgain) ?? this.#decide(review, processOf);
   }
 
-  #decide(review: Review, lookUp: LookUp): Decision | Promise<Decision> {
+  #decide(review: PendingAdmissionRequest, lookUp: LookUp): Decision | Promise<Decision> {
     const { memories, monotonicNow, metrics, waits } = this.#ports;
     const { write, facts, settings, at } = review;
     const conclude = (decision: Decision): Decision => {
@@ -119,7 +119,10 @@ export class Judge {
   }
 
   /** The facts for the write of a second pod, after the lookup of the first pod and a read of the published facts. */
-  async #confirmed(review: Review, process: Promise<ProcessState>): Promise<Facts> {
+  async #confirmed(
+    review: PendingAdmissionRequest,
+    process: Promise<HolderProcessState>,
+  ): Promise<DecisionFacts> {
     const { memories, publishedFacts, waits } = this.#ports;
     const { write, at } = review;
     const [state, published] = await Promise.all([
@@ -131,7 +134,7 @@ export class Judge {
     const uid = facts.bindings.holderPod?.uid;
     const holderProcess = uid === review.facts.bindings.holderPod?.uid ? state : 'unknown';
     const isConfirmed =
-      published === undefined || (published !== null && publishedHolderPodOf(published)?.uid === uid);
+      published === undefined || (published !== null && holderPodInSharedFacts(published)?.uid === uid);
     return {
       ...facts,
       bindings: { ...facts.bindings, holderProcess, ...(!isConfirmed && { isUnconfirmed: true }) },
@@ -144,11 +147,11 @@ export class Judge {
    */
   #forDeadHolder(
     decision: Decision,
-    { write, facts, settings, at }: Review,
+    { write, facts, settings, at }: PendingAdmissionRequest,
     lookUp: LookUp,
   ): Promise<Decision> | null {
     if (!decision.violations.some(({ clause }) => clause === 'U15')) return null;
-    const question = lookupAfterTakeover(write, facts, settings);
+    const question = processLookupForEarlyTakeover(write, facts, settings);
     if (question === null) return null;
     const key = `${describeLock(write.lock)} ${question.pod.uid}`;
     if (!this.#lookups.spend(key, at)) return null;
@@ -163,14 +166,14 @@ export class Judge {
   }
 
   /** Records a process state that came too late for this write, so that the next step of a theft can still be rejected. */
-  #attribute(write: LockWrite, facts: Facts, settings: Settings): void {
+  #attribute(write: LockWrite, facts: DecisionFacts, settings: Settings): void {
     const { memories, monotonicNow } = this.#ports;
-    const attribution = attributionAfterLookup(write, facts, settings);
+    const attribution = whoEndedLeaseAfterPodLookup(write, facts, settings);
     if (attribution !== null && write.before !== null)
       memories.attributed(write.lock, write.before, attribution, monotonicNow());
   }
 }
 
-function withProcess(facts: Facts, holderProcess: ProcessState): Facts {
+function withProcess(facts: DecisionFacts, holderProcess: HolderProcessState): DecisionFacts {
   return { ...facts, bindings: { ...facts.bindings, holderProcess } };
 }

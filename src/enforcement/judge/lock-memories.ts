@@ -2,21 +2,21 @@
  * A replica's table of locks: the only mutable state on the admission path. It takes admitted writes, watch events and shared facts, knows
  * which watches are up to date, and forgets deleted locks.
  */
-import type { EndAttribution, WriteEffect } from '../../core/decision.ts';
-import { isRightfulEnd } from '../../core/ending.ts';
+import type { LeaseEndedBy, WriteEffectOnLockMemory } from '../../core/decision.ts';
+import { isEndedByHolderOrSystem } from '../../core/ending.ts';
 import type { PodRef } from '../../core/facts.ts';
-import type { LockEvent, LockMemory } from '../../core/lock-memory.ts';
+import type { LockMemoryEvent, LockMemory } from '../../core/lock-memory.ts';
 import {
   describeLock,
-  protectedLeaseMsMax,
+  protectedLeaseDurationMaxMs,
   type LockKind,
   type LockRef,
   type LockState,
 } from '../../core/lock.ts';
-import { memoryCaughtUpTo } from '../../core/recall.ts';
+import { lockMemoryCaughtUpToRequest } from '../../core/recall.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import type { LockFacts } from '../../core/shared-facts.ts';
-import { holderPodsOf, type StoredLock } from '../../core/stored.ts';
+import type { SharedLockFacts } from '../../core/shared-facts.ts';
+import { holderPodsOf, type ObservedStoredLock } from '../../core/stored.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
 import { LockTable, type LockEntry } from './lock-table.ts';
 import { PauseDetector } from './pauses.ts';
@@ -40,7 +40,7 @@ const heapShare = 0.6;
 const unknownLockGraceMs = 60_000;
 
 /** How many locks a replica remembers. Running out of memory would end all replicas at once, and again after each restart. */
-export function locksThatFit(heapBytesMax: number): number {
+export function lockCountThatFitsInHeap(heapBytesMax: number): number {
   return Math.min(locksMax, Math.floor((heapShare * heapBytesMax) / lockBytes));
 }
 
@@ -51,17 +51,20 @@ export interface LockMemoriesOptions {
 }
 
 /** The locks of one watch: those selected by `isNodeLease`, or the remaining ones of a kind. */
-export type LockGroup = LockKind | 'NodeLease';
+export type LockWatchGroup = LockKind | 'NodeLease';
 
 export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   readonly pauses = new PauseDetector();
-  #onFacts: (lock: LockRef, facts: LockFacts) => void = () => undefined;
-  readonly #shownListeners: ((lock: LockRef, before: StoredLock | null, after: StoredLock | null) => void)[] =
-    [];
+  #onFacts: (lock: LockRef, facts: SharedLockFacts) => void = () => undefined;
+  readonly #shownListeners: ((
+    lock: LockRef,
+    before: ObservedStoredLock | null,
+    after: ObservedStoredLock | null,
+  ) => void)[] = [];
   readonly #isNodeLease: (lock: LockRef) => boolean;
-  readonly #listed = new Set<LockGroup>();
+  readonly #listed = new Set<LockWatchGroup>();
   /** Groups whose watch has timed out, so their state may be stale. */
-  readonly #stale = new Set<LockGroup>();
+  readonly #stale = new Set<LockWatchGroup>();
   /** Locks that were evicted at `locksMax` and not seen since. They may still exist. */
   readonly #evicted = new Set<string>();
   /** Includes every entry without a stored lock, so that `sweep` need not visit the others. */
@@ -75,7 +78,7 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** `listener` is called when a write that was judged here is confirmed as stored, with all of this replica's facts about the lock. */
-  onFacts(listener: (lock: LockRef, facts: LockFacts) => void): void {
+  onFacts(listener: (lock: LockRef, facts: SharedLockFacts) => void): void {
     this.#onFacts = listener;
   }
 
@@ -85,11 +88,13 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** `listener` gets the old and new state on each change of a lock (null: none). It must be fast, because it runs on each renewal. */
-  onShown(listener: (lock: LockRef, before: StoredLock | null, after: StoredLock | null) => void): void {
+  onShown(
+    listener: (lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null) => void,
+  ): void {
     this.#shownListeners.push(listener);
   }
 
-  #onShown(lock: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  #onShown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     for (const listener of this.#shownListeners) listener(lock, before, after);
   }
 
@@ -117,13 +122,13 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** The stored lock, if it is held and no replica knows which pod wrote its holder. */
-  withUnknownAuthor(lock: LockRef): StoredLock | null {
+  withUnknownAuthor(lock: LockRef): ObservedStoredLock | null {
     const { stored, known } = this.memoryOf(lock);
     return stored?.holder != null && holderPodsOf(stored, known.asserted).length === 0 ? stored : null;
   }
 
   /** Records the pod that was found for the holder in `stored`, unless its author has become known meanwhile. */
-  found(lock: LockRef, stored: StoredLock, pod: PodRef): void {
+  found(lock: LockRef, stored: ObservedStoredLock, pod: PodRef): void {
     if (this.withUnknownAuthor(lock)?.term === stored.term)
       this.#change(lock, { kind: 'found', stored, pod });
   }
@@ -137,12 +142,12 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** Records the effect of an allowed write, as of the moment when the write arrived. */
-  admitted(lock: LockRef, effect: WriteEffect, at: MonotonicMs): void {
+  admitted(lock: LockRef, effect: WriteEffectOnLockMemory, at: MonotonicMs): void {
     this.#change(lock, { kind: 'admitted', effect, at: this.pauses.earliestArrival(at) });
   }
 
   /** Records who deleted, released or shortened the lock in `state`, if that became known only after the write was allowed. */
-  attributed(lock: LockRef, state: LockState, attribution: EndAttribution, at: MonotonicMs): void {
+  attributed(lock: LockRef, state: LockState, attribution: LeaseEndedBy, at: MonotonicMs): void {
     this.#change(lock, { kind: 'attributed', state, by: attribution, serverNow: this.serverTimeAt(at) });
   }
 
@@ -168,12 +173,12 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** Adds shared facts from another replica, or from this one before a restart. */
-  addSharedFacts(lock: LockRef, facts: LockFacts, at: MonotonicMs): void {
+  addSharedFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.#change(lock, { kind: 'shared', facts, at });
   }
 
   /** Forgets everything newer than `version` about a group, after etcd was restored from a backup. A new list follows. */
-  restored(group: LockGroup, version: ResourceVersion): void {
+  restored(group: LockWatchGroup, version: ResourceVersion): void {
     this.#listed.delete(group);
     for (const entry of this.entries()) {
       if (this.#groupOf(entry.lock) !== group) continue;
@@ -184,19 +189,19 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
   }
 
   /** Marks the list of a group as complete. */
-  listed(group: LockGroup): void {
+  listed(group: LockWatchGroup): void {
     this.#listed.add(group);
   }
 
   /** Sets whether a group's watch is up to date. If not, decisions use only stamps and the writes admitted here. */
-  watched(group: LockGroup, isWatched: boolean): void {
+  watched(group: LockWatchGroup, isWatched: boolean): void {
     if (isWatched) this.#stale.delete(group);
     else this.#stale.add(group);
   }
 
   /** Whether a lock is known to exist: its watch is up to date, and nothing suggests a deletion that the watch has yet to show. */
   exists(lock: LockRef, at: MonotonicMs): boolean {
-    return this.isWatched(lock) && memoryCaughtUpTo(this.memoryOf(lock), null, at).stored !== null;
+    return this.isWatched(lock) && lockMemoryCaughtUpToRequest(this.memoryOf(lock), null, at).stored !== null;
   }
 
   /** Whether a lock is known not to exist. False for an evicted lock. */
@@ -225,17 +230,17 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
     return this.#stale.has(this.#groupOf(lock));
   }
 
-  #groupOf(lock: LockRef): LockGroup {
+  #groupOf(lock: LockRef): LockWatchGroup {
     return this.#isNodeLease(lock) ? 'NodeLease' : lock.kind;
   }
 
-  #change(lock: LockRef, event: LockEvent): void {
+  #change(lock: LockRef, event: LockMemoryEvent): void {
     this.#apply(this.touch(lock), event);
     const quietest = this.surplus();
     if (quietest !== undefined) this.#evict(quietest);
   }
 
-  #apply(entry: LockEntry<Notes>, event: LockEvent): void {
+  #apply(entry: LockEntry<Notes>, event: LockMemoryEvent): void {
     const { lock } = entry;
     const { before, after } = entry.apply(event);
     if (after.stored === null) this.#absent.add(entry);
@@ -265,9 +270,9 @@ export class LockMemories<Notes = unknown> extends LockTable<Notes> {
 function isUnguarded({ ending, known }: LockMemory, at: MonotonicMs, serverNow: Interval | null): boolean {
   if (ending === null) {
     const { attribution = 'system', spentBy = 0 } = known.deleted ?? {};
-    return isRightfulEnd(attribution) || (serverNow !== null && serverNow.min >= spentBy);
+    return isEndedByHolderOrSystem(attribution) || (serverNow !== null && serverNow.min >= spentBy);
   }
   const { state, since } = ending.promise;
   const durationMs = state.reading.kind === 'record' ? state.reading.record.leaseDurationMs : null;
-  return durationMs === null || at - since.max >= Math.min(durationMs, protectedLeaseMsMax);
+  return durationMs === null || at - since.max >= Math.min(durationMs, protectedLeaseDurationMaxMs);
 }

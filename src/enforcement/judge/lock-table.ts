@@ -3,9 +3,19 @@
  * server's clock, and returns the facts for a decision synchronously. It reads no clock and does no I/O.
  */
 import { whoEndedLease } from '../../core/admitted.ts';
-import { neverHeld } from '../../core/ending.ts';
-import type { Facts, SameNamedLock, RenewalObservation, PodRef } from '../../core/facts.ts';
-import { emptyMemory, next, type LockEvent, type LockMemory } from '../../core/lock-memory.ts';
+import { wasLockNeverHeld } from '../../core/ending.ts';
+import type {
+  DecisionFacts,
+  SameNamedLockOfOtherKind,
+  RenewalObservation,
+  PodRef,
+} from '../../core/facts.ts';
+import {
+  emptyLockMemory,
+  nextLockMemory,
+  type LockMemoryEvent,
+  type LockMemory,
+} from '../../core/lock-memory.ts';
 import {
   describeLock,
   annotationLockKinds,
@@ -13,18 +23,23 @@ import {
   type LockState,
   type LockWrite,
 } from '../../core/lock.ts';
-import { factsFor } from '../../core/recall.ts';
+import { decisionFactsFromLockMemory } from '../../core/recall.ts';
 import {
-  sampleDate,
+  withDateHeaderSample,
   serverTimeAt,
-  unknownClock,
-  type ServerClock,
-  type ServerNow,
+  unknownApiServerClock,
+  type ApiServerClockEstimate,
+  type ApiServerTimeBounds,
 } from '../../core/server-clock.ts';
-import { recordOf } from '../../core/stamps.ts';
-import { holderPodOf, observationOf } from '../../core/stored.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { holderPodOf, renewalObservationOf } from '../../core/stored.ts';
 import { serverMs, type Interval, type MonotonicMs } from '../../core/time.ts';
-import { packMemory, renewInPlace, unpackMemory, type PackedMemory } from './packed-memory.ts';
+import {
+  flattenLockMemory,
+  applyRenewalInPlace,
+  unflattenLockMemory,
+  type FlattenedLockMemory,
+} from './packed-memory.ts';
 
 /** A stored lock, and the observed age of its last renewal. */
 export interface ObservedLock {
@@ -36,7 +51,7 @@ export class LockEntry<Notes = unknown> {
   readonly lock: LockRef;
   /** What the owner of the table keeps about the lock. No decision depends on it. */
   notes: Notes | null = null;
-  #kept: LockMemory | PackedMemory = emptyMemory;
+  #kept: LockMemory | FlattenedLockMemory = emptyLockMemory;
 
   constructor(lock: LockRef) {
     this.lock = lock;
@@ -44,14 +59,14 @@ export class LockEntry<Notes = unknown> {
 
   /** The lock's memory. Two reads give equal values, but not the same objects: only `term`, `own` and `known` keep their identity. */
   get memory(): LockMemory {
-    return 'stored' in this.#kept ? this.#kept : unpackMemory(this.#kept);
+    return 'stored' in this.#kept ? this.#kept : unflattenLockMemory(this.#kept);
   }
 
   /** Applies events to the lock's memory, and stores the result once, however many events there are. */
-  apply(...events: readonly LockEvent[]): { readonly before: LockMemory; readonly after: LockMemory } {
+  apply(...events: readonly LockMemoryEvent[]): { readonly before: LockMemory; readonly after: LockMemory } {
     const before = this.memory;
-    const after = events.reduce(next, before);
-    const small = packMemory(after);
+    const after = events.reduce(nextLockMemory, before);
+    const small = flattenLockMemory(after);
     if (small === null || 'stored' in this.#kept) this.#kept = small ?? after;
     else Object.assign(this.#kept, small);
     return { before, after };
@@ -59,11 +74,11 @@ export class LockEntry<Notes = unknown> {
 
   /** A fast path of `apply` for a plain renewal. Returns false if it does not apply (`renewInPlace`). */
   renew(state: LockState, since: Interval): boolean {
-    return !('stored' in this.#kept) && renewInPlace(this.#kept, state, since);
+    return !('stored' in this.#kept) && applyRenewalInPlace(this.#kept, state, since);
   }
 
   clear(): void {
-    this.#kept = emptyMemory;
+    this.#kept = emptyLockMemory;
   }
 }
 
@@ -71,7 +86,7 @@ export abstract class LockTable<Notes> {
   /** The entries by lock. The lock that has gone longest without an event comes first. */
   readonly #entries = new Map<string, LockEntry<Notes>>();
   readonly #locksMax: number;
-  #clock: ServerClock = unknownClock;
+  #clock: ApiServerClockEstimate = unknownApiServerClock;
 
   constructor(locksMax: number) {
     this.#locksMax = locksMax;
@@ -97,14 +112,14 @@ export abstract class LockTable<Notes> {
 
   /** The memory that a write to the lock would be judged with, while its watch is up to date. */
   memoryOf(lock: LockRef): LockMemory {
-    return this.entryOf(lock)?.memory ?? emptyMemory;
+    return this.entryOf(lock)?.memory ?? emptyLockMemory;
   }
 
   /** The stored state of a lock and its observed age; null if the lock is not known to exist. */
   shown(lock: LockRef, at: MonotonicMs): ObservedLock | null {
     const { stored } = this.memoryOf(lock);
     if (stored === null) return null;
-    return { state: stored.state, observation: observationOf(stored, at, this.#clock.steppedAt) };
+    return { state: stored.state, observation: renewalObservationOf(stored, at, this.#clock.steppedAt) };
   }
 
   /** The pod that was seen to take a lock for its present holder, or was found for it; null: nobody holds it, or nobody knows. */
@@ -114,18 +129,30 @@ export abstract class LockTable<Notes> {
   }
 
   /** The facts about a write that has arrived at `at`. */
-  factsFor(write: LockWrite, at: MonotonicMs): Facts {
+  factsFor(write: LockWrite, at: MonotonicMs): DecisionFacts {
     const known = this.memoryOf(write.lock);
-    const memory = this.isStale?.(write.lock) === true ? { ...emptyMemory, admitted: known.admitted } : known;
-    const facts = factsFor(memory, write, at, this.serverTimeAt(at), this.#clock.steppedAt);
-    const isNewLease = write.lock.kind === 'Lease' && neverHeld(recordOf(write.before));
+    const memory =
+      this.isStale?.(write.lock) === true ? { ...emptyLockMemory, admitted: known.admitted } : known;
+    const facts = decisionFactsFromLockMemory(
+      memory,
+      write,
+      at,
+      this.serverTimeAt(at),
+      this.#clock.steppedAt,
+    );
+    const isNewLease = write.lock.kind === 'Lease' && wasLockNeverHeld(lockRecordOf(write.before));
     const namesakes = isNewLease ? this.#namesakesOf(write, at) : [];
     return namesakes.length === 0 ? facts : { ...facts, namesakes };
   }
 
   /** Adds a clock sample from the `Date` header of a response. */
   addClockSample(sample: { sentAt: MonotonicMs; receivedAt: MonotonicMs; dateMs: number }): void {
-    this.#clock = sampleDate(this.#clock, sample.sentAt, sample.receivedAt, serverMs(sample.dateMs));
+    this.#clock = withDateHeaderSample(
+      this.#clock,
+      sample.sentAt,
+      sample.receivedAt,
+      serverMs(sample.dateMs),
+    );
   }
 
   /** Sets the offsets of API servers whose clocks differ; null: they agree. */
@@ -134,7 +161,7 @@ export abstract class LockTable<Notes> {
   }
 
   /** Bounds on the API server's time, in Unix milliseconds, or null before anything is known. */
-  serverTimeAt(at: MonotonicMs): ServerNow | null {
+  serverTimeAt(at: MonotonicMs): ApiServerTimeBounds | null {
     return serverTimeAt(this.#clock, at);
   }
 
@@ -163,13 +190,13 @@ export abstract class LockTable<Notes> {
    * The ConfigMap and Endpoints locks with a Lease's name. It omits one that the same holder has just taken, or that was just deleted,
    * because the watch may not have shown that yet.
    */
-  #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly SameNamedLock[] {
+  #namesakesOf({ lock, after }: LockWrite, at: MonotonicMs): readonly SameNamedLockOfOtherKind[] {
     return annotationLockKinds.flatMap((kind) => {
       const other = { ...lock, kind };
       const { admitted } = this.memoryOf(other);
       const shown = this.isStale?.(other) === true ? null : this.shown(other, at);
       if (shown === null) return [];
-      const holder = recordOf(after)?.holder;
+      const holder = lockRecordOf(after)?.holder;
       const isTakenToo = admitted.some((write) => write.kind === 'asserted' && write.holder === holder);
       const hasEnded = whoEndedLease(admitted, shown.state) !== null;
       return isTakenToo || hasEnded ? [] : [{ kind, ...shown }];

@@ -1,10 +1,10 @@
 /** Summarizes the observed state of a lock: its holder, whether its lease has expired, and its policies. Pure. */
-import { expiryOf, isTimedLease, type Expiry } from '../../core/expiry.ts';
+import { expiryOf, isLeaseWithDurationAndTime, type Expiry } from '../../core/expiry.ts';
 import type { RenewalObservation } from '../../core/facts.ts';
 import type { LockRef, LockState } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
 import { builtInDefaults } from '../../core/settings.ts';
-import { recordOf, renewStamp } from '../../core/stamps.ts';
+import { lockRecordOf, renewTimeManagedFieldsTime } from '../../core/stamps.ts';
 import type { Interval } from '../../core/time.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -14,7 +14,7 @@ import { printable } from '../../text/print/text.ts';
 type LeaseState = 'free' | 'untimed' | 'live' | 'expired' | 'doubt';
 
 /** Durations are in milliseconds. Unknown or absent values are null. */
-export interface LockView extends LockRef {
+export interface LockDisplayState extends LockRef {
   readonly holder: string | null;
   readonly lease: LeaseState;
   /** Bounds on the time since the last renewal, by the API server's clock; `max` is null if there is no upper bound. */
@@ -42,16 +42,16 @@ interface ViewedLock {
 /** LIMIT: identities are host names with a suffix. Longer ones are not meant to be read. */
 const nameMax = 300;
 
-export function printableName(name: string): string {
+export function printableTruncatedName(name: string): string {
   return printable(name, nameMax);
 }
 
 /** Summarizes a lock for display. `now` bounds the API server's time. */
-export function lockViewOf(
+export function lockDisplayStateOf(
   { lock, state, observation, effective }: ViewedLock,
   now: Interval | null,
-): LockView {
-  const record = recordOf(state);
+): LockDisplayState {
+  const record = lockRecordOf(state);
   const settings = effective?.settings ?? null;
   const expiry = expiryOf(state, observation, now, (settings ?? builtInDefaults).toleranceMs);
   const holder = record?.holder ?? null;
@@ -59,8 +59,8 @@ export function lockViewOf(
     kind: lock.kind,
     namespace: lock.namespace,
     name: lock.name,
-    holder: holder === null ? null : printableName(holder),
-    ...leaseViewOf(expiry),
+    holder: holder === null ? null : printableTruncatedName(holder),
+    ...leaseStateAndAgeOf(expiry),
     evidence: evidenceOf(state, observation),
     leaseDurationMs: record?.leaseDurationMs ?? null,
     transitions: record?.transitions ?? null,
@@ -71,8 +71,8 @@ export function lockViewOf(
 }
 
 /** The state of a lease. Ignores the tolerance, which only decides whether the lock may be taken. */
-export function leaseViewOf(expiry: Expiry): Pick<LockView, 'lease' | 'renewedAgoMs'> {
-  if (!isTimedLease(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
+export function leaseStateAndAgeOf(expiry: Expiry): Pick<LockDisplayState, 'lease' | 'renewedAgoMs'> {
+  if (!isLeaseWithDurationAndTime(expiry)) return { lease: expiry.verdict, renewedAgoMs: null };
   const { ageMs, leaseDurationMs } = expiry;
   const [min, max] = [Math.round(ageMs.min), ageMs.max === Infinity ? null : Math.round(ageMs.max)];
   const isExpired = ageMs.min >= leaseDurationMs;
@@ -82,9 +82,9 @@ export function leaseViewOf(expiry: Expiry): Pick<LockView, 'lease' | 'renewedAg
   };
 }
 
-function evidenceOf(state: LockState, observation: RenewalObservation | null): LockView['evidence'] {
-  if (recordOf(state)?.renewTime == null) return null;
+function evidenceOf(state: LockState, observation: RenewalObservation | null): LockDisplayState['evidence'] {
+  if (lockRecordOf(state)?.renewTime == null) return null;
   if (observation !== null && (observation.ageMs.max !== Infinity || observation.stampedAt !== null))
     return 'watched';
-  return renewStamp(state.stamps) === null ? null : 'stamp';
+  return renewTimeManagedFieldsTime(state.stamps) === null ? null : 'stamp';
 }

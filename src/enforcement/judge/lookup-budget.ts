@@ -7,7 +7,7 @@ const intervalMs = 3_000;
 /** LIMIT: only locks with a recent early takeover have an entry. If the oldest is dropped, its lock gets another burst. */
 const keysMax = 10_000;
 
-export class LookupBudget {
+export class PodLookupRateLimiter {
   /** For each key, the time at which its budget of lookups is full again. The key that was used last comes last. */
   readonly #fullAt = new Map<string, number>();
 

@@ -6,28 +6,28 @@
  */
 import { noAdmittedWrites } from '../../core/admitted.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
-import type { LockRecord, LockState, StampEntry } from '../../core/lock.ts';
-import { withLatestTime, type RenewTimes } from '../../core/renew-times.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import { stampResolutionMs, type Interval, type ServerMs } from '../../core/time.ts';
+import type { LockRecord, LockState, ManagedFieldsStamp } from '../../core/lock.ts';
+import { appendRecentRenewTime, type RecentRenewTimesByHolder } from '../../core/renew-times.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs, type Interval, type ServerMs } from '../../core/time.ts';
 
-export interface PackedMemory
+export interface FlattenedLockMemory
   extends
     Pick<LockMemory, 'heldAt' | 'unseenUntil' | 'own' | 'known' | 'learntAt'>,
-    Pick<StoredLock, 'version' | 'stampedAt' | 'term' | 'resumedAt'>,
+    Pick<ObservedStoredLock, 'version' | 'stampedAt' | 'term' | 'resumedAt'>,
     Pick<LockState, 'uid' | 'createdAt'>,
     Pick<LockRecord, 'leaseDurationMs' | 'acquireTime' | 'transitions'>,
-    Pick<StampEntry, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
+    Pick<ManagedFieldsStamp, 'manager' | 'ownsRenewTime' | 'ownsHolder'> {
   readonly holder: string;
   readonly renewTime: string;
   readonly renewedAt: ServerMs | null;
-  readonly renewTimes: RenewTimes[number]['times'];
-  readonly earlierHolders: RenewTimes;
-  readonly earlierStamps: readonly StampEntry[];
+  readonly renewTimes: RecentRenewTimesByHolder[number]['times'];
+  readonly earlierHolders: RecentRenewTimesByHolder;
+  readonly earlierStamps: readonly ManagedFieldsStamp[];
   readonly stampCount: number;
   readonly stampKey: string;
-  readonly ownsMetadata: StampEntry['ownsMetadata'];
+  readonly ownsMetadata: ManagedFieldsStamp['ownsMetadata'];
   readonly lastStampAt: ServerMs | null;
   readonly sinceMin: number;
   readonly sinceMax: number;
@@ -37,11 +37,11 @@ export interface PackedMemory
  * Flattens the memory of a lock that is simply held. Null in any other state. The result is meant to be assigned to the record that exists
  * already.
  */
-export function packMemory(memory: LockMemory): PackedMemory | null {
+export function flattenLockMemory(memory: LockMemory): FlattenedLockMemory | null {
   const { stored, ending, deleter, heldAt, unseenUntil, admitted, own, known, renewTimes, learntAt } = memory;
   if (stored === null || ending !== null || deleter !== null || admitted.length > 0) return null;
   const { state, version, since, stampedAt, term, resumedAt } = stored;
-  const record = recordOf(state);
+  const record = lockRecordOf(state);
   const [stamp, latest] = [state.stamps.entries.at(-1), renewTimes.at(-1)];
   if (record?.renewTime == null || stamp === undefined || latest?.holder !== record.holder) return null;
   if (state.terminating || state.version !== version || record.preferredHolder !== undefined) return null;
@@ -84,27 +84,27 @@ export function packMemory(memory: LockMemory): PackedMemory | null {
  * Applies a plain renewal by the known holder's pod to the flat record, with the same result as `next`. Returns false, and changes nothing,
  * unless the lock has one managedFields entry and the renewal was in time.
  */
-export function renewInPlace(kept: PackedMemory, state: LockState, since: Interval): boolean {
+export function applyRenewalInPlace(kept: FlattenedLockMemory, state: LockState, since: Interval): boolean {
   const { version, createdAt, stamps } = state;
-  const [stamp, record] = [stamps.entries[0], recordOf(state)];
+  const [stamp, record] = [stamps.entries[0], lockRecordOf(state)];
   const time = record?.preferredHolder === undefined ? record?.renewTime : null;
   if (version === null || version <= kept.version || kept.known.deleted !== null) return false;
   if (stamps.count !== 1 || stamp?.at == null || time?.at == null) return false;
   const silentMs = stamp.at - (kept.lastStampAt ?? -Infinity);
-  if (silentMs + stampResolutionMs >= (kept.leaseDurationMs ?? 0)) return false;
+  if (silentMs + serverTimestampResolutionMs >= (kept.leaseDurationMs ?? 0)) return false;
   if (createdAt !== kept.createdAt || stamp.ownsMetadata !== kept.ownsMetadata) return false;
-  const renewed: { -readonly [Key in keyof PackedMemory]: PackedMemory[Key] } = kept;
+  const renewed: { -readonly [Key in keyof FlattenedLockMemory]: FlattenedLockMemory[Key] } = kept;
   renewed.version = renewed.heldAt = version;
   renewed.renewTime = time.raw;
   renewed.renewedAt = time.at;
-  renewed.renewTimes = withLatestTime(kept.renewTimes, time.at);
+  renewed.renewTimes = appendRecentRenewTime(kept.renewTimes, time.at);
   renewed.lastStampAt = renewed.stampedAt = stamp.at;
   renewed.sinceMin = since.min;
   renewed.sinceMax = since.max;
   return true;
 }
 
-export function unpackMemory(kept: PackedMemory): LockMemory {
+export function unflattenLockMemory(kept: FlattenedLockMemory): LockMemory {
   const { uid, createdAt, holder, leaseDurationMs, acquireTime, transitions, term, version } = kept;
   const { heldAt, unseenUntil, own, known, learntAt, renewTime, stampedAt, resumedAt } = kept;
   const renewed = { raw: renewTime, at: kept.renewedAt };
@@ -127,7 +127,7 @@ export function unpackMemory(kept: PackedMemory): LockMemory {
   };
 }
 
-function lastStampOf(kept: PackedMemory): StampEntry {
+function lastStampOf(kept: FlattenedLockMemory): ManagedFieldsStamp {
   const { stampKey: key, manager, lastStampAt: at, ownsRenewTime, ownsHolder, ownsMetadata } = kept;
   const stamp = { key, manager, at, ownsRenewTime, ownsHolder };
   return ownsMetadata ? { ...stamp, ownsMetadata } : stamp;

@@ -3,21 +3,30 @@
  * the correction of a policy must not depend on lockwarden's opinion.
  */
 import type { LockRef } from '../../core/lock.ts';
-import { lockFence } from '../fence/api.ts';
-import { faultRemark, gapRemarks } from '../fence/lint.ts';
-import { countFenceNames, fenceNamesMax, tooManyNames } from '../fence/limits.ts';
-import { parseFence } from '../fence/parse.ts';
-import { combinationsInStore } from '../../policy/lint/combinations.ts';
-import { conflictsBetween } from '../../policy/lint/conflicts.ts';
-import { reelectionOf, mayLockOut, missingAccounts, type HolderRecord } from '../../policy/lint/lock-out.ts';
-import { missingSettingRemarks } from '../../policy/lint/needs.ts';
+import { lockFenceKindDefinition } from '../fence/api.ts';
+import { invalidFenceLintRemark, fenceProtectionGapLintRemarks } from '../fence/lint.ts';
 import {
-  describeRemark,
-  isError,
-  isSurprisingRemark,
-  policyRemarks,
+  countNamesInFenceSpec,
+  fenceSpecNamesPerNamespaceMax,
+  tooManyFenceSpecNamesMessage,
+} from '../fence/limits.ts';
+import { parseFence } from '../fence/parse.ts';
+import { lintAgainstPoliciesInCluster } from '../../policy/lint/combinations.ts';
+import { conflictsBetween } from '../../policy/lint/conflicts.ts';
+import {
+  checkHolderCanBeReelected,
+  mayRejectTakeoverOfExpiredLock,
+  describeMissingServiceAccounts,
+  type LockRecordWithHolderUser,
+} from '../../policy/lint/lock-out.ts';
+import { lintRulesMissingRequiredSetting } from '../../policy/lint/needs.ts';
+import {
+  describeLintRemark,
+  hasErrorSeverity,
+  warnsOfMisleadingValue,
+  lintSinglePolicy,
 } from '../../policy/lint/policy-remarks.ts';
-import { unchecked } from '../../core/locks/json.ts';
+import { asUnchecked } from '../../core/locks/json.ts';
 import { apiVersion } from '../../policy/api.ts';
 import { parsePolicy, type Policy } from '../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../policy/policy-ref.ts';
@@ -25,14 +34,14 @@ import type { PolicyStore } from '../../policy/store.ts';
 import type { AdmissionRequest } from './review.ts';
 
 /** A replica's facts about the cluster. */
-export interface ReviewFacts {
+export interface ClusterStateForPolicyWarnings {
   readonly store: PolicyStore;
   readonly ownNamespace: string;
   readonly monotonicMs: () => number;
   /** The locks of a namespace, or of all namespaces for the empty string. */
   readonly locksIn: (namespace: string) => Iterable<LockRef>;
   /** Who holds a lock. Null if nobody does. */
-  readonly holdingOf: (lock: LockRef) => HolderRecord | null;
+  readonly holdingOf: (lock: LockRef) => LockRecordWithHolderUser | null;
   /** Whether the ServiceAccount `namespace/name` exists; null: not known. */
   readonly hasAccount: (account: string) => boolean | null;
 }
@@ -47,12 +56,12 @@ const locksShownMax = 3;
 
 const unfinished = 'lockwarden had no time to check all of this; its status will say what is wrong';
 
-export class PolicyReviewer {
-  readonly #facts: ReviewFacts;
+export class PolicyAdmissionLinter {
+  readonly #facts: ClusterStateForPolicyWarnings;
   /** For each namespace, the time at which it has its whole budget again. The namespace that was reviewed longest ago comes first. */
   readonly #paidAt = new Map<string, number>();
 
-  constructor(facts: ReviewFacts) {
+  constructor(facts: ClusterStateForPolicyWarnings) {
     this.#facts = facts;
   }
 
@@ -61,7 +70,7 @@ export class PolicyReviewer {
     const startedAt = monotonicMs();
     const paidAt = Math.max(startedAt, this.#paidAt.get(request.namespace) ?? 0);
     if (paidAt - startedAt > debtMsMax) return [unfinished];
-    const warnings = reviewObject(request, (policy) => this.#inCluster(policy));
+    const warnings = warningsForPolicyOrFence(request, (policy) => this.#inCluster(policy));
     for (const [namespace, time] of this.#paidAt) {
       if (time > startedAt) break;
       this.#paidAt.delete(namespace);
@@ -73,12 +82,14 @@ export class PolicyReviewer {
 
   #inCluster(policy: Policy): readonly string[] {
     const { store, ownNamespace, hasAccount, monotonicMs } = this.#facts;
-    const remarks = policyRemarks(policy, ownNamespace).flat();
+    const remarks = lintSinglePolicy(policy, ownNamespace).flat();
     const limit = store.exceededWith(policy);
     const warnings = [
       ...(limit === null ? [] : [`this policy or a newer one will have no effect: ${limit}`]),
-      ...missingAccounts(policy, hasAccount).slice(0, locksShownMax),
-      ...remarks.filter((remark) => isError(remark) || isSurprisingRemark(remark)).map(describeRemark),
+      ...describeMissingServiceAccounts(policy, hasAccount).slice(0, locksShownMax),
+      ...remarks
+        .filter((remark) => hasErrorSeverity(remark) || warnsOfMisleadingValue(remark))
+        .map(describeLintRemark),
     ];
     // Only so many warnings reach the writer, so the worst come first.
     const lockOuts: string[] = [];
@@ -99,8 +110,9 @@ export class PolicyReviewer {
     let unknown = 0;
     for (const lock of locksIn(policy.ref.namespace)) {
       const effective = effectiveFor(lock);
-      const holding = effective !== null && mayLockOut(effective.settings) ? holdingOf(lock) : null;
-      const reelection = effective && holding && reelectionOf(lock, holding, effective);
+      const holding =
+        effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings) ? holdingOf(lock) : null;
+      const reelection = effective && holding && checkHolderCanBeReelected(lock, holding, effective);
       if (reelection?.kind === 'unknown') unknown += 1;
       yield reelection?.kind === 'refused' ? [reelection.why] : [];
       if (reelection?.kind === 'refused' && (shown += 1) === locksShownMax) return;
@@ -118,8 +130,9 @@ export class PolicyReviewer {
     const others = (namespace === '' ? store.inForceIn('') : store.policiesFor(namespace)).filter(
       ({ ref }) => describePolicy(ref) !== describePolicy(policy.ref),
     );
-    yield [...missingSettingRemarks(policy, others)].map(describeRemark);
-    for (const remarks of combinationsInStore(policy, store, ownNamespace)) yield remarks.map(describeRemark);
+    yield [...lintRulesMissingRequiredSetting(policy, others)].map(describeLintRemark);
+    for (const remarks of lintAgainstPoliciesInCluster(policy, store, ownNamespace))
+      yield remarks.map(describeLintRemark);
   }
 
   /** Warns of the first LockPolicies that a ClusterLockPolicy would overrule, or that would drop its values. */
@@ -131,13 +144,13 @@ export class PolicyReviewer {
       if (inForce === null || ref.kind !== 'LockPolicy') continue;
       if (policy.scope.namespaceRank(ref.namespace, store.labelsOf(ref.namespace)) === null) continue;
       const known = new Set<string>();
-      for (const remarks of combinationsInStore(inForce, store, ownNamespace)) {
+      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace)) {
         for (const { message } of remarks) known.add(message);
         yield [];
       }
-      for (const remarks of combinationsInStore(inForce, store, ownNamespace, policy)) {
+      for (const remarks of lintAgainstPoliciesInCluster(inForce, store, ownNamespace, policy)) {
         const added = remarks.filter(({ message }) => !known.has(message));
-        yield added.map((remark) => `${describePolicy(ref)}: ${describeRemark(remark)}`);
+        yield added.map((remark) => `${describePolicy(ref)}: ${describeLintRemark(remark)}`);
         shown += added.length;
       }
       if (shown >= locksShownMax) {
@@ -172,12 +185,13 @@ function collect(steps: Iterable<readonly string[]>, found: string[], isLate: ()
 }
 
 /** The warnings about a policy or a fence. `inCluster` adds those about a valid policy. */
-export function reviewObject(
+export function warningsForPolicyOrFence(
   { kind, namespace, name, object }: AdmissionRequest,
   inCluster: (policy: Policy) => readonly string[] = () => [],
 ): readonly string[] {
-  const { spec } = unchecked<{ spec: unknown }>(object);
-  if (kind.kind === lockFence.kind) return reviewFence({ namespace, name: name || 'generated' }, spec);
+  const { spec } = asUnchecked<{ spec: unknown }>(object);
+  if (kind.kind === lockFenceKindDefinition.kind)
+    return reviewFence({ namespace, name: name || 'generated' }, spec);
   const ref: PolicyRef =
     kind.kind === 'LockPolicy'
       ? { kind: 'LockPolicy', namespace, name }
@@ -188,10 +202,12 @@ export function reviewObject(
 }
 
 function reviewFence(metadata: object, spec: unknown): readonly string[] {
-  if (countFenceNames(spec) > fenceNamesMax)
-    return [`this fence has no effect unless an administrator allows it: ${tooManyNames}`];
-  const parsed = parseFence({ apiVersion, kind: lockFence.kind, metadata, spec });
-  return ('faults' in parsed ? parsed.faults.map(faultRemark) : [...gapRemarks(parsed.fence)]).map(
-    describeRemark,
-  );
+  if (countNamesInFenceSpec(spec) > fenceSpecNamesPerNamespaceMax)
+    return [`this fence has no effect unless an administrator allows it: ${tooManyFenceSpecNamesMessage}`];
+  const parsed = parseFence({ apiVersion, kind: lockFenceKindDefinition.kind, metadata, spec });
+  return (
+    'faults' in parsed
+      ? parsed.faults.map(invalidFenceLintRemark)
+      : [...fenceProtectionGapLintRemarks(parsed.fence)]
+  ).map(describeLintRemark);
 }

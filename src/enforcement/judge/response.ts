@@ -8,7 +8,7 @@ import { printable } from '../../text/print/text.ts';
 export interface AdmissionReviewResponse {
   readonly apiVersion: 'admission.k8s.io/v1';
   readonly kind: 'AdmissionReview';
-  readonly response: ResponseNotes & {
+  readonly response: WarningsAndAuditAnnotations & {
     readonly uid: string;
     readonly allowed: boolean;
     readonly status?: ResponseStatus;
@@ -27,7 +27,7 @@ export interface ResponseStatus {
  * Warnings reach the writer (kubectl prints them), annotations the audit log, under `<webhook name>/<key>`; keys must be qualified names
  * without a slash.
  */
-export interface ResponseNotes {
+export interface WarningsAndAuditAnnotations {
   readonly warnings?: readonly string[];
   readonly auditAnnotations?: Readonly<Record<string, string>>;
 }
@@ -41,7 +41,7 @@ const messageMaxLength = 1024;
  */
 const warningsMaxLength = 2048;
 
-export function allowedResponse(uid: string, notes?: ResponseNotes): AdmissionReviewResponse {
+export function allowedResponse(uid: string, notes?: WarningsAndAuditAnnotations): AdmissionReviewResponse {
   return review({ uid, allowed: true, ...(notes && notesOf(notes)) });
 }
 
@@ -51,7 +51,7 @@ export function allowedResponse(uid: string, notes?: ResponseNotes): AdmissionRe
  */
 export function rejectedResponse(
   uid: string,
-  rejection: ResponseNotes & { readonly message: string },
+  rejection: WarningsAndAuditAnnotations & { readonly message: string },
 ): AdmissionReviewResponse {
   return review({ uid, allowed: false, status: failure(403, rejection.message), ...notesOf(rejection) });
 }
@@ -65,7 +65,7 @@ export function errorResponse(uid: string, code: number, message: string): Admis
  * Allows a write that lockwarden failed to judge, with a warning and an audit annotation. A broken webhook must not block the cluster. If a
  * policy asks to deny instead, `unjudged.ts` does so.
  */
-export function uncheckedResponse(uid: string, why: string): AdmissionReviewResponse {
+export function allowedWithoutCheckResponse(uid: string, why: string): AdmissionReviewResponse {
   return allowedResponse(uid, {
     warnings: [`lockwarden could not check this write, and let it pass: ${why} [CouldNotJudge]`],
     auditAnnotations: { reason: 'CouldNotJudge' },
@@ -94,7 +94,10 @@ function failure(code: number, message: string): ResponseStatus {
   return { status: 'Failure', message: printable(message, messageMaxLength), reason, code };
 }
 
-function notesOf({ warnings = [], auditAnnotations = {} }: ResponseNotes): ResponseNotes {
+function notesOf({
+  warnings = [],
+  auditAnnotations = {},
+}: WarningsAndAuditAnnotations): WarningsAndAuditAnnotations {
   const kept = boundWarnings(warnings);
   const annotations = Object.fromEntries(
     Object.entries(auditAnnotations).map(([key, value]) => [key, printable(value, messageMaxLength)]),

@@ -8,15 +8,20 @@
 import { isUtf8 } from 'node:buffer';
 import {
   asText,
-  asTexts,
+  asStringList,
   fieldsOf,
   isObject,
   parseJson,
-  unchecked,
+  asUnchecked,
   type Unchecked,
 } from '../../core/locks/json.ts';
-import type { LockRequest } from '../../core/locks/write.ts';
-import { holdsMoreValues, reviewBytesMax, reviewValuesMax, uncountedBytesMax } from './bounds.ts';
+import type { LockAdmissionRequest } from '../../core/locks/write.ts';
+import {
+  hasMoreJsonValuesThan,
+  reviewBytesMax,
+  admissionReviewJsonValuesMax,
+  bytesParsedWithoutValueCountMax,
+} from './bounds.ts';
 
 /** Group and version of a kind or resource; the core group is the empty string. */
 export interface GroupVersion {
@@ -25,7 +30,7 @@ export interface GroupVersion {
 }
 
 /** The request half of an `admission.k8s.io/v1` AdmissionReview. */
-export interface AdmissionRequest extends LockRequest {
+export interface AdmissionRequest extends LockAdmissionRequest {
   /** Identifies this call, not the object. Each retry of a write has a new one. Never empty. */
   readonly uid: string;
   readonly kind: GroupVersion & { readonly kind: string };
@@ -56,19 +61,22 @@ type SentRequest = Omit<AdmissionRequest, 'fieldManager'> & {
 /** Reads an AdmissionReview from a request body (UTF-8 when given as bytes). */
 export function parseReview(body: string | Buffer): ParsedReview {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
-  const reject = (status: number, message: string, uid = findUid(bytes)): ParsedReview => {
+  const reject = (status: number, message: string, uid = findRequestUidInRawBody(bytes)): ParsedReview => {
     return { ok: false, uid, status, message };
   };
   if (bytes.length === 0) return reject(400, 'the body is empty');
   if (bytes.length > reviewBytesMax) return reject(413, `the body is larger than ${reviewBytesMax} bytes`);
   if (!isUtf8(bytes)) return reject(400, 'the body is not UTF-8');
-  if (bytes.length > uncountedBytesMax && holdsMoreValues(bytes, reviewValuesMax))
-    return reject(413, `the body holds more than ${reviewValuesMax} values`);
+  if (
+    bytes.length > bytesParsedWithoutValueCountMax &&
+    hasMoreJsonValuesThan(bytes, admissionReviewJsonValuesMax)
+  )
+    return reject(413, `the body holds more than ${admissionReviewJsonValuesMax} values`);
 
   const json = parseJson(bytes.toString());
   if (json === undefined) return reject(400, 'the body is not JSON');
-  const review = unchecked<SentReview>(json);
-  const request = readRequest(unchecked<SentRequest>(review.request));
+  const review = asUnchecked<SentReview>(json);
+  const request = readRequest(asUnchecked<SentRequest>(review.request));
   const fault = faultOf(review, request);
   return fault === null ? { ok: true, request } : reject(400, fault, request.uid);
 }
@@ -77,7 +85,7 @@ export function parseReview(body: string | Buffer): ParsedReview {
  * The uid of a review that cannot be parsed, or the empty string. Go writes fields in the order of the type, so the API server's uid is
  * within the first hundred bytes.
  */
-export function findUid(body: Buffer): string {
+export function findRequestUidInRawBody(body: Buffer): string {
   const match = /"request"\s*:\s*\{\s*"uid"\s*:\s*"([\w.-]{1,128})"/.exec(body.toString('latin1', 0, 1024));
   return match?.[1] ?? '';
 }
@@ -102,9 +110,9 @@ function readRequest(request: Unchecked<SentRequest>): AdmissionRequest {
     operation: request.operation as AdmissionRequest['operation'],
     userInfo: {
       username: asText(userInfo?.username),
-      groups: asTexts(userInfo?.groups),
+      groups: asStringList(userInfo?.groups),
       // fromEntries defines properties, so that a key such as `__proto__` is only a key.
-      extra: Object.fromEntries(extra.map(([key, list]) => [key, asTexts(list)])),
+      extra: Object.fromEntries(extra.map(([key, list]) => [key, asStringList(list)])),
     },
     object,
     oldObject,

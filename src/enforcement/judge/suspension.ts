@@ -1,12 +1,12 @@
 /** A suspension of lockwarden: the object that stores it, and its effect on decisions. Pure. */
 import type { EventContent } from '../../api-server/event.ts';
 import type { Role, RoleBinding } from '../../api-server/objects.ts';
-import type { ObjectPlace } from '../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../api-server/paths.ts';
 import { roleBindings } from '../../api-server/resources.ts';
-import { suspensionName, suspensionRule } from '../cel/suspension.ts';
-import { quote } from '../../core/message.ts';
+import { suspensionRoleBindingName, suspensionRbacRule } from '../cel/suspension.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
 import type { Settings } from '../../core/settings.ts';
-import { instantOf, secondTime } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs, formatMetaV1Time } from '../../core/locks/recorded-time.ts';
 import { printable } from '../../text/print/text.ts';
 
 /** Who suspended lockwarden, why and until when. Texts are printable. Times are the API server's, as `2026-01-02T03:04:05Z`. */
@@ -23,22 +23,25 @@ const rbac = 'rbac.authorization.k8s.io';
 const keys = { by: 'lockwarden.dev/by', reason: 'lockwarden.dev/reason', until: 'lockwarden.dev/until' };
 
 /** LIMIT: a user name and a reason fit into the note of an Event together. */
-export const suspensionTextMax = 256;
+export const suspensionTextLengthMax = 256;
 
-export const suspensionKind = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
+export const suspensionRoleBindingTypeMeta = { apiVersion: roleBindings.apiVersion, kind: 'RoleBinding' };
 
-export function suspensionPlace(namespace: string): ObjectPlace<RoleBinding> {
-  return { ...roleBindings, namespace, name: suspensionName };
+export function suspensionRoleBindingPlace(namespace: string): ObjectApiLocation<RoleBinding> {
+  return { ...roleBindings, namespace, name: suspensionRoleBindingName };
 }
 
 /** The Role for suspensions, which the manifests install. It suspends nothing until it is bound. */
-export const suspensionRole: Role = { metadata: { name: suspensionName }, rules: [suspensionRule] };
+export const suspensionRole: Role = {
+  metadata: { name: suspensionRoleBindingName },
+  rules: [suspensionRbacRule],
+};
 
 /**
  * The RoleBinding that suspends lockwarden. It has none of the labels by which Helm, Argo CD and Flux recognise their objects, so they
  * leave it alone.
  */
-export function suspensionObject(
+export function suspensionRoleBinding(
   ownNamespace: string,
   { by, reason, until }: Omit<Suspension, 'since'>,
 ): RoleBinding {
@@ -48,10 +51,10 @@ export function suspensionObject(
     ...(until !== null && { [keys.until]: until }),
   };
   return {
-    ...suspensionKind,
-    metadata: { name: suspensionName, namespace: ownNamespace, annotations },
-    roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionName },
-    subjects: [{ kind: 'ServiceAccount', name: suspensionName, namespace: ownNamespace }],
+    ...suspensionRoleBindingTypeMeta,
+    metadata: { name: suspensionRoleBindingName, namespace: ownNamespace, annotations },
+    roleRef: { apiGroup: rbac, kind: 'Role', name: suspensionRoleBindingName },
+    subjects: [{ kind: 'ServiceAccount', name: suspensionRoleBindingName, namespace: ownNamespace }],
   };
 }
 
@@ -62,17 +65,17 @@ export function suspensionObject(
 export function readSuspension({ metadata }: RoleBinding): Suspension {
   const annotation = (key: string): string => metadata?.annotations?.[key] ?? '';
   const manager = metadata?.managedFields?.[0]?.manager ?? '';
-  const untilMs = instantOf(annotation(keys.until));
+  const untilMs = parseTimestampMs(annotation(keys.until));
   return {
-    by: printable(annotation(keys.by) || `a user of ${manager || 'the cluster'}`, suspensionTextMax),
-    reason: printable(annotation(keys.reason) || 'no reason given', suspensionTextMax),
+    by: printable(annotation(keys.by) || `a user of ${manager || 'the cluster'}`, suspensionTextLengthMax),
+    reason: printable(annotation(keys.reason) || 'no reason given', suspensionTextLengthMax),
     since: metadata?.creationTimestamp ?? '',
-    until: untilMs === null ? null : secondTime(untilMs),
+    until: untilMs === null ? null : formatMetaV1Time(untilMs),
   };
 }
 
 export function describeSuspension({ by, reason, since, until }: Suspension): string {
-  return `suspended by ${by} since ${since}, until ${until ?? 'somebody resumes'}: ${quote(reason)}`;
+  return `suspended by ${by} since ${since}, until ${until ?? 'somebody resumes'}: ${quoteUntrustedText(reason)}`;
 }
 
 const suspended = new WeakMap<Settings, Settings>();
@@ -95,7 +98,11 @@ export function suspendedSettings(settings: Settings): Settings {
 
 /** The Event about the start of a suspension, or about its end (null). */
 export function suspensionEvent(ownNamespace: string, suspension: Suspension | null): EventContent {
-  const regarding = { ...suspensionKind, namespace: ownNamespace, name: suspensionName };
+  const regarding = {
+    ...suspensionRoleBindingTypeMeta,
+    namespace: ownNamespace,
+    name: suspensionRoleBindingName,
+  };
   if (suspension === null)
     return {
       regarding,

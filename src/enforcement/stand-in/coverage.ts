@@ -1,20 +1,20 @@
 /** Works out which Leases of one namespace the stand-in covers, and with which settings. Pure. */
 import type { Settings } from '../../core/settings.ts';
-import { withOverlaps } from '../../policy/overlaps.ts';
+import { patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
 import { matchesEveryName } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { toStandInSettings, settingsByName, type PatternSettings } from './overrides.ts';
-import { mildestSettingsOf, sortedUnion, type NamespaceSettings } from './scope.ts';
+import { toStandInSettings, defaultAndPerNameSettings, type LockNamePatternSettings } from './overrides.ts';
+import { mildestSettingsOf, sortedUnion, type StandInNamespaceCoverage } from './scope.ts';
 
 /** The settings that the policies give to a typical lock name of a pattern; undefined if they do not reject an early takeover of it. */
-export type RejectingSettings = (pattern: string) => Settings | undefined;
+export type EnforcedSettingsForNamePattern = (pattern: string) => Settings | undefined;
 
 /** The lock names of a namespace, grouped by the policies that cover them. */
-export interface LockNameGroups {
+export interface LockNamePatternsByCoverage {
   /** The name patterns whose locks are protected against early takeovers. */
   readonly guarded: readonly string[];
   /** The settings of the protected patterns and of their overlaps. */
-  readonly rejecting: readonly PatternSettings[];
+  readonly rejecting: readonly LockNamePatternSettings[];
   /** The names that the stand-in must leave alone. */
   readonly excluded: readonly string[];
   /** Patterns with too many overlaps. The settings of their names are not known. */
@@ -24,10 +24,10 @@ export interface LockNameGroups {
 /** LIMIT: an overlap costs as much as one of a namespace's 512 patterns, and more for each policy that may cover it. */
 const [overlapsMax, mergesMax] = [512, 8_192];
 
-export function lockNameGroupsOf(
+export function groupLockNamePatternsByCoverage(
   policies: readonly Policy[],
-  settingsFor: RejectingSettings,
-): LockNameGroups {
+  settingsFor: EnforcedSettingsForNamePattern,
+): LockNamePatternsByCoverage {
   const lists = policies
     .flatMap(({ spec: { match } }) => [match?.names ?? [], match?.excludeNames ?? []])
     .map((list) => list.filter((pattern) => !matchesEveryName(pattern)));
@@ -36,7 +36,7 @@ export function lockNameGroupsOf(
   const guardedLists = lists.map((list) => list.filter((each) => given.get(each) !== undefined));
   const wide = policies.filter(({ spec }) => spec.match?.names?.some((name) => name.includes('*')) ?? true);
   const limits = { overlaps: Math.min(overlapsMax, mergesMax / wide.length), steps: 200_000 };
-  const { patterns, leftOut } = withOverlaps(guardedLists, limits);
+  const { patterns, leftOut } = patternsWithTheirOverlaps(guardedLists, limits);
   const rejecting = ['*', ...patterns].flatMap((pattern) => {
     const settings = given.get(pattern) ?? settingsFor(pattern);
     return settings === undefined ? [] : { pattern, settings };
@@ -59,13 +59,13 @@ export function lockNameGroupsOf(
  * settings, or are excluded if one of them lets takeovers pass
  */
 export function standInCoverageOf(
-  regions: LockNameGroups,
-  extremes: readonly RejectingSettings[] = [],
-): NamespaceSettings | null {
+  regions: LockNamePatternsByCoverage,
+  extremes: readonly EnforcedSettingsForNamePattern[] = [],
+): StandInNamespaceCoverage | null {
   const { guarded, rejecting, excluded, unresolved } = regions;
   if (guarded.length === 0) return null;
   const names = guarded.includes('*') ? null : guarded;
-  const settings = settingsByName(guarded, rejecting);
+  const settings = defaultAndPerNameSettings(guarded, rejecting);
   const mildest = unresolved.length === 0 ? [] : extremes.flatMap((settingsFor) => settingsFor('*') ?? []);
   if (mildest.length === 0 || mildest.length < extremes.length)
     return { names, excludeNames: sortedUnion([excluded, unresolved]), ...settings };

@@ -7,21 +7,21 @@
  * judge by passes: the lease may have expired long ago, and the webhook may be there to decide.
  * SOURCE: a list of timestamps has `min`: https://kubernetes.io/docs/reference/using-api/cel/ (Kubernetes list library)
  */
-import { protectedLeaseMsMax } from '../../core/lock.ts';
-import { all, any, isUpdate, not } from '../cel/cel.ts';
+import { protectedLeaseDurationMaxMs } from '../../core/lock.ts';
+import { all, any, isUpdateCel, not } from '../cel/cel.ts';
 import {
   newLeaseCel,
   oldLeaseCel,
-  isMicroTime,
-  isStamp,
-  isStamped,
-  keepsSpecField,
-  entryOwns,
+  isMicroTimeCel,
+  isWholeSecondTimeCel,
+  hasManagedFieldsTimeCel,
+  keepsSpecFieldCel,
+  managedFieldsEntryOwnsCel,
   paramLeaseCel,
-  sameManager,
-  type OwnershipTest,
+  isSameFieldManagerCel,
+  type FieldOwnershipCelBuilder,
 } from '../cel/lease-cel.ts';
-import { clockSkewKey, clockSkewPattern } from './server-report.ts';
+import { clockSkewAnnotationKey, clockSkewAnnotationPattern } from './server-report.ts';
 import { enforcesRuleCel, isLockCoveredCel, toleranceMsCel } from './tables.ts';
 
 /** Whether the old Lease can be checked: it has a holder, a duration, a renew time and managedFields. */
@@ -52,14 +52,14 @@ const floods = all(
 
 /** Nearly all writes are plain renewals. They are never rejected, and get the API server's stamp whatever entries they submit. */
 const isPlainRenewal = all(
-  keepsSpecField('holderIdentity'),
-  keepsSpecField('leaseDurationSeconds'),
-  not(keepsSpecField('renewTime')),
+  keepsSpecFieldCel('holderIdentity'),
+  keepsSpecFieldCel('leaseDurationSeconds'),
+  not(keepsSpecFieldCel('renewTime')),
   newLeaseCel.hasRenewTime,
   not(floods),
 );
 
-const renewTimeStays = keepsSpecField('renewTime');
+const renewTimeStays = keepsSpecFieldCel('renewTime');
 
 /**
  * Whether a write may tamper with the evidence. If the renew time changes, the API server stamps its only owner, whatever entries the write
@@ -68,8 +68,8 @@ const renewTimeStays = keepsSpecField('renewTime');
 const mayFalsify = any(renewTimeStays, floods, not(newLeaseCel.hasDuration), not(newLeaseCel.hasRenewTime));
 
 /** Times of the entries that own a field. */
-function stampsOf(entries: string, ownsField: OwnershipTest): string {
-  return `${entries}.filter(m, ${all(ownsField('m'), isStamped('m'))}).map(m, timestamp(m.time))`;
+function stampsOf(entries: string, ownsField: FieldOwnershipCelBuilder): string {
+  return `${entries}.filter(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'))}).map(m, timestamp(m.time))`;
 }
 
 /** LIMIT: a cluster whose API servers have more clock skew than this has bigger problems. */
@@ -79,8 +79,8 @@ const stampResolution = "duration('1s')";
 const tolerance = "(duration(string(variables.toleranceMs) + 'ms') + variables.clockSkew)";
 
 /** Replicas note in the heartbeat how far the clocks of API servers differ. Stamps are uncertain by that much. */
-const notedSkew = `params.?metadata.?annotations[?'${clockSkewKey}'].orValue('')`;
-const clockSkew = `duration(${notedSkew}.matches('${clockSkewPattern}') ? ${notedSkew} : '0s')`;
+const notedSkew = `params.?metadata.?annotations[?'${clockSkewAnnotationKey}'].orValue('')`;
+const clockSkew = `duration(${notedSkew}.matches('${clockSkewAnnotationPattern}') ? ${notedSkew} : '0s')`;
 
 /** Whether the write gives a label or an annotation a new value. */
 function setsKeyIn(map: 'labels' | 'annotations'): string {
@@ -91,14 +91,14 @@ function setsKeyIn(map: 'labels' | 'annotations'): string {
 /** The API server stamps a write that gives a field a new value. It does not stamp one that only removes fields or changes the entries. */
 const setsValue = any(
   all(newLeaseCel.hasRenewTime, not(renewTimeStays)),
-  all(newLeaseCel.hasDuration, not(keepsSpecField('leaseDurationSeconds'))),
-  all(isMicroTime("object.?spec.?acquireTime.orValue('')"), not(keepsSpecField('acquireTime'))),
+  all(newLeaseCel.hasDuration, not(keepsSpecFieldCel('leaseDurationSeconds'))),
+  all(isMicroTimeCel("object.?spec.?acquireTime.orValue('')"), not(keepsSpecFieldCel('acquireTime'))),
   setsKeyIn('labels'),
   setsKeyIn('annotations'),
 );
 
 /** The stamp of the only owner of a changed field. Only the API server can have written it. */
-function soleStampOf(ownsField: OwnershipTest): string {
+function soleStampOf(ownsField: FieldOwnershipCelBuilder): string {
   return `${newLeaseCel.entries}.exists_one(m, ${ownsField('m')}) ? ${stampsOf(newLeaseCel.entries, ownsField)} : []`;
 }
 
@@ -112,14 +112,14 @@ const latestStamp = `${all('size(variables.touchedAt) > 0', setsValue)} ? [varia
  * Whether the stamp of the renew time may come from a later write by the holder's field manager. Such writes mostly set labels, annotations
  * and references. So if that manager owns any, the recorded renew time counts when it is earlier.
  */
-const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(entryOwns.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
+const mayBeRestamped = `${oldLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), "'f:metadata' in m.?fieldsV1.orValue({})")})`;
 
 /** The times of this write and of the last renewal. Each is a list of one time, or empty if it is unknown. */
 const timeVariables = {
   takes: isTakeover,
   shortens: isShortening,
-  touchedAt: `variables.touched.filter(m, ${isStamped('m')}).map(m, timestamp(m.time))`,
-  now: `variables.takes ? (${soleStampOf(entryOwns.holder)}) : variables.shortens ? (${soleStampOf(entryOwns.duration)}) : (${latestStamp})`,
+  touchedAt: `variables.touched.filter(m, ${hasManagedFieldsTimeCel('m')}).map(m, timestamp(m.time))`,
+  now: `variables.takes ? (${soleStampOf(managedFieldsEntryOwnsCel.holder)}) : variables.shortens ? (${soleStampOf(managedFieldsEntryOwnsCel.duration)}) : (${latestStamp})`,
   isJudged: 'size(variables.now) == 1',
   // The stamps of the old renew time. A stamp in the future was forged, and is ignored.
   stamps: `variables.isJudged ? variables.before.filter(t, t <= variables.now[0] + ${aheadMax}) : []`,
@@ -134,7 +134,7 @@ function notBeforeCreation(stamp: string): string {
 }
 
 /** For how long after its renewal the lease is protected: its duration, up to `protectedLeaseMsMax`. */
-const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseMsMax / 1000}].min()) + 's')`;
+const guarded = `duration(string([int(${oldLeaseCel.duration}), ${protectedLeaseDurationMaxMs / 1000}].min()) + 's')`;
 
 /** Whether the write is certainly early. As in the core, the lease's maximum age must not exceed its duration minus the tolerance. */
 const isEarly = all(
@@ -144,7 +144,7 @@ const isEarly = all(
 );
 
 /** A CEL expression for the most whole seconds that the lease has left. It is valid only if the write is early (`isEarly`). */
-export const secondsLeftCel = `string((${guarded} - (variables.now[0] - variables.renewed[0])).getSeconds())`;
+export const leaseSecondsLeftCel = `string((${guarded} - (variables.now[0] - variables.renewed[0])).getSeconds())`;
 
 /**
  * Whether the lease is shortened by a client other than the one that renews it. The evidence is the name of the requester's pod, and that of its field manager. A holder
@@ -157,10 +157,10 @@ const isByAnother = not(
     not('variables.isSmall'),
     `request.userInfo.?extra[?'authentication.kubernetes.io/pod-name'].orValue([]).exists(pod, ${oldLeaseCel.holder}.contains(pod))`,
     `${oldLeaseCel.entries}.exists(o, ${all(
-      entryOwns.renewTime('o'),
-      `${newLeaseCel.entries}.exists(m, ${all(entryOwns.duration('m'), 'm.?manager == o.?manager')})`,
+      managedFieldsEntryOwnsCel.renewTime('o'),
+      `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.duration('m'), 'm.?manager == o.?manager')})`,
     )})`,
-    `${newLeaseCel.entries}.exists(m, ${all(entryOwns.duration('m'), entryOwns.renewTime('m'), "m.?operation.orValue('') == 'Apply'")})`,
+    `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.duration('m'), managedFieldsEntryOwnsCel.renewTime('m'), "m.?operation.orValue('') == 'Apply'")})`,
   ),
 );
 
@@ -183,13 +183,13 @@ function isInactiveAt(now: string): string {
  * while the stand-in is inactive. The API server would convert both objects again for validations, messages and annotations.
  */
 const mayBeEarly = any(
-  all(isTakeover, not(isInactiveAtStampOf(entryOwns.holder))),
-  all(isShortening, not(isInactiveAtStampOf(entryOwns.duration))),
+  all(isTakeover, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.holder))),
+  all(isShortening, not(isInactiveAtStampOf(managedFieldsEntryOwnsCel.duration))),
 );
 
 /** Whether the heartbeat is live at the stamp of any owner of a field. It takes one pass over managedFields. */
-function isInactiveAtStampOf(ownsField: OwnershipTest): string {
-  return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), isStamped('m'), isInactiveAt('timestamp(m.time)'))})`;
+function isInactiveAtStampOf(ownsField: FieldOwnershipCelBuilder): string {
+  return `${newLeaseCel.entries}.exists(m, ${all(ownsField('m'), hasManagedFieldsTimeCel('m'), isInactiveAt('timestamp(m.time)'))})`;
 }
 
 /** The write removes the renew time or duration. */
@@ -204,7 +204,7 @@ const isByApiServer = "m.?manager.orValue('') in ['ancient-changes', 'before-fir
 /** The entries that this write added or restamped. The API server does so for only one, the requester's. */
 const touched = `${newLeaseCel.entries}.filter(m, ${all(
   not(isByApiServer),
-  not(`${oldLeaseCel.entries}.exists(o, ${all(sameManager, 'o.?time == m.?time')})`),
+  not(`${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, 'o.?time == m.?time')})`),
 )})`;
 
 /** Whether a write keeps the renew time, and plants or forges managedFields entries beside the one that the API server wrote. */
@@ -216,8 +216,8 @@ const plants = all(renewTimeStays, not('variables.takes'), 'size(variables.touch
  */
 const backdates = `variables.after.min() < (variables.before + variables.now).min() - (${tolerance} + ${stampResolution})`;
 
-const wasOwner = `${oldLeaseCel.entries}.exists(o, ${all(sameManager, entryOwns.renewTime('o'))})`;
-const keepsOwner = `${newLeaseCel.entries}.exists(m, ${all(entryOwns.renewTime('m'), any(isByApiServer, wasOwner))})`;
+const wasOwner = `${oldLeaseCel.entries}.exists(o, ${all(isSameFieldManagerCel, managedFieldsEntryOwnsCel.renewTime('o'))})`;
+const keepsOwner = `${newLeaseCel.entries}.exists(m, ${all(managedFieldsEntryOwnsCel.renewTime('m'), any(isByApiServer, wasOwner))})`;
 
 /** The renew time is unchanged, but its stamp is removed, back-dated or moved to an entry that did not own it. */
 const falsifies = all(
@@ -235,8 +235,8 @@ const creationTime = "oldObject.?metadata.?creationTimestamp.orValue('')";
  * short-circuits after the first terms. Coverage is not checked here: a match condition cannot use variables, and most writes stop here
  * anyway.
  */
-export const mayBeRejectedCel = all(
-  all(isUpdate, not(isPlainRenewal), isPromise),
+export const standInMatchConditionCel = all(
+  all(isUpdateCel, not(isPlainRenewal), isPromise),
   any(mayFalsify, mayBeEarly),
 );
 
@@ -246,15 +246,15 @@ export const mayBeRejectedCel = all(
  * Validations use only variables, because Kubernetes type-checks validations against the schema. There, a MicroTime is a timestamp and
  * `fieldsV1` is an object without fields. At run time they are a string and a map.
  */
-export const standInVariables = {
+export const standInCelVariables = {
   isCovered: isLockCoveredCel,
   toleranceMs: toleranceMsCel,
   clockSkew,
   isSmall: all(oldLeaseCel.hasFewEntries, newLeaseCel.hasFewEntries),
   touched: `variables.isSmall ? ${touched} : []`,
-  before: stampsOf(oldLeaseCel.entries, entryOwns.renewTime),
-  after: `variables.isSmall ? ${stampsOf(newLeaseCel.entries, entryOwns.renewTime)} : []`,
-  created: `(${isStamp(creationTime)}) ? [timestamp(${creationTime})] : []`,
+  before: stampsOf(oldLeaseCel.entries, managedFieldsEntryOwnsCel.renewTime),
+  after: `variables.isSmall ? ${stampsOf(newLeaseCel.entries, managedFieldsEntryOwnsCel.renewTime)} : []`,
+  created: `(${isWholeSecondTimeCel(creationTime)}) ? [timestamp(${creationTime})] : []`,
   ...timeVariables,
   isGuarded: all(isEarly, not(isInactiveAt('variables.now[0]'))),
   guardsEvidence: all(mayFalsify, enforcesRuleCel('stamps')),

@@ -8,7 +8,7 @@ import { withAnnotations } from '../../api-server/annotations.ts';
 import type { Lease } from '../../api-server/objects.ts';
 
 /** A series of failed canary attempts, with or without successful ones between them. Times are on the monotonic clock. */
-export interface FailedCalls {
+export interface WebhookCallFailureSeries {
   readonly firstAt: number;
   readonly lastAt: number;
   readonly count: number;
@@ -29,27 +29,32 @@ const waitMaxMs = 55_000;
 /** LIMIT: the noted time is this much later than necessary, so that a series of failures costs one write in five seconds. */
 const noteAheadMs = 5_000;
 
-export function afterFailedCall(calls: FailedCalls | null, at: number): FailedCalls {
+export function recordFailedWebhookCall(
+  calls: WebhookCallFailureSeries | null,
+  at: number,
+): WebhookCallFailureSeries {
   if (calls === null || at - calls.lastAt > waitMaxMs + noteAheadMs)
     return { firstAt: at, lastAt: at, count: 1, relapses: 0, hasWorkedSince: false };
   const relapses = calls.relapses + Number(calls.hasWorkedSince);
   return { ...calls, lastAt: at, count: calls.count + 1, relapses, hasWorkedSince: false };
 }
 
-export function afterSuccessfulCall(calls: FailedCalls | null): FailedCalls | null {
+export function recordSuccessfulWebhookCall(
+  calls: WebhookCallFailureSeries | null,
+): WebhookCallFailureSeries | null {
   return calls && { ...calls, hasWorkedSince: true };
 }
 
 /** Until when canary attempts must keep succeeding before the failures count as over. */
-export function failuresOverAt(calls: FailedCalls | null): number {
+export function callFailuresCountAsOverAt(calls: WebhookCallFailureSeries | null): number {
   return calls === null ? -Infinity : calls.lastAt + Math.min(waitMaxMs, waitStepMs * (1 + calls.relapses));
 }
 
 /** From when a successful canary attempt may renew the heartbeat again. */
-export function heartbeatResumesAt(calls: FailedCalls | null): number {
+export function heartbeatRenewalsResumeAt(calls: WebhookCallFailureSeries | null): number {
   const isFault =
     calls !== null && calls.count > toleratedCount && calls.lastAt - calls.firstAt > toleratedMs;
-  return isFault ? failuresOverAt(calls) : -Infinity;
+  return isFault ? callFailuresCountAsOverAt(calls) : -Infinity;
 }
 
 /**
@@ -59,15 +64,15 @@ export function heartbeatResumesAt(calls: FailedCalls | null): number {
 const awakeUntilKey = 'lockwarden.dev/awake-until';
 
 /** The API server's time before which no replica may renew this heartbeat Lease; 0 if there is none. */
-export function standInActiveUntilIn(lease: Lease | null, nowMs: number): number {
+export function readStandInActiveUntilMs(lease: Lease | null, nowMs: number): number {
   const untilMs = Date.parse(lease?.metadata?.annotations?.[awakeUntilKey] ?? '');
   // A time that is too far ahead was written before a clock was set back, and is ignored.
   return untilMs <= nowMs + waitMaxMs + 2 * noteAheadMs ? untilMs : 0;
 }
 
 /** Whether this heartbeat Lease is released because calls fail on and off. */
-export function hasIntermittentCalls(lease: Lease | null, nowMs: number): boolean {
-  return (lease?.spec?.holderIdentity ?? '') === '' && standInActiveUntilIn(lease, nowMs) > nowMs;
+export function hasIntermittentCallFailures(lease: Lease | null, nowMs: number): boolean {
+  return (lease?.spec?.holderIdentity ?? '') === '' && readStandInActiveUntilMs(lease, nowMs) > nowMs;
 }
 
 /**
@@ -76,12 +81,12 @@ export function hasIntermittentCalls(lease: Lease | null, nowMs: number): boolea
  *
  * @param now the same moment on the monotonic clock and on that of the API server
  */
-export function nextStandInActiveUntil(
+export function nextStandInActiveUntilMs(
   notedMs: number,
-  calls: FailedCalls | null,
+  calls: WebhookCallFailureSeries | null,
   now: { readonly at: number; readonly serverMs: number },
 ): number {
-  const leftMs = calls === null || calls.relapses === 0 ? 0 : heartbeatResumesAt(calls) - now.at;
+  const leftMs = calls === null || calls.relapses === 0 ? 0 : heartbeatRenewalsResumeAt(calls) - now.at;
   const untilMs = now.serverMs + leftMs;
   return leftMs > 0 && untilMs > notedMs ? Math.floor(untilMs + noteAheadMs) : notedMs;
 }

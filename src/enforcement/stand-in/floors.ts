@@ -3,38 +3,47 @@
  * or with patterns that are too long, which leave its namespace out. In those cases its patterns are ignored, and each of its policies counts
  * for all of its locks, as far as the floor allows. That is less exact, but rejects nothing that lockwarden would allow. Pure.
  */
-import { floorEnforcementOf } from '../../policy/floor.ts';
-import { widestPatterns, withOverlaps } from '../../policy/overlaps.ts';
-import { isPatternWithin, typicalName } from '../../policy/pattern.ts';
+import { floorEnforcementForRule } from '../../policy/floor.ts';
+import { dropSubsumedPatterns, patternsWithTheirOverlaps } from '../../policy/overlaps.ts';
+import { isPatternSubsetOf, placeholderNameForPattern } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { standInCoverageOf, lockNameGroupsOf, type RejectingSettings } from './coverage.ts';
-import { mergedToMildest } from './mildest-policy.ts';
-import { toStandInSettings, settingsByName } from './overrides.ts';
-import { settingsForName, sortedUnion, type NamespaceSettings, type StandInSettings } from './scope.ts';
+import {
+  standInCoverageOf,
+  groupLockNamePatternsByCoverage,
+  type EnforcedSettingsForNamePattern,
+} from './coverage.ts';
+import { mergeIntoMildestPolicy } from './mildest-policy.ts';
+import { toStandInSettings, defaultAndPerNameSettings } from './overrides.ts';
+import {
+  standInSettingsForLockName,
+  sortedUnion,
+  type StandInNamespaceCoverage,
+  type StandInSettings,
+} from './scope.ts';
 
 export const isClusterPolicy = ({ ref }: Policy): boolean => ref.kind === 'ClusterLockPolicy';
 
 /** Whether a policy has a floor that rejects early takeovers. The stand-in can only reject, so milder floors ask nothing of it. */
 function hasRejectingFloor({ spec: { floor } }: Policy): boolean {
-  return floor !== undefined && floorEnforcementOf(floor, 'PrematureTakeover') === 'Deny';
+  return floor !== undefined && floorEnforcementForRule(floor, 'PrematureTakeover') === 'Deny';
 }
 
 /**
  * The stand-in's coverage of a namespace if the name patterns of its LockPolicies are ignored. Null if it has no LockPolicy, or no lock
  * that a floor keeps protected.
  */
-export function coverageAtFloor(
+export function standInCoverageAtFloor(
   policies: readonly Policy[],
-  settingsAmong: (policies: readonly Policy[]) => RejectingSettings,
-): NamespaceSettings | null {
+  settingsAmong: (policies: readonly Policy[]) => EnforcedSettingsForNamePattern,
+): StandInNamespaceCoverage | null {
   const [cluster, team] = [
     policies.filter(isClusterPolicy),
     policies.filter((each) => !isClusterPolicy(each)),
   ];
   const floors = cluster.filter(hasRejectingFloor);
   if (team.length === 0 || floors.length === 0) return null;
-  const inherited = lockNameGroupsOf(cluster, settingsAmong(cluster));
-  const relaxedFor = settingsAmong([...cluster, ...mergedToMildest(team)]);
+  const inherited = groupLockNamePatternsByCoverage(cluster, settingsAmong(cluster));
+  const relaxedFor = settingsAmong([...cluster, ...mergeIntoMildestPolicy(team)]);
   const { held = [], outside = [] } = Object.groupBy(inherited.rejecting, ({ pattern }) =>
     isUnder(floors, pattern) ? 'held' : 'outside',
   );
@@ -52,12 +61,12 @@ export function coverageAtFloor(
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lost = outside
     .map(({ pattern }) => pattern)
-    .filter((each) => named.some((wider) => isPatternWithin(each, wider)));
+    .filter((each) => named.some((wider) => isPatternSubsetOf(each, wider)));
   if (held.length === 0) return null;
   return {
-    names: widestPatterns(held.map(({ pattern }) => pattern)).toSorted(),
-    excludeNames: sortedUnion([inherited.excluded, inherited.unresolved, widestPatterns(lost)]),
-    ...settingsByName(inherited.guarded, [...held, ...relaxed]),
+    names: dropSubsumedPatterns(held.map(({ pattern }) => pattern)).toSorted(),
+    excludeNames: sortedUnion([inherited.excluded, inherited.unresolved, dropSubsumedPatterns(lost)]),
+    ...defaultAndPerNameSettings(inherited.guarded, [...held, ...relaxed]),
   };
 }
 
@@ -65,9 +74,9 @@ export function coverageAtFloor(
 const namesMax = 1_024;
 
 /** Whether `coverage` may protect some lock under a floor less well than `atFloor` does. */
-export function fallsBelowFloor(
-  coverage: NamespaceSettings | null,
-  atFloor: NamespaceSettings,
+export function coverageFallsBelowFloor(
+  coverage: StandInNamespaceCoverage | null,
+  atFloor: StandInNamespaceCoverage,
   policies: readonly Policy[],
 ): boolean {
   if (coverage === null) return true;
@@ -75,20 +84,23 @@ export function fallsBelowFloor(
   const exceptions = [...coverage.excludeNames, ...overriddenIn(coverage)];
   const named = floors.flatMap(({ spec }) => spec.match?.names ?? '*');
   const lists = [named, atFloor.names ?? [], overriddenIn(atFloor), exceptions];
-  const { patterns, leftOut } = withOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
+  const { patterns, leftOut } = patternsWithTheirOverlaps(lists, { overlaps: namesMax, steps: 200_000 });
   const held = patterns.filter((pattern) => isUnder(floors, pattern));
   if (leftOut.length > 0 || held.length > namesMax) return true;
-  return held.map(typicalName).some((name) => {
-    const [least, actual] = [settingsForName(atFloor, name), settingsForName(coverage, name)];
+  return held.map(placeholderNameForPattern).some((name) => {
+    const [least, actual] = [
+      standInSettingsForLockName(atFloor, name),
+      standInSettingsForLockName(coverage, name),
+    ];
     return least !== null && (actual === null || isMilder(actual, least));
   });
 }
 
 function isUnder(floors: readonly Policy[], pattern: string): boolean {
-  return floors.some(({ scope }) => scope.nameRank(typicalName(pattern)) !== null);
+  return floors.some(({ scope }) => scope.nameRank(placeholderNameForPattern(pattern)) !== null);
 }
 
-function overriddenIn({ overrides = [] }: NamespaceSettings): readonly string[] {
+function overriddenIn({ overrides = [] }: StandInNamespaceCoverage): readonly string[] {
   return overrides.flatMap(({ names }) => names);
 }
 

@@ -1,18 +1,18 @@
 /** Derives the state of an installation from its objects, in the same way for replicas and commands. Pure. */
 import type { Webhook, WebhookConfiguration } from '../../api-server/objects.ts';
-import { canaryEntryName } from '../cel/webhook-configuration.ts';
-import { kindTraits, type LockRef } from '../../core/lock.ts';
+import { canaryLeaseWebhookName } from '../cel/webhook-configuration.ts';
+import { lockKindApiInfo, type LockRef } from '../../core/lock.ts';
 import type { LeaseRecord } from '../../election/record.ts';
 import type { InstallationState } from '../claims/protection.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { nonElectionLeases } from '../../policy/built-in.ts';
 import { selectorMatches } from '../../policy/selector.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { ApiServerReport } from './server-report.ts';
-import { heartbeatSeconds } from './heartbeat-record.ts';
+import type { ApiServerHealthReport } from './server-report.ts';
+import { heartbeatLeaseDurationSeconds } from './heartbeat-record.ts';
 import { standInSettingsFor, type StandInScope } from './scope.ts';
 
-export interface InstallationFacts {
+export interface InstallationStateInput {
   /** The webhook configuration; null if it does not exist. If it may not be read, it is taken to follow the policies. */
   readonly configuration: WebhookConfiguration | 'unread' | null;
   readonly heartbeat: LeaseRecord | null;
@@ -23,7 +23,7 @@ export interface InstallationFacts {
   /** Whether a replica has noted in the heartbeat that calls fail on and off. One successful canary attempt means nothing then. */
   readonly isIntermittent?: boolean;
   /** The findings about single API servers. The worst of them decides, because a thief can choose its API server. */
-  readonly servers?: ApiServerReport | null;
+  readonly servers?: ApiServerHealthReport | null;
   /** The difference between clocks that the heartbeat notes. Default: that of `servers`. */
   readonly notedSkewMs?: number;
   readonly isSuspended: boolean;
@@ -35,7 +35,7 @@ export interface InstallationFacts {
   readonly nowMs: number;
 }
 
-export function installationStateOf(facts: InstallationFacts): InstallationState {
+export function installationStateOf(facts: InstallationStateInput): InstallationState {
   const { configuration, heartbeat, servers, isSuspended, standIn, store, nowMs } = facts;
   const hasUncalled = (servers?.uncalled.length ?? 0) > 0 || facts.isIntermittent === true;
   const isProven = hasUncalled ? false : facts.isProven;
@@ -44,8 +44,8 @@ export function installationStateOf(facts: InstallationFacts): InstallationState
   const stored = configuration === 'unread' ? null : configuration;
   const entries = stored?.webhooks ?? [];
   // Replicas also renew the heartbeat while there is no webhook configuration. Such a renewal proves nothing about a new configuration.
-  const createdMs = instantOf(stored?.metadata?.creationTimestamp ?? '') ?? 0;
-  const isCalled = isProven ?? (isAsleep && (instantOf(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
+  const createdMs = parseTimestampMs(stored?.metadata?.creationTimestamp ?? '') ?? 0;
+  const isCalled = isProven ?? (isAsleep && (parseTimestampMs(heartbeat?.renewTime ?? '') ?? 0) >= createdMs);
   const isRegistered = configuration === 'unread' || entries.length > 0;
   return {
     webhook: !isRegistered ? 'absent' : isCalled ? 'called' : 'silent',
@@ -73,7 +73,7 @@ export function installationStateOf(facts: InstallationFacts): InstallationState
  */
 function failurePolicies(
   entries: readonly Webhook[],
-  store: InstallationFacts['store'],
+  store: InstallationStateInput['store'],
 ): InstallationState['failurePolicyFor'] {
   const known = new Map<string, ReturnType<InstallationState['failurePolicyFor']>>();
   return (lock) => {
@@ -89,16 +89,21 @@ function failurePolicies(
   };
 }
 
-function isFor(entry: Webhook, { kind, namespace }: LockRef, store: InstallationFacts['store']): boolean {
+function isFor(
+  entry: Webhook,
+  { kind, namespace }: LockRef,
+  store: InstallationStateInput['store'],
+): boolean {
   return (
-    entry.name !== canaryEntryName &&
-    (entry.rules ?? []).some((rule) => rule.resources?.includes(kindTraits[kind].resource)) &&
+    entry.name !== canaryLeaseWebhookName &&
+    (entry.rules ?? []).some((rule) => rule.resources?.includes(lockKindApiInfo[kind].resource)) &&
     selectorMatches(entry.namespaceSelector ?? {}, store.labelsOf(namespace))
   );
 }
 
 /** Whether the heartbeat is recent enough to keep the stand-in inactive. */
 export function isHeartbeatLive(heartbeat: LeaseRecord | null, nowMs: number): boolean {
-  const renewedMs = heartbeat === null || heartbeat.holder === '' ? null : instantOf(heartbeat.renewTime);
-  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatSeconds * 1_000;
+  const renewedMs =
+    heartbeat === null || heartbeat.holder === '' ? null : parseTimestampMs(heartbeat.renewTime);
+  return renewedMs !== null && Math.abs(nowMs - renewedMs) <= heartbeatLeaseDurationSeconds * 1_000;
 }

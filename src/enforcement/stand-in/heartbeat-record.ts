@@ -5,7 +5,7 @@
  * it died.
  */
 import type { LeaseRecord } from '../../election/record.ts';
-import { instantOf, microTime } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs, formatMicroTime } from '../../core/locks/recorded-time.ts';
 
 /** One replica's proof that the API server called lockwarden at `atMs` or later. */
 export interface HeartbeatRenewal {
@@ -15,7 +15,7 @@ export interface HeartbeatRenewal {
 }
 
 /** A period in which the heartbeat Lease was expired or released, so the stand-in was awake. In Unix milliseconds of the API server. */
-export interface Outage {
+export interface WebhookOutage {
   readonly sinceMs: number;
   readonly untilMs: number;
   /** Whether the last replica shut down gracefully and released the Lease. */
@@ -26,7 +26,7 @@ export interface Outage {
  * How long the stand-in stays inactive after a successful canary attempt. LIMIT: three intervals between attempts, so one late and one lost
  * attempt do not activate it.
  */
-export const heartbeatSeconds = 10;
+export const heartbeatLeaseDurationSeconds = 10;
 /**
  * LIMIT: proofs come every three seconds. The holder renews on each proof, other replicas only if it has missed one. So several replicas
  * write no more than one would, and the holder stays the same. At worst another takes over on its second proof, after seven seconds.
@@ -37,9 +37,9 @@ const othersRenewalMs = 4_000;
 const aheadMaxMs = 10_000;
 
 /** The record of a heartbeat Lease that nobody has renewed, which makes the stand-in active. */
-export const neverRenewedHeartbeat: LeaseRecord = {
+export const neverRenewedHeartbeatRecord: LeaseRecord = {
   holder: '',
-  durationSeconds: heartbeatSeconds,
+  durationSeconds: heartbeatLeaseDurationSeconds,
   acquireTime: '',
   renewTime: '',
   transitions: 0,
@@ -53,7 +53,7 @@ export const neverRenewedHeartbeat: LeaseRecord = {
  *
  * @param nowMs an upper bound on the API server's time
  */
-export function renewedHeartbeat(
+export function renewedHeartbeatRecord(
   stored: LeaseRecord | null,
   renewal: HeartbeatRenewal,
   nowMs: number,
@@ -63,17 +63,17 @@ export function renewedHeartbeat(
 
 /** As in an election, a renewal keeps the acquire time, and a takeover increments `transitions`. */
 function claimed(stored: LeaseRecord | null, { by, atMs }: HeartbeatRenewal): LeaseRecord {
-  const now = microTime(atMs);
-  const claim = { ...neverRenewedHeartbeat, holder: by, acquireTime: now, renewTime: now };
+  const now = formatMicroTime(atMs);
+  const claim = { ...neverRenewedHeartbeatRecord, holder: by, acquireTime: now, renewTime: now };
   if (stored === null) return claim;
   const { holder, acquireTime, transitions } = stored;
   return holder === by ? { ...claim, acquireTime, transitions } : { ...claim, transitions: transitions + 1 };
 }
 
 function isDue(stored: LeaseRecord, { by, atMs }: HeartbeatRenewal, nowMs: number): boolean {
-  const renewedMs = instantOf(stored.renewTime);
+  const renewedMs = parseTimestampMs(stored.renewTime);
   if (renewedMs === null || renewedMs > nowMs + aheadMaxMs) return true;
-  const isHeld = stored.holder !== '' && stored.durationSeconds === heartbeatSeconds;
+  const isHeld = stored.holder !== '' && stored.durationSeconds === heartbeatLeaseDurationSeconds;
   if (!isHeld) return atMs > renewedMs;
   return atMs - renewedMs >= (stored.holder === by ? ownRenewalMs : othersRenewalMs);
 }
@@ -82,24 +82,30 @@ function isDue(stored: LeaseRecord, { by, atMs }: HeartbeatRenewal, nowMs: numbe
  * The record that the last replica writes at shutdown: no holder, and the time of release as renew time. Null if already released. The
  * duration stays, so the record differs from a renewal only in its holder.
  */
-export function releasedHeartbeat(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
+export function releasedHeartbeatRecord(stored: LeaseRecord | null, atMs: number): LeaseRecord | null {
   if (stored?.holder === '') return null;
-  const record = stored ?? neverRenewedHeartbeat;
+  const record = stored ?? neverRenewedHeartbeatRecord;
   const renewTime =
-    record.renewTime === '' ? '' : microTime(Math.max(atMs, instantOf(record.renewTime) ?? 0));
+    record.renewTime === '' ? '' : formatMicroTime(Math.max(atMs, parseTimestampMs(record.renewTime) ?? 0));
   return { ...record, holder: '', renewTime };
 }
 
 /** The record for recreating a deleted Lease: the last known record, updated by a newer proof. */
-export function recreatedHeartbeat(last: LeaseRecord | null, proof: HeartbeatRenewal | null): LeaseRecord {
-  if (proof === null || proof.atMs <= (instantOf(last?.renewTime ?? '') ?? -Infinity))
-    return last ?? neverRenewedHeartbeat;
+export function recreatedHeartbeatRecord(
+  last: LeaseRecord | null,
+  proof: HeartbeatRenewal | null,
+): LeaseRecord {
+  if (proof === null || proof.atMs <= (parseTimestampMs(last?.renewTime ?? '') ?? -Infinity))
+    return last ?? neverRenewedHeartbeatRecord;
   return claimed(last, proof);
 }
 
 /** The period before a renewal in which the stand-in was awake; null if there was none or it is unknown. */
-export function outageBefore(stored: LeaseRecord | null, { atMs }: HeartbeatRenewal): Outage | null {
-  const renewedMs = stored === null ? null : instantOf(stored.renewTime);
+export function outageBeforeHeartbeatRenewal(
+  stored: LeaseRecord | null,
+  { atMs }: HeartbeatRenewal,
+): WebhookOutage | null {
+  const renewedMs = stored === null ? null : parseTimestampMs(stored.renewTime);
   if (stored === null || renewedMs === null) return null;
   const wasGraceful = stored.holder === '';
   const sinceMs = wasGraceful ? renewedMs : renewedMs + stored.durationSeconds * 1000;

@@ -14,60 +14,64 @@ import type { KubeClient } from '../../api-server/client.ts';
 import type { Logger, Sleep } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Loop } from '../../runtime/loop.ts';
-import { ObservedObject } from '../../api-server/observed-object.ts';
-import { isOlderVersion } from '../../api-server/resource.ts';
+import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { isOlderResourceVersion } from '../../api-server/resource.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
 import type { Lease } from '../../api-server/objects.ts';
 import { leases } from '../../api-server/resources.ts';
 import { heartbeatLeaseName } from './policies.ts';
-import type { ServerNow } from '../../core/server-clock.ts';
-import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
+import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../election/lease-lock.ts';
-import { recordOf, type LeaseRecord, type StoredLease } from '../../election/record.ts';
+import { leaseRecordFromSpec, type LeaseRecord, type StoredLease } from '../../election/record.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
 import {
-  afterFailedCall,
-  afterSuccessfulCall,
-  standInActiveUntilIn,
-  failuresOverAt,
-  hasIntermittentCalls,
-  nextStandInActiveUntil,
-  heartbeatResumesAt,
+  recordFailedWebhookCall,
+  recordSuccessfulWebhookCall,
+  readStandInActiveUntilMs,
+  callFailuresCountAsOverAt,
+  hasIntermittentCallFailures,
+  nextStandInActiveUntilMs,
+  heartbeatRenewalsResumeAt,
   withStandInActiveUntil,
-  type FailedCalls,
+  type WebhookCallFailureSeries,
 } from './failed-calls.ts';
-import { frozenViewsIn, withFrozenViews, type SeenHeartbeat } from './frozen-view.ts';
 import {
-  outageBefore,
-  recreatedHeartbeat,
-  releasedHeartbeat,
-  renewedHeartbeat,
+  frozenLeaseViewsNotedIn,
+  withFrozenLeaseViewsAnnotation,
+  type CachedHeartbeatRenewTime,
+} from './frozen-view.ts';
+import {
+  outageBeforeHeartbeatRenewal,
+  recreatedHeartbeatRecord,
+  releasedHeartbeatRecord,
+  renewedHeartbeatRecord,
   type HeartbeatRenewal,
 } from './heartbeat-record.ts';
 import {
-  nextApiServerReport,
-  apiServerReportIn,
+  apiServerReportToStore,
+  readApiServerReportAnnotation,
   withApiServerReport,
-  type StoredApiServerReport,
-  type ApiServerReport,
+  type StoredApiServerHealthReport,
+  type ApiServerHealthReport,
 } from './server-report.ts';
-import { outageFields } from './outage-report.ts';
+import { outageLogFields } from './outage-report.ts';
 
 /**
  * Proof that the API server called lockwarden. Both times are lower bounds on that moment. `serverAt` is the API server's time, and may
  * be a second too early.
  */
-export interface CanaryProof {
+export interface ProofThatWebhookWasCalled {
   readonly serverAt: number;
   readonly sentAt: MonotonicMs;
 }
 
-export interface HeartbeatOptions {
+export interface HeartbeatLeaseRenewerOptions {
   readonly config: { readonly namespace: string; readonly replicaName: string };
   readonly controls?: { readonly isTurnedOff: boolean };
   readonly memories: LockMemories;
-  readonly serverTime: { readonly bounds: ServerNow | null };
+  readonly serverTime: { readonly bounds: ApiServerTimeBounds | null };
   readonly metrics: { readonly heartbeat: Readonly<Record<'renewals' | 'failures', { inc(): void }>> };
   readonly client: KubeClient;
   readonly clock: Clock;
@@ -92,7 +96,7 @@ const overlapMs = 500;
 /** A heartbeat record to write, and the report about API servers that goes with it; null: the stored report stays. */
 interface Change {
   readonly record: LeaseRecord;
-  readonly report: StoredApiServerReport | null;
+  readonly report: StoredApiServerHealthReport | null;
   /** Until when no replica may renew the heartbeat. Default: the stored time stays. */
   readonly awakeUntilMs?: number;
 }
@@ -103,10 +107,10 @@ const isConflict = (error: unknown): boolean => error instanceof LeaseConflict;
  * Keeps the heartbeat Lease. Call `proven` or `failed` for each canary attempt between `start` and `stop`. The last replica then calls
  * `release`.
  */
-export class Heartbeat {
-  readonly #options: HeartbeatOptions;
+export class HeartbeatLeaseRenewer {
+  readonly #options: HeartbeatLeaseRenewerOptions;
   readonly #lock: ElectionLock;
-  readonly #observed: ObservedObject<Lease>;
+  readonly #observed: SingleObjectWatch<Lease>;
   readonly #loop: Loop;
   #proof: HeartbeatRenewal | null = null;
   /** The last known record. It is kept after a deletion, so that the Lease can be recreated from it. */
@@ -115,21 +119,21 @@ export class Heartbeat {
   #lastObject: Lease | null = null;
   /** The result of this replica's last write, until it is used for the next. */
   #written: StoredLease | null = null;
-  #surveyed: ApiServerReport | null = null;
-  #frozen: readonly SeenHeartbeat[] | null = null;
-  #failedCalls: FailedCalls | null = null;
+  #surveyed: ApiServerHealthReport | null = null;
+  #frozen: readonly CachedHeartbeatRenewTime[] | null = null;
+  #failedCalls: WebhookCallFailureSeries | null = null;
   /** Failed calls are expected after a start: until this time, or until the first canary attempt succeeds. */
   #startsUntil = Infinity;
   /** Whether the current failure was already logged. */
   #isFailing = false;
 
-  constructor(options: HeartbeatOptions) {
+  constructor(options: HeartbeatLeaseRenewerOptions) {
     const { config, client, metrics, logger, sleep } = options;
     const { namespace, replicaName: identity } = config;
     const labels = { 'app.kubernetes.io/managed-by': 'lockwarden' };
     this.#options = options;
     this.#lock = leaseLock({ api: client, namespace, name: heartbeatLeaseName, identity, labels });
-    this.#observed = new ObservedObject(
+    this.#observed = new SingleObjectWatch(
       { ...leases, namespace, name: heartbeatLeaseName },
       { ...options, what: `lease/${heartbeatLeaseName}`, onChange: () => this.#changed() },
     );
@@ -156,24 +160,24 @@ export class Heartbeat {
   }
 
   /** The recent report about API servers that any replica has written into the heartbeat. */
-  get report(): StoredApiServerReport | null {
+  get report(): StoredApiServerHealthReport | null {
     const { bounds } = this.#options.serverTime;
-    return bounds && apiServerReportIn(this.#lastObject, bounds.min);
+    return bounds && readApiServerReportAnnotation(this.#lastObject, bounds.min);
   }
 
   /** The frozen views of Leases that a leader has noted. */
-  get frozenViews(): readonly SeenHeartbeat[] {
-    return frozenViewsIn(this.#lastObject);
+  get frozenViews(): readonly CachedHeartbeatRenewTime[] {
+    return frozenLeaseViewsNotedIn(this.#lastObject);
   }
 
   /** Whether any replica has found that calls fail on and off. */
   get isIntermittent(): boolean {
-    return hasIntermittentCalls(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
+    return hasIntermittentCallFailures(this.#lastObject, this.#options.serverTime.bounds?.min ?? Infinity);
   }
 
   /** Whether calls have failed so recently that the canary should be tried more often. */
   get isInDoubt(): boolean {
-    return this.#options.clock.monotonicMs() < failuresOverAt(this.#failedCalls);
+    return this.#options.clock.monotonicMs() < callFailuresCountAsOverAt(this.#failedCalls);
   }
 
   start(): void {
@@ -183,13 +187,14 @@ export class Heartbeat {
   }
 
   /** Records a canary proof, and renews the Lease if that is due. */
-  proven({ serverAt, sentAt }: CanaryProof): void {
+  proven({ serverAt, sentAt }: ProofThatWebhookWasCalled): void {
     const { config, controls, memories } = this.#options;
     this.#startsUntil = -Infinity;
     if (controls?.isTurnedOff === true) this.#failedCalls = null;
     // While one API server fails, a proof from another does not mean that calls work again.
-    else if (!this.#surveyed?.uncalled.length) this.#failedCalls = afterSuccessfulCall(this.#failedCalls);
-    if (sentAt < heartbeatResumesAt(this.#failedCalls)) return;
+    else if (!this.#surveyed?.uncalled.length)
+      this.#failedCalls = recordSuccessfulWebhookCall(this.#failedCalls);
+    if (sentAt < heartbeatRenewalsResumeAt(this.#failedCalls)) return;
     // The proof's time has whole seconds, which would lose up to one of the heartbeat's ten. The replica's finer estimate is trusted only
     // if it lies in the same second.
     const estimate = memories.serverTimeAt(sentAt);
@@ -207,18 +212,18 @@ export class Heartbeat {
     const at = clock.monotonicMs();
     if (at < this.#startsUntil || controls?.isTurnedOff === true) return;
     if (sentAt < (this.#failedCalls?.lastAt ?? -Infinity) + overlapMs) return;
-    this.#failedCalls = afterFailedCall(this.#failedCalls, at);
+    this.#failedCalls = recordFailedWebhookCall(this.#failedCalls, at);
     this.#loop.wake();
   }
 
   /** Records this replica's findings about the API servers; null: it has none. */
-  surveyed(report: ApiServerReport | null): void {
+  surveyed(report: ApiServerHealthReport | null): void {
     this.#surveyed = report;
     this.#loop.wake();
   }
 
   /** Records the frozen views that this replica has found as leader; null: the note in the Lease stays as it is. */
-  foundFrozen(views: readonly SeenHeartbeat[] | null): void {
+  foundFrozen(views: readonly CachedHeartbeatRenewTime[] | null): void {
     this.#frozen = views;
     if (this.#isNoteDue) this.#loop.wake();
   }
@@ -239,7 +244,7 @@ export class Heartbeat {
     if (neverExisted || this.#last?.holder === '') return;
     const atMs = serverTime.bounds?.min ?? 0;
     const change = (stored: LeaseRecord | null): Change | null => {
-      const record = releasedHeartbeat(stored ?? this.#last, atMs);
+      const record = releasedHeartbeatRecord(stored ?? this.#last, atMs);
       return record && { record, report: null };
     };
     const attempt = () => this.#update(change, signal);
@@ -259,7 +264,7 @@ export class Heartbeat {
 
   #know(object: Lease): void {
     this.#lastObject = object;
-    this.#last = recordOf(object.spec);
+    this.#last = leaseRecordFromSpec(object.spec);
   }
 
   /** The write that the latest proof and the findings about the API servers call for, if any. */
@@ -268,17 +273,18 @@ export class Heartbeat {
     const { bounds } = serverTime;
     const own = bounds &&
       this.#surveyed && { ...this.#surveyed, by: config.replicaName, atMs: Math.floor(bounds.min) };
-    const { report, isDue } = nextApiServerReport(this.report, own);
-    const nowMs = bounds?.isSpread === true ? bounds.min + stampResolutionMs : (bounds?.max ?? Infinity);
+    const { report, isDue } = apiServerReportToStore(this.report, own);
+    const nowMs =
+      bounds?.isSpread === true ? bounds.min + serverTimestampResolutionMs : (bounds?.max ?? Infinity);
     const { awakeUntilMs, isLater } = this.#awakeUntil();
     const isTooEarly = awakeUntilMs > (proof?.atMs ?? bounds?.min ?? 0);
     const mustWake = ((report?.uncalled.length ?? 0) > 0 || isTooEarly) && controls?.isTurnedOff !== true;
     const renewal = () =>
       stored === null
-        ? recreatedHeartbeat(this.#last, proof)
-        : proof && renewedHeartbeat(stored, proof, nowMs);
+        ? recreatedHeartbeatRecord(this.#last, proof)
+        : proof && renewedHeartbeatRecord(stored, proof, nowMs);
     const record =
-      (mustWake ? releasedHeartbeat(stored, bounds?.min ?? 0) : renewal()) ??
+      (mustWake ? releasedHeartbeatRecord(stored, bounds?.min ?? 0) : renewal()) ??
       (isDue || isLater || this.#isNoteDue ? stored : null);
     return (
       record && {
@@ -294,9 +300,12 @@ export class Heartbeat {
     const serverMs = serverTime.bounds?.min;
     if (serverMs === undefined || controls?.isTurnedOff === true) return { awakeUntilMs: 0, isLater: false };
     // An earlier release may renew the Lease and leave an old note in it.
-    const isReleased = recordOf(this.#lastObject?.spec).holder === '';
-    const notedMs = standInActiveUntilIn(this.#lastObject, serverMs);
-    const untilMs = nextStandInActiveUntil(notedMs, this.#failedCalls, { at: clock.monotonicMs(), serverMs });
+    const isReleased = leaseRecordFromSpec(this.#lastObject?.spec).holder === '';
+    const notedMs = readStandInActiveUntilMs(this.#lastObject, serverMs);
+    const untilMs = nextStandInActiveUntilMs(notedMs, this.#failedCalls, {
+      at: clock.monotonicMs(),
+      serverMs,
+    });
     const isLater = untilMs > notedMs;
     return { awakeUntilMs: isReleased || isLater ? untilMs : 0, isLater };
   }
@@ -319,14 +328,16 @@ export class Heartbeat {
     this.#written = null;
     const isOutdated =
       this.#observed.object === null ||
-      isOlderVersion(own?.object.metadata?.resourceVersion ?? '', this.#observed.resourceVersion);
+      isOlderResourceVersion(own?.object.metadata?.resourceVersion ?? '', this.#observed.resourceVersion);
     const stored = own === null || isOutdated ? await this.#lock.read(limits) : own;
     const before = stored?.record ?? this.#last;
     this.#lastObject = stored?.object ?? this.#lastObject;
     const { record: written = null, report = null, awakeUntilMs } = change(stored?.record ?? null) ?? {};
     if (written === null) this.#last = before;
     else if (stored !== null) {
-      const noted = this.#isNoteDue ? withFrozenViews(stored.object, this.#frozen ?? []) : stored.object;
+      const noted = this.#isNoteDue
+        ? withFrozenLeaseViewsAnnotation(stored.object, this.#frozen ?? [])
+        : stored.object;
       const reported = report === null ? noted : withApiServerReport(noted, report);
       const object = awakeUntilMs === undefined ? reported : withStandInActiveUntil(reported, awakeUntilMs);
       this.#written = await this.#lock.replace({ ...stored, object }, written, limits);
@@ -342,10 +353,10 @@ export class Heartbeat {
     const { config, metrics, logger, memories } = this.#options;
     metrics.heartbeat.renewals.inc();
     if (before === null || before.renewTime === '') logger.info({}, 'switch asleep');
-    const outage = outageBefore(before, proof);
+    const outage = outageBeforeHeartbeatRenewal(before, proof);
     if (outage === null) return;
     // An operator who stopped the last replica knows about the outage. A crash may have gone unnoticed, so it is a warning.
     const level = outage.wasGraceful ? 'info' : 'warn';
-    logger[level](outageFields(outage, memories, config.namespace), 'switch stood watch');
+    logger[level](outageLogFields(outage, memories, config.namespace), 'switch stood watch');
   }
 }

@@ -6,11 +6,11 @@ import { z } from 'zod';
 import type { AdmissionPolicySpec } from '../../api-server/objects.ts';
 import { isBinding, isAdmissionPolicy, type AdmissionObject } from '../cel/admission-paths.ts';
 import { parseJson } from '../../core/locks/json.ts';
-import { inertStandInObjects, standInNames } from './policies.ts';
-import type { NamespaceSettings, StandInScope, StandInSettings } from './scope.ts';
+import { noOpStandInObjects, standInNames } from './policies.ts';
+import type { StandInNamespaceCoverage, StandInScope, StandInSettings } from './scope.ts';
 
 /** The policy and the binding that reject thefts, as they are in the manifests. */
-export const standInLockObjects = inertStandInObjects.filter(
+export const standInTheftPolicyAndBinding = noOpStandInObjects.filter(
   (object) => object.metadata?.name === standInNames.locks,
 );
 
@@ -35,7 +35,7 @@ export function installedStandInScope(objects: readonly (AdmissionObject | null)
   const overrides = tableOf(policy, 'overrides', z.array(texts));
   const settings = tableOf(policy, 'settings', z.array(texts));
 
-  const coverageOf = (number: number): NamespaceSettings | null => {
+  const coverageOf = (number: number): StandInNamespaceCoverage | null => {
     const [index = '', included = '', excluded = ''] = names.get(String(number)) ?? [];
     if (!settings.has(index)) return null;
     return {

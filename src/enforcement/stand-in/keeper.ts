@@ -7,31 +7,31 @@
 import type { Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { timeoutMsDefault, type KubeClient } from '../../api-server/client.ts';
-import { isKind, isUnserved, KubeError } from '../../api-server/errors.ts';
-import { KeptObject } from '../../api-server/kept-object.ts';
+import { defaultRequestTimeoutMs, type KubeClient } from '../../api-server/client.ts';
+import { isKubeErrorOfKind, isPathNotServedError, KubeError } from '../../api-server/errors.ts';
+import { ObjectReconciler } from '../../api-server/kept-object.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted, type Logger, type Sleep } from '../../runtime/ports.ts';
-import { ownName } from '../../api-server/own-user.ts';
-import { changeSink, Watch } from '../../api-server/watch.ts';
-import { specDrift } from '../cel/webhook-drift.ts';
-import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
-import { anchorObjects } from '../cel/anchors.ts';
+import { readOwnUsername } from '../../api-server/own-user.ts';
+import { handlerForAnyChange, Watch } from '../../api-server/watch.ts';
+import { driftedSpecFieldPaths } from '../cel/webhook-drift.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
+import { leaseWatchAnchorObjects } from '../cel/anchors.ts';
 import {
-  describeObject,
+  kindSlashNameOf,
   isAdmissionPolicy,
-  admissionPlaceOf,
+  admissionObjectPlaceOf,
   type AdmissionObject,
 } from '../cel/admission-paths.ts';
-import { answersHeartbeatQuestion, type SeenHeartbeat } from './frozen-view.ts';
-import { installedStandInScope, standInLockObjects } from './installed.ts';
-import { inertStandInObjects, isInert, standInObjects } from './policies.ts';
+import { answersCachedHeartbeatQuery, type CachedHeartbeatRenewTime } from './frozen-view.ts';
+import { installedStandInScope, standInTheftPolicyAndBinding } from './installed.ts';
+import { noOpStandInObjects, objectsValidateNothing, standInObjects } from './policies.ts';
 import type { StandInScope } from './scope.ts';
-import { standInScope } from './scope-of-policies.ts';
-import { DerivedFromPolicies } from '../../policy/derived.ts';
+import { standInScopeFromPolicies } from './scope-of-policies.ts';
+import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 
-export interface StandInKeeperOptions {
+export interface StandInReconcilerOptions {
   readonly config: {
     readonly namespace: string;
     readonly standIn: boolean;
@@ -42,7 +42,7 @@ export interface StandInKeeperOptions {
   readonly controls: { readonly isTurnedOff: boolean };
   /** lockwarden's own user name. The keeper fills it in if it is not known yet. */
   readonly identity: { username: string | null };
-  readonly heartbeat?: { readonly frozenViews: readonly SeenHeartbeat[] } | null;
+  readonly heartbeat?: { readonly frozenViews: readonly CachedHeartbeatRenewTime[] } | null;
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly sleep: Sleep;
@@ -54,10 +54,10 @@ const resyncMs = 300_000;
 /** LIMIT: permissions and API server versions change about once a month, so a minute's delay is acceptable. */
 const slowRetryMs = 60_000;
 
-export class StandInKeeper implements LeaderTask {
-  readonly #options: StandInKeeperOptions;
-  readonly #scope: DerivedFromPolicies<StandInScope>;
-  readonly #kept = new Map<string, KeptObject<AdmissionObject>>();
+export class StandInReconciler implements LeaderTask {
+  readonly #options: StandInReconcilerOptions;
+  readonly #scope: RateLimitedPolicyComputation<StandInScope>;
+  readonly #kept = new Map<string, ObjectReconciler<AdmissionObject>>();
   #built: {
     readonly scope: StandInScope;
     readonly views: string;
@@ -79,10 +79,10 @@ export class StandInKeeper implements LeaderTask {
   /** Whether `#installed` must be read again, if it does not come from this keeper's own writes. */
   #mayHaveChanged = true;
 
-  constructor(options: StandInKeeperOptions, store: PolicyStore) {
+  constructor(options: StandInReconcilerOptions, store: PolicyStore) {
     this.#options = options;
-    this.#scope = new DerivedFromPolicies(store, options.clock, () =>
-      standInScope(store, options.config.namespace),
+    this.#scope = new RateLimitedPolicyComputation(store, options.clock, () =>
+      standInScopeFromPolicies(store, options.config.namespace),
     );
   }
 
@@ -122,8 +122,8 @@ export class StandInKeeper implements LeaderTask {
     // A process that was not allowed to read the objects has created none.
     const hasKept = [...this.#kept.values()].some(({ applied }) => applied !== null);
     if (!hasKept) return;
-    const conditions = { signal, writeTimeoutMs: () => timeoutMsDefault, mayCreate: false };
-    for (const object of inertStandInObjects.toReversed()) {
+    const conditions = { signal, writeTimeoutMs: () => defaultRequestTimeoutMs, mayCreate: false };
+    for (const object of noOpStandInObjects.toReversed()) {
       const kept = this.#keptFor(object);
       const isRemoved = await kept.remove((stored) => kept.isCreator(stored), signal);
       if (!isRemoved && isAdmissionPolicy(object)) await kept.keep(object, conditions);
@@ -137,7 +137,7 @@ export class StandInKeeper implements LeaderTask {
       onError: (error, retryInMs) => this.#failed(error, retryInMs),
       retryAfterMs: (error) => {
         // A policy change cannot fix a missing permission or API, so these errors are retried rarely.
-        if (isUnserved(error) || isKind(error, 'forbidden')) return slowRetryMs;
+        if (isPathNotServedError(error) || isKubeErrorOfKind(error, 'forbidden')) return slowRetryMs;
         return error instanceof KubeError ? error.retryAfterMs : 0;
       },
       sleep: this.#options.sleep,
@@ -156,20 +156,20 @@ export class StandInKeeper implements LeaderTask {
     this.#resyncIfDue();
     if (!config.generatePolicies) return this.#follow(term);
     try {
-      identity.username ??= await ownName(client, term.signal);
+      identity.username ??= await readOwnUsername(client, term.signal);
       const scope = isWanted ? this.#scope.read() : null;
-      const desired = scope ? this.#objectsFor(scope.value, identity.username) : inertStandInObjects;
+      const desired = scope ? this.#objectsFor(scope.value, identity.username) : noOpStandInObjects;
       const waitMs = await this.#keepAll(desired, term);
       if (this.#standsIn && waitMs === Infinity)
         [this.#installed, this.#answers] = [scope?.value ?? null, true];
-      else this.#installed = isInert(desired) ? null : await this.#readInstalled(term);
+      else this.#installed = objectsValidateNothing(desired) ? null : await this.#readInstalled(term);
       if (this.#options.isStandalone && this.#standsIn) await this.#createAnchors(term);
       this.#watch(desired);
       return Math.min(waitMs, scope?.dueInMs ?? Infinity, resyncMs);
     } catch (error) {
       this.#installed = null;
       // An object that the API server rejects as invalid may become valid after a policy change.
-      if (!isKind(error, 'invalid')) throw error;
+      if (!isKubeErrorOfKind(error, 'invalid')) throw error;
       this.#warn('switch not written', { reason: messageOf(error) });
       return slowRetryMs;
     }
@@ -181,7 +181,7 @@ export class StandInKeeper implements LeaderTask {
     this.#mayHaveChanged = false;
     try {
       this.#installed = await this.#readInstalled(term);
-      this.#watch(standInLockObjects);
+      this.#watch(standInTheftPolicyAndBinding);
       return resyncMs;
     } catch (error) {
       this.#installed = null;
@@ -191,9 +191,11 @@ export class StandInKeeper implements LeaderTask {
   }
 
   async #readInstalled({ signal }: Term): Promise<StandInScope | null> {
-    const objects = await Promise.all(standInLockObjects.map((object) => this.#keptFor(object).read(signal)));
+    const objects = await Promise.all(
+      standInTheftPolicyAndBinding.map((object) => this.#keptFor(object).read(signal)),
+    );
     this.#answers = objects.some(
-      (each) => each !== null && isAdmissionPolicy(each) && answersHeartbeatQuestion(each),
+      (each) => each !== null && isAdmissionPolicy(each) && answersCachedHeartbeatQuery(each),
     );
     return installedStandInScope(objects);
   }
@@ -219,14 +221,14 @@ export class StandInKeeper implements LeaderTask {
   /** Writes the objects that differ. Resolves to the delay before an object that somebody else keeps changing is restored again. */
   async #keepAll(desired: readonly AdmissionObject[], term: Term): Promise<number> {
     const { isStandalone, logger } = this.#options;
-    const inert = isInert(desired);
+    const inert = objectsValidateNothing(desired);
     // Objects that validate nothing need not exist.
-    const conditions = { ...writeLimitsOf(term), mayCreate: isStandalone && !inert };
+    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: isStandalone && !inert };
     const written: string[] = [];
     const missing: string[] = [];
     let waitMs = Infinity;
     for (const object of desired) {
-      const name = describeObject(object);
+      const name = kindSlashNameOf(object);
       const result = await this.#keptFor(object).keep(object, conditions);
       if (result.kind === 'missing') {
         if (!inert) missing.push(name);
@@ -243,23 +245,28 @@ export class StandInKeeper implements LeaderTask {
 
   /** Creates the anchors. They stay when this process deletes its own policies, so that API servers keep watching Leases. */
   async #createAnchors(term: Term): Promise<void> {
-    const conditions = { ...writeLimitsOf(term), mayCreate: true };
-    for (const object of [...anchorObjects('Validating'), ...anchorObjects('Mutating')]) {
+    const conditions = { ...leaderOnlyWriteOptions(term), mayCreate: true };
+    for (const object of [...leaseWatchAnchorObjects('Validating'), ...leaseWatchAnchorObjects('Mutating')]) {
       try {
         await this.#keptFor(object).keep(object, conditions);
       } catch (error) {
         // Before Kubernetes 1.36 there are no mutating policies.
-        if (!isUnserved(error)) throw error;
+        if (!isPathNotServedError(error)) throw error;
       }
     }
   }
 
-  #keptFor(object: AdmissionObject): KeptObject<AdmissionObject> {
-    const key = describeObject(object);
+  #keptFor(object: AdmissionObject): ObjectReconciler<AdmissionObject> {
+    const key = kindSlashNameOf(object);
     const { client, clock } = this.#options;
     const known = this.#kept.get(key);
     if (known !== undefined) return known;
-    const kept = new KeptObject({ client, clock, place: admissionPlaceOf(object), drift: specDrift });
+    const kept = new ObjectReconciler({
+      client,
+      clock,
+      place: admissionObjectPlaceOf(object),
+      drift: driftedSpecFieldPaths,
+    });
     this.#kept.set(key, kept);
     return kept;
   }
@@ -269,16 +276,16 @@ export class StandInKeeper implements LeaderTask {
     const { client, logger } = this.#options;
     // One watch per object, because RBAC with `resourceNames` allows a list or watch only for a single name.
     this.#watches = objects.map((object) => {
-      const { name, ...collection } = admissionPlaceOf(object);
+      const { name, ...collection } = admissionObjectPlaceOf(object);
       const resource = { ...collection, fieldSelector: `metadata.name=${name}` };
-      const sink = changeSink(
+      const sink = handlerForAnyChange(
         () => {
           this.#keptFor(object).invalidate();
           this.#mayHaveChanged = true;
           this.wake();
         },
         ({ message: reason }, retryInMs) =>
-          logger.warn({ object: describeObject(object), reason, retryInMs }, 'watch of the switch lost'),
+          logger.warn({ object: kindSlashNameOf(object), reason, retryInMs }, 'watch of the switch lost'),
       );
       return new Watch(client, resource, sink, this.#options);
     });
@@ -287,8 +294,8 @@ export class StandInKeeper implements LeaderTask {
 
   #failed(error: unknown, retryInMs: number): void {
     const reason = messageOf(error);
-    if (isUnserved(error)) this.#warn('switch not available', { reason: unservedReason });
-    else if (isKind(error, 'forbidden')) this.#warn('switch not written', { reason });
+    if (isPathNotServedError(error)) this.#warn('switch not available', { reason: unservedReason });
+    else if (isKubeErrorOfKind(error, 'forbidden')) this.#warn('switch not written', { reason });
     else this.#options.logger.warn({ reason, retryInMs }, 'switch not written');
   }
 

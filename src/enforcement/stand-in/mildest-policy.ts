@@ -1,7 +1,7 @@
 /** The fields of a policy that the stand-in reads, and their mildest values among many policies. Pure. */
 import { fieldsWithTrait, type FieldWithTrait } from '../../policy/field-traits.ts';
-import type { PolicyLayer, Policy } from '../../policy/policy.ts';
-import { Scope } from '../../policy/scope.ts';
+import type { ValuesSetByOnePolicy, Policy } from '../../policy/policy.ts';
+import { PolicyLockMatcher } from '../../policy/scope.ts';
 import { mergeExemptions } from './scope.ts';
 
 const enforcementFields = [
@@ -13,24 +13,24 @@ const enforcementFields = [
 ] as const;
 const fields = [...enforcementFields, ...fieldsWithTrait('relaxes')];
 
-export function concernsStandIn({ spec, layer }: Policy): boolean {
+export function policyAffectsStandIn({ spec, layer }: Policy): boolean {
   return spec.floor !== undefined || fields.some((field) => layer[field] !== undefined);
 }
 
 /** Replaces the policies by at most one. It has no floor, covers all locks, and relaxes each value as far as any of them does. */
-export function mergedToMildest(policies: readonly Policy[]): readonly Policy[] {
+export function mergeIntoMildestPolicy(policies: readonly Policy[]): readonly Policy[] {
   const layer = mildestLayer(policies);
   return policies
     .slice(0, 1)
-    .map((first) => ({ ...first, spec: {}, scope: new Scope(first.ref, {}), layer }));
+    .map((first) => ({ ...first, spec: {}, scope: new PolicyLockMatcher(first.ref, {}), layer }));
 }
 
 /** The mildest value of each field among the policies. The stand-in can only reject, so `Warn` also stands for `Audit`. */
-function mildestLayer(policies: readonly Policy[]): PolicyLayer {
-  const valuesOf = <F extends keyof PolicyLayer>(field: F) =>
+function mildestLayer(policies: readonly Policy[]): ValuesSetByOnePolicy {
+  const valuesOf = <F extends keyof ValuesSetByOnePolicy>(field: F) =>
     policies.map(({ layer }) => layer[field]).filter((value) => value != null);
   const [tolerances, exempt] = [valuesOf('tolerance'), valuesOf('exempt')];
-  const layer: PolicyLayer = {
+  const layer: ValuesSetByOnePolicy = {
     // Any profile in a LockPolicy replaces the rules that ClusterLockPolicies set.
     profile: valuesOf('profile')[0],
     tolerance: tolerances.length > 0 ? Math.max(...tolerances) : undefined,

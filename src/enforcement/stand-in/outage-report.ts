@@ -1,9 +1,9 @@
 /** The log's report after an outage: how long the stand-in was awake, and which Leases were acquired meanwhile. Pure. */
 import { describeLock, type LockState } from '../../core/lock.ts';
-import { recordOf } from '../../core/stamps.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockMemories } from '../judge/lock-memories.ts';
-import type { Outage } from './heartbeat-record.ts';
+import type { WebhookOutage } from './heartbeat-record.ts';
 
 /** LIMIT: keeps the log line readable. Further locks are only counted. */
 const namedMax = 20;
@@ -12,7 +12,7 @@ const namedMax = 20;
  * The log fields about an outage. They cover only Leases, as the stand-in does, and omit lockwarden's own, which change holders whenever it
  * is down.
  */
-export function outageFields(outage: Outage, memories: LockMemories, ownNamespace: string): object {
+export function outageLogFields(outage: WebhookOutage, memories: LockMemories, ownNamespace: string): object {
   const since = new Date(outage.sinceMs).toISOString();
   const seconds = Math.round((outage.untilMs - outage.sinceMs) / 1000);
   const leases = memories.states('Lease');
@@ -28,10 +28,10 @@ export function outageFields(outage: Outage, memories: LockMemories, ownNamespac
  * Whether a Lease was acquired during the outage. The holder writes the acquire time, so it is only a claim, but good enough for a log
  * line. It is ignored if the API server's stamps contradict it: the owner of the holder field must have written since the outage began.
  */
-function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: Outage): boolean {
-  const record = recordOf(state);
+function wasAcquiredDuring(state: LockState, { sinceMs, untilMs }: WebhookOutage): boolean {
+  const record = lockRecordOf(state);
   const at = record?.acquireTime?.at ?? null;
   if (record?.holder == null || at === null || at < sinceMs || at > untilMs) return false;
   const stamps = state.stamps.entries.flatMap((each) => (each.ownsHolder ? (each.at ?? []) : []));
-  return stamps.length === 0 || Math.max(...stamps) + stampResolutionMs > sinceMs;
+  return stamps.length === 0 || Math.max(...stamps) + serverTimestampResolutionMs > sinceMs;
 }

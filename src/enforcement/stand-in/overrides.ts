@@ -1,11 +1,11 @@
 /** Works out which of the stand-in's settings apply to which lock names of one namespace. Pure. */
-import type { Reason } from '../../core/reasons.ts';
+import type { ViolationReason } from '../../core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../core/settings.ts';
-import { narrownessOf, compilePattern, patternsOverlap } from '../../policy/pattern.ts';
-import { mildestSettingsOf, type SettingsOverride, type StandInSettings } from './scope.ts';
+import { patternSpecificity, compilePattern, patternsOverlap } from '../../policy/pattern.ts';
+import { mildestSettingsOf, type LockNameSettingsOverride, type StandInSettings } from './scope.ts';
 
 /** The settings that the policies give to the names of one pattern. */
-export interface PatternSettings {
+export interface LockNamePatternSettings {
   readonly pattern: string;
   readonly settings: Settings;
 }
@@ -21,10 +21,10 @@ interface StandInPattern {
  * INVARIANT: no lock gets stricter settings than its policies give it. The stand-in goes by the narrowest pattern that a name matches. So
  * each of `patterns` gets the mildest settings of all `regions` for which it is the narrowest.
  */
-export function settingsByName(
+export function defaultAndPerNameSettings(
   patterns: readonly string[],
-  regions: readonly PatternSettings[],
-): StandInSettings & { readonly overrides?: readonly SettingsOverride[] } {
+  regions: readonly LockNamePatternSettings[],
+): StandInSettings & { readonly overrides?: readonly LockNameSettingsOverride[] } {
   const entries = narrowestFirst(patterns, regions);
   const usual = entries.at(-1)?.settings ?? toStandInSettings(builtInDefaults);
   const overrides: { names: string[]; settings: StandInSettings }[] = [];
@@ -44,11 +44,13 @@ export function settingsByName(
 
 function narrowestFirst(
   patterns: readonly string[],
-  regions: readonly PatternSettings[],
+  regions: readonly LockNamePatternSettings[],
 ): readonly StandInPattern[] {
   const intern = interner();
   const entries = patterns
-    .toSorted((a, b) => narrownessOf(b) - narrownessOf(a) || starsOf(a) - starsOf(b) || (a < b ? -1 : 1))
+    .toSorted(
+      (a, b) => patternSpecificity(b) - patternSpecificity(a) || starsOf(a) - starsOf(b) || (a < b ? -1 : 1),
+    )
     .map((pattern) => ({ pattern, contains: compilePattern(pattern), found: new Set<StandInSettings>() }));
   for (const [settings, alike] of Map.groupBy(regions, (each) => each.settings)) {
     const converted = intern(toStandInSettings(settings));
@@ -64,7 +66,7 @@ function narrowestFirst(
 const starsOf = (pattern: string): number => pattern.split('*').length;
 
 export function toStandInSettings({ toleranceMs, exempt, enforcement }: Settings): StandInSettings {
-  const denies = (...rules: readonly Reason[]): boolean =>
+  const denies = (...rules: readonly ViolationReason[]): boolean =>
     rules.every((rule) => enforcement[rule] === 'Deny');
   const stamps = denies('StrippedTiming', 'EvidenceTampered');
   // `mildestSettingsOf` sorts the lists of exempt users, so that equal settings give equal text.

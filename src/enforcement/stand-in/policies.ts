@@ -13,30 +13,39 @@ import type {
   AdmissionPolicy,
   AdmissionPolicySpec,
   ResourceRule,
-  Validation,
+  AdmissionPolicyValidation,
 } from '../../api-server/objects.ts';
 import { withSuspensionCheck } from '../cel/suspension.ts';
-import type { RuleClause } from '../../core/decision.ts';
-import { systemDeleters } from '../../core/identity.ts';
-import { reasons, type Reason } from '../../core/reasons.ts';
+import type { SpecClauseId } from '../../core/decision.ts';
+import { controlPlaneDeleterUsers } from '../../core/identity.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 import {
   admissionBinding,
   admissionPolicy,
-  leaseKind,
+  leaseParamKind,
   leaseParamRef,
   admissionMetadataOf,
   selectNamespaces,
 } from '../cel/admission-objects.ts';
-import { all, any, isRequestForName, isUpdate, celList, celString, not, variablesOf } from '../cel/cel.ts';
-import { printableNameCel } from '../cel/lease-cel.ts';
-import { mayBeRejectedCel, secondsLeftCel, standInVariables } from './expressions.ts';
 import {
-  heartbeatAnswerFor,
-  isHeartbeatQuestionCel,
-  unlessFrozenViewCel,
-  type SeenHeartbeat,
+  all,
+  any,
+  isRequestForNameCel,
+  isUpdateCel,
+  celList,
+  celString,
+  not,
+  celVariablesOf,
+} from '../cel/cel.ts';
+import { printableNameCel } from '../cel/lease-cel.ts';
+import { standInMatchConditionCel, leaseSecondsLeftCel, standInCelVariables } from './expressions.ts';
+import {
+  cachedHeartbeatQueryValidation,
+  isCachedHeartbeatQueryCel,
+  unlessLeaseViewFrozenCel,
+  type CachedHeartbeatRenewTime,
 } from './frozen-view.ts';
-import { tableVariables } from './tables.ts';
+import { scopeLookupCelVariables } from './tables.ts';
 import type { StandInScope } from './scope.ts';
 
 /** The heartbeat Lease. Its renewals show that the API server is calling the webhook. */
@@ -48,11 +57,11 @@ export interface StandInOptions {
   /** lockwarden's user name, the only one that may write the heartbeat Lease. */
   readonly username: string;
   /** The heartbeats that the stand-in ignores, because only API servers with a frozen view of Leases see them. */
-  readonly frozenViews?: readonly SeenHeartbeat[];
+  readonly frozenViews?: readonly CachedHeartbeatRenewTime[];
 }
 
 /** Names of the policies, and of their bindings. */
-export const standInNames = { locks: 'lockwarden-switch', guard: 'lockwarden-guard' } as const;
+export const standInNames = { locks: 'lockwarden-switch', heartbeat: 'lockwarden-guard' } as const;
 
 /**
  * LIMIT: the API server rereads a binding's namespaces on each write, so only this many are excluded there. That only saves evaluating the
@@ -62,24 +71,24 @@ const bindingExclusionsMax = 50;
 
 /** The parts of the specs that depend on lock policies and on lockwarden's identity. */
 type Contents = Partial<
-  Record<'locks' | 'guard', AdmissionPolicySpec> &
-    Record<'locksBinding' | 'guardBinding', AdmissionBindingSpec>
+  Record<'locks' | 'heartbeat', AdmissionPolicySpec> &
+    Record<'locksBinding' | 'heartbeatBinding', AdmissionBindingSpec>
 >;
 
 /** The stand-in's policies and bindings, policies first. Equal options give equal objects. */
 export function standInObjects(options: StandInOptions): readonly AdmissionObject[] {
   const { scope, ownNamespace, username } = options;
-  if (scope.others === null && scope.classes.length === 0) return inertStandInObjects;
+  if (scope.others === null && scope.classes.length === 0) return noOpStandInObjects;
   // lockwarden's own namespace stays selected, so that a dry run on the canary can ask which heartbeat an API server sees.
   const excluded = scope.unguarded.filter((each) => each !== ownNamespace).slice(0, bindingExclusionsMax);
   const [locks, ...others] = objectsWith({
     locks: lockPolicy(options),
-    guard: guardPolicy(username),
+    heartbeat: heartbeatPolicy(username),
     locksBinding: {
       paramRef: leaseParamRef(ownNamespace, heartbeatLeaseName),
       ...inNamespaces('NotIn', excluded),
     },
-    guardBinding: inNamespaces('In', [ownNamespace]),
+    heartbeatBinding: inNamespaces('In', [ownNamespace]),
   });
   return [
     answering(withSuspensionCheck(locks, ownNamespace), ownNamespace),
@@ -93,8 +102,8 @@ export function standInObjects(options: StandInOptions): readonly AdmissionObjec
  */
 function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPolicy {
   const { spec = {} } = policy;
-  const answer = heartbeatAnswerFor(ownNamespace);
-  const variables = [...(spec.variables ?? []), ...variablesOf(answer.variables)];
+  const answer = cachedHeartbeatQueryValidation(ownNamespace);
+  const variables = [...(spec.variables ?? []), ...celVariablesOf(answer.variables)];
   const validations = [...(spec.validations ?? []), answer.validation];
   return { ...policy, spec: { ...spec, variables, validations } };
 }
@@ -106,27 +115,35 @@ function answering(policy: AdmissionPolicy, ownNamespace: string): AdmissionPoli
  * the leader has filled in. A server-side apply replaces `matchConstraints` as a whole, so the bindings select the namespaces. The binding
  * has no parameter: if the heartbeat Lease is missing, Kubernetes 1.37 fetches it again on every matching write.
  */
-export const inertStandInObjects: readonly AdmissionObject[] = objectsWith({});
+export const noOpStandInObjects: readonly AdmissionObject[] = objectsWith({});
 
 /** Whether the objects validate nothing. Then they need not exist. */
-export function isInert(objects: readonly AdmissionObject[]): boolean {
+export function objectsValidateNothing(objects: readonly AdmissionObject[]): boolean {
   return objects.every((object) => !('validations' in (object.spec ?? {})));
 }
 
 function objectsWith(contents: Contents): readonly [AdmissionPolicy, ...AdmissionObject[]] {
   const locks = admissionMetadataOf('switch', standInNames.locks);
-  const guard = admissionMetadataOf('switch', standInNames.guard);
+  const heartbeat = admissionMetadataOf('switch', standInNames.heartbeat);
   // A deletecollection is admitted once per object, without a request name, so DELETE cannot use `resourceNames`.
-  const guardRules = [
+  const heartbeatRules = [
     { ...leases('CREATE', 'UPDATE'), resourceNames: [heartbeatLeaseName] },
     leases('DELETE'),
   ];
   const validationActions = ['Deny'];
   return [
-    admissionPolicy(locks, { paramKind: leaseKind, ...inertSpec([leases('UPDATE')]), ...contents.locks }),
-    admissionPolicy(guard, { ...inertSpec(guardRules), ...contents.guard }),
+    admissionPolicy(locks, {
+      paramKind: leaseParamKind,
+      ...inertSpec([leases('UPDATE')]),
+      ...contents.locks,
+    }),
+    admissionPolicy(heartbeat, { ...inertSpec(heartbeatRules), ...contents.heartbeat }),
     admissionBinding(locks, { policyName: standInNames.locks, validationActions, ...contents.locksBinding }),
-    admissionBinding(guard, { policyName: standInNames.guard, validationActions, ...contents.guardBinding }),
+    admissionBinding(heartbeat, {
+      policyName: standInNames.heartbeat,
+      validationActions,
+      ...contents.heartbeatBinding,
+    }),
   ];
 }
 
@@ -139,11 +156,11 @@ function inertSpec(resourceRules: readonly ResourceRule[]): AdmissionPolicySpec 
 }
 
 function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): AdmissionPolicySpec {
-  const forOthers = all(mayBeRejectedCel, ...unlessFrozenViewCel(frozenViews));
-  const expression = `request.namespace == ${celString(ownNamespace)} ? (${isHeartbeatQuestionCel}) : (${forOthers})`;
+  const forOthers = all(standInMatchConditionCel, ...unlessLeaseViewFrozenCel(frozenViews));
+  const expression = `request.namespace == ${celString(ownNamespace)} ? (${isCachedHeartbeatQueryCel}) : (${forOthers})`;
   return {
     matchConditions: [{ name: 'may-be-refused', expression }],
-    variables: [...tableVariables(scope), ...variablesOf(standInVariables)],
+    variables: [...scopeLookupCelVariables(scope), ...celVariablesOf(standInCelVariables)],
     validations: [
       keepsEvidence('strips', 'U7', 'StrippedTiming'),
       keepsEvidence('floods', 'U19', 'EvidenceTampered'),
@@ -153,19 +170,23 @@ function lockPolicy({ scope, ownNamespace, frozenViews = [] }: StandInOptions): 
         expression: not('variables.isRefused'),
         reason: 'Forbidden',
         message: "lockwarden is down, and the holder's lease has not expired",
-        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(reasons.PrematureTakeover)} : ${celString(reasons.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${secondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
+        messageExpression: `'lockwarden is down: ' + ${messageStart} + (variables.takes ? ${celString(violationReasonDescriptions.PrematureTakeover)} : ${celString(violationReasonDescriptions.ForeignRelease)}) + '; held by ' + ${printableNameCel('oldObject.spec.holderIdentity')} + '; free in at most ' + ${leaseSecondsLeftCel} + ' s; ' + (variables.takes ? ${messageEnd('U15 PrematureTakeover')} : ${messageEnd('U6 ForeignRelease')})`,
       },
     ],
   };
 }
 
 /** A validation that rejects the tampering that `variable` detects. */
-function keepsEvidence(variable: string, clause: RuleClause, reason: Reason): Validation {
+function keepsEvidence(
+  variable: string,
+  clause: SpecClauseId,
+  reason: ViolationReason,
+): AdmissionPolicyValidation {
   return {
     expression: not(all('variables.guardsEvidence', `variables.${variable}`)),
     reason: 'Forbidden',
-    message: reasons[reason],
-    messageExpression: `${messageStart} + ${celString(`${reasons[reason]}; `)} + ${messageEnd(`${clause} ${reason}`)}`,
+    message: violationReasonDescriptions[reason],
+    messageExpression: `${messageStart} + ${celString(`${violationReasonDescriptions[reason]}; `)} + ${messageEnd(`${clause} ${reason}`)}`,
   };
 }
 
@@ -183,7 +204,7 @@ function keepsNotes(from: string, to: string): string {
  * and a finalizer would block the removal of lockwarden.
  */
 const onlyLabels = all(
-  isUpdate,
+  isUpdateCel,
   'object.spec == oldObject.spec',
   ...['ownerReferences', 'finalizers'].map(
     (field) => `object.metadata.?${field}.orValue([]) == oldObject.metadata.?${field}.orValue([])`,
@@ -192,16 +213,16 @@ const onlyLabels = all(
   keepsNotes('oldObject', 'object'),
 );
 
-function guardPolicy(username: string): AdmissionPolicySpec {
+function heartbeatPolicy(username: string): AdmissionPolicySpec {
   const isOwn = `request.userInfo.username == ${celString(username)}`;
-  const isSystem = `request.userInfo.username in ${celList(systemDeleters)}`;
+  const isSystem = `request.userInfo.username in ${celList(controlPlaneDeleterUsers)}`;
   return {
-    matchConditions: [{ name: 'the-guard-lease', expression: isRequestForName(heartbeatLeaseName) }],
+    matchConditions: [{ name: 'the-guard-lease', expression: isRequestForNameCel(heartbeatLeaseName) }],
     validations: [
       {
         expression: any(isOwn, all("request.operation == 'DELETE'", isSystem), onlyLabels),
         reason: 'Forbidden',
-        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInNames.guard} first`,
+        message: `${heartbeatLeaseName} says whether lockwarden is asked, and is for lockwarden alone; to remove lockwarden, delete the binding ${standInNames.heartbeat} first`,
       },
     ],
   };

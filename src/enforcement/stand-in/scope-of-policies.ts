@@ -3,29 +3,33 @@
  * Where patterns cannot express the settings of each lock, milder ones apply: the stand-in must not reject a takeover that lockwarden itself would allow.
  */
 import {
-  isSystemNamespace,
-  istioPriorityLocks,
+  isExcludedOrOwnNamespace,
+  istioPreemptibleLocks,
   isExcludedNamespace,
   excludedNamespaces,
 } from '../../policy/built-in.ts';
 import type { EffectivePolicy } from '../../policy/effective.ts';
-import { typicalName } from '../../policy/pattern.ts';
+import { placeholderNameForPattern } from '../../policy/pattern.ts';
 import type { Policy } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { standInCoverageOf, lockNameGroupsOf, type RejectingSettings } from './coverage.ts';
-import { coverageAtFloor, fallsBelowFloor, isClusterPolicy } from './floors.ts';
-import { concernsStandIn, mergedToMildest } from './mildest-policy.ts';
-import { sortedUnion, type NamespaceSettings, type StandInScope } from './scope.ts';
-import { fitToSizeLimit } from './tables.ts';
+import {
+  standInCoverageOf,
+  groupLockNamePatternsByCoverage,
+  type EnforcedSettingsForNamePattern,
+} from './coverage.ts';
+import { standInCoverageAtFloor, coverageFallsBelowFloor, isClusterPolicy } from './floors.ts';
+import { policyAffectsStandIn, mergeIntoMildestPolicy } from './mildest-policy.ts';
+import { sortedUnion, type StandInNamespaceCoverage, type StandInScope } from './scope.ts';
+import { fitScopeToObjectSizeLimit } from './tables.ts';
 
 /** Namespaces with built-in rules. They are included even if they have not been seen yet. */
-const builtIn = [...excludedNamespaces, istioPriorityLocks.namespace];
+const builtIn = [...excludedNamespaces, istioPreemptibleLocks.namespace];
 
 /** LIMIT: not a valid namespace name, so it can stand for all namespaces that have not been seen yet. */
 const unseen = '-';
 
 interface KeyedCoverage {
-  readonly coverage: NamespaceSettings | null;
+  readonly coverage: StandInNamespaceCoverage | null;
   readonly key: string;
   /** A smaller coverage that still keeps the namespace's floors. It is used if the full one exceeds the policy's size limit. */
   readonly atFloor?: KeyedCoverage;
@@ -61,8 +65,8 @@ function coveragesIn(store: PolicyStore): Coverages {
   };
 }
 
-function keyed(wanted: NamespaceSettings | null, namespace: string): KeyedCoverage {
-  const byPriority = namespace === istioPriorityLocks.namespace ? [istioPriorityLocks.pattern] : [];
+function keyed(wanted: StandInNamespaceCoverage | null, namespace: string): KeyedCoverage {
+  const byPriority = namespace === istioPreemptibleLocks.namespace ? [istioPreemptibleLocks.pattern] : [];
   const coverage = wanted && { ...wanted, excludeNames: sortedUnion([wanted.excludeNames, byPriority]) };
   return { coverage, key: JSON.stringify(coverage) };
 }
@@ -73,7 +77,7 @@ function keyed(wanted: NamespaceSettings | null, namespace: string): KeyedCovera
  */
 function relevantOf(policies: readonly Policy[], namespace: string): readonly Policy[] {
   // In a system namespace, even an empty policy turns protection on.
-  const matters = (policy: Policy) => concernsStandIn(policy) || isExcludedNamespace(namespace);
+  const matters = (policy: Policy) => policyAffectsStandIn(policy) || isExcludedNamespace(namespace);
   return policies
     .filter((policy) => policy.scope.kinds.includes('Lease') && matters(policy))
     .sort(
@@ -86,44 +90,49 @@ function coverageWithFloors(
   namespace: string,
   policies: readonly Policy[],
 ): KeyedCoverage {
-  const settingsAmong = (among: readonly Policy[]): RejectingSettings => {
+  const settingsAmong = (among: readonly Policy[]): EnforcedSettingsForNamePattern => {
     const shared = new Map<string, EffectivePolicy>();
     return (pattern) => {
       // The real locks are not known here, so a made-up name stands for each pattern.
-      const lock = { kind: 'Lease', namespace, name: typicalName(pattern) } as const;
+      const lock = { kind: 'Lease', namespace, name: placeholderNameForPattern(pattern) } as const;
       const settings = store.resolveAmong(lock, among, shared)?.settings;
       return settings?.enforcement.PrematureTakeover === 'Deny' ? settings : undefined;
     };
   };
-  const extremes = [[], mergedToMildest(policies)].map(settingsAmong);
+  const extremes = [[], mergeIntoMildestPolicy(policies)].map(settingsAmong);
   const exact = keyed(
-    standInCoverageOf(lockNameGroupsOf(policies, settingsAmong(policies)), extremes),
+    standInCoverageOf(groupLockNamePatternsByCoverage(policies, settingsAmong(policies)), extremes),
     namespace,
   );
-  const atFloor = keyed(coverageAtFloor(policies, settingsAmong), namespace);
+  const atFloor = keyed(standInCoverageAtFloor(policies, settingsAmong), namespace);
   if (atFloor.coverage === null) return exact;
-  return fallsBelowFloor(exact.coverage, atFloor.coverage, policies) ? atFloor : { ...exact, atFloor };
+  return coverageFallsBelowFloor(exact.coverage, atFloor.coverage, policies)
+    ? atFloor
+    : { ...exact, atFloor };
 }
 
 /** The scope that the policies in force ask for. */
-export function standInScope(store: PolicyStore, ownNamespace: string): StandInScope {
+export function standInScopeFromPolicies(store: PolicyStore, ownNamespace: string): StandInScope {
   const coverageIn = coveragesIn(store);
   const wanted = scopeOf(store, ownNamespace, coverageIn);
-  const fitted = fitToSizeLimit(wanted);
+  const fitted = fitScopeToObjectSizeLimit(wanted);
   const intact = new Set(fitted.classes.map(({ coverage }) => coverage));
   const cut = new Set(
     wanted.classes.flatMap(({ coverage, namespaces }) => (intact.has(coverage) ? [] : namespaces)),
   );
   const reducedIn = (namespace: string) => (cut.has(namespace) ? coverageIn(namespace).atFloor : undefined);
   if (![...cut].some((namespace) => reducedIn(namespace) !== undefined)) return fitted;
-  return fitToSizeLimit(
+  return fitScopeToObjectSizeLimit(
     scopeOf(store, ownNamespace, (namespace) => reducedIn(namespace) ?? coverageIn(namespace)),
   );
 }
 
 function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages): StandInScope {
   const { coverage: others, key: otherKey } = coverageIn(unseen);
-  const classes = new Map<string, { readonly coverage: NamespaceSettings; readonly namespaces: string[] }>();
+  const classes = new Map<
+    string,
+    { readonly coverage: StandInNamespaceCoverage; readonly namespaces: string[] }
+  >();
   const unguarded = new Set([ownNamespace]);
   for (const namespace of new Set([...builtIn, ...[...store.namespaces].sort()])) {
     if (namespace === ownNamespace) continue;
@@ -138,7 +147,7 @@ function scopeOf(store: PolicyStore, ownNamespace: string, coverageIn: Coverages
   return {
     // If unlisted namespaces are not covered anyway, only lockwarden's own and the built-in exclusions stay listed.
     unguarded: [...unguarded]
-      .filter((name) => others !== null || isSystemNamespace(name, ownNamespace))
+      .filter((name) => others !== null || isExcludedOrOwnNamespace(name, ownNamespace))
       .sort(),
     others,
     classes: [...classes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each),

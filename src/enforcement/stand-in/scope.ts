@@ -2,7 +2,7 @@
 import type { LabelSelector } from '../../api-server/objects.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
-import { unenforcedLockNames, openShiftPrefix } from '../../policy/built-in.ts';
+import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import { matchesPattern } from '../../policy/pattern.ts';
 
 /** How the stand-in judges a lock. */
@@ -20,24 +20,24 @@ export interface StandInSettings {
 }
 
 /** Other settings for the locks whose names match one of the patterns. */
-export interface SettingsOverride {
+export interface LockNameSettingsOverride {
   readonly names: readonly string[];
   readonly settings: StandInSettings;
 }
 
 /** The locks of a namespace that the stand-in covers, and its usual settings for them. */
-export interface NamespaceSettings extends StandInSettings {
+export interface StandInNamespaceCoverage extends StandInSettings {
   /** Patterns of the lock names that the stand-in covers (`*` is any run of characters); null: all. */
   readonly names: readonly string[] | null;
   /** Patterns of the lock names that the stand-in excludes. */
   readonly excludeNames: readonly string[];
   /** Other settings for some lock names. The first override that matches a lock applies. */
-  readonly overrides?: readonly SettingsOverride[];
+  readonly overrides?: readonly LockNameSettingsOverride[];
 }
 
 /** Namespaces with equal coverage. */
-export interface CoverageClass {
-  readonly coverage: NamespaceSettings;
+export interface NamespacesWithSameCoverage {
+  readonly coverage: StandInNamespaceCoverage;
   readonly namespaces: readonly string[];
 }
 
@@ -46,8 +46,8 @@ export interface StandInScope {
   /** The namespaces that the stand-in excludes. */
   readonly unguarded: readonly string[];
   /** The coverage of all namespaces that are not listed, except those of OpenShift. Null if those are not covered. */
-  readonly others: NamespaceSettings | null;
-  readonly classes: readonly CoverageClass[];
+  readonly others: StandInNamespaceCoverage | null;
+  readonly classes: readonly NamespacesWithSameCoverage[];
   /**
    * Namespaces that are not covered because their policies are too large. The empty string stands for `others`. It is also the namespace of
    * cluster-wide policies.
@@ -58,7 +58,7 @@ export interface StandInScope {
 }
 
 /** Caches each scope's coverage by namespace, because thousands of locks are looked up among thousands of namespaces. */
-const cache = new WeakMap<StandInScope, ReadonlyMap<string, NamespaceSettings | null>>();
+const cache = new WeakMap<StandInScope, ReadonlyMap<string, StandInNamespaceCoverage | null>>();
 
 /** The stand-in's settings for a lock; null: it does not cover the lock. */
 export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInSettings | null {
@@ -66,12 +66,15 @@ export function standInSettingsFor(scope: StandInScope, lock: LockRef): StandInS
   const byNamespace = cache.get(scope) ?? coverageByNamespace(scope);
   cache.set(scope, byNamespace);
   const own = byNamespace.get(lock.namespace);
-  const unlisted = lock.namespace.startsWith(openShiftPrefix) ? null : scope.others;
+  const unlisted = lock.namespace.startsWith(openShiftNamespacePrefix) ? null : scope.others;
   const coverage = own === undefined ? unlisted : own;
-  return coverage && settingsForName(coverage, lock.name);
+  return coverage && standInSettingsForLockName(coverage, lock.name);
 }
 
-export function settingsForName(coverage: NamespaceSettings, name: string): StandInSettings | null {
+export function standInSettingsForLockName(
+  coverage: StandInNamespaceCoverage,
+  name: string,
+): StandInSettings | null {
   const matches = (pattern: string): boolean => matchesPattern(pattern, name);
   if (unenforcedLockNames.some(matches) || coverage.excludeNames.some(matches)) return null;
   if (coverage.names?.some(matches) === false) return null;
@@ -104,11 +107,11 @@ export function sortedUnion(lists: readonly (readonly string[])[]): readonly str
 function coverageByNamespace({
   unguarded,
   classes,
-}: StandInScope): ReadonlyMap<string, NamespaceSettings | null> {
+}: StandInScope): ReadonlyMap<string, StandInNamespaceCoverage | null> {
   const own = classes.flatMap(({ coverage, namespaces }) =>
     namespaces.map((name) => [name, coverage] as const),
   );
-  return new Map<string, NamespaceSettings | null>([
+  return new Map<string, StandInNamespaceCoverage | null>([
     ...own,
     ...unguarded.map((name) => [name, null] as const),
   ]);

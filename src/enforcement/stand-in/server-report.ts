@@ -11,8 +11,8 @@ import { parseJson } from '../../core/locks/json.ts';
 
 const reportKey = 'lockwarden.dev/api-servers';
 /** An upper bound on the difference between the clocks, such as `21s`, for the stand-in. It stays while lockwarden is down. */
-export const clockSkewKey = 'lockwarden.dev/clock-skew';
-export const clockSkewPattern = '^[0-9]{1,9}s$';
+export const clockSkewAnnotationKey = 'lockwarden.dev/clock-skew';
+export const clockSkewAnnotationPattern = '^[0-9]{1,9}s$';
 
 /** A replica's report about the API servers. The keys are stored, so they must keep their names. */
 const reportSchema = z.object({
@@ -29,8 +29,8 @@ const reportSchema = z.object({
 /** A report with its author and time. `atMs` is by the clock of the slowest API server. */
 const notedSchema = reportSchema.extend({ by: z.string(), atMs: z.number() });
 
-export type ApiServerReport = z.infer<typeof reportSchema>;
-export type StoredApiServerReport = z.infer<typeof notedSchema>;
+export type ApiServerHealthReport = z.infer<typeof reportSchema>;
+export type StoredApiServerHealthReport = z.infer<typeof notedSchema>;
 
 /** LIMIT: how often an unchanged report is written if no renewal of the heartbeat carries it along. Renewals come about twice as often. */
 const refreshMs = 5_000;
@@ -38,28 +38,31 @@ const refreshMs = 5_000;
 const validMs = 20_000;
 
 /** The report in a heartbeat Lease; null if it has none that is recent at `nowMs`, the time of any API server. */
-export function apiServerReportIn(lease: Lease | null, nowMs: number): StoredApiServerReport | null {
+export function readApiServerReportAnnotation(
+  lease: Lease | null,
+  nowMs: number,
+): StoredApiServerHealthReport | null {
   const { data } = notedSchema.safeParse(parseJson(lease?.metadata?.annotations?.[reportKey] ?? ''));
   if (data === undefined) return null;
   return Math.abs(nowMs - data.atMs) <= validMs + (data.clockSkewMs?.max ?? 0) ? data : null;
 }
 
 /** The clock skew between API servers that the heartbeat notes. The stand-in adds it to its tolerance, however old the report is. */
-export function notedSkewMs(lease: Lease | null): number {
-  const noted = lease?.metadata?.annotations?.[clockSkewKey] ?? '';
-  return new RegExp(clockSkewPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
+export function annotatedClockSkewMs(lease: Lease | null): number {
+  const noted = lease?.metadata?.annotations?.[clockSkewAnnotationKey] ?? '';
+  return new RegExp(clockSkewAnnotationPattern, 'u').test(noted) ? Number.parseInt(noted, 10) * 1000 : 0;
 }
 
-export function withApiServerReport(lease: Lease, report: StoredApiServerReport): Lease {
+export function withApiServerReport(lease: Lease, report: StoredApiServerHealthReport): Lease {
   const skew = report.clockSkewMs ? `${Math.ceil(report.clockSkewMs.max / 1000)}s` : null;
-  return withAnnotations(lease, { [reportKey]: JSON.stringify(report), [clockSkewKey]: skew });
+  return withAnnotations(lease, { [reportKey]: JSON.stringify(report), [clockSkewAnnotationKey]: skew });
 }
 
 /** The report that the Lease should hold, and whether that alone is a reason to write it. */
-export function nextApiServerReport(
-  stored: StoredApiServerReport | null,
-  own: StoredApiServerReport | null,
-): { readonly report: StoredApiServerReport | null; readonly isDue: boolean } {
+export function apiServerReportToStore(
+  stored: StoredApiServerHealthReport | null,
+  own: StoredApiServerHealthReport | null,
+): { readonly report: StoredApiServerHealthReport | null; readonly isDue: boolean } {
   if (own === null || stored === null) return { report: own ?? stored, isDue: own !== null };
   const order = compare(own, stored);
   if (order < 0 && stored.by !== own.by) return { report: stored, isDue: false };
@@ -67,13 +70,16 @@ export function nextApiServerReport(
 }
 
 /** The worse of two reports about API servers; `a` if they are equal. */
-export function worseReportOf(a: ApiServerReport | null, b: ApiServerReport | null): ApiServerReport | null {
+export function worseApiServerReportOf(
+  a: ApiServerHealthReport | null,
+  b: ApiServerHealthReport | null,
+): ApiServerHealthReport | null {
   return a === null || (b !== null && compare(b, a) > 0) ? b : a;
 }
 
 /** Positive if `a` is worse. Between two good reports, the one that knows more API servers counts. */
-function compare(a: ApiServerReport, b: ApiServerReport): number {
-  const measures: readonly ((report: ApiServerReport) => number)[] = [
+function compare(a: ApiServerHealthReport, b: ApiServerHealthReport): number {
+  const measures: readonly ((report: ApiServerHealthReport) => number)[] = [
     ({ uncalled }) => uncalled.length,
     ({ clockSkewMs }) => Number(clockSkewMs !== null),
     ({ isViewStale }) => Number(isViewStale),

@@ -6,14 +6,14 @@
  * INVARIANT: `installed.ts` reads these maps back, also those of earlier releases.
  */
 import { apiServerUser } from '../../core/identity.ts';
-import { longhornAccount } from '../../core/succession.ts';
+import { longhornServiceAccountName } from '../../core/succession.ts';
 import { oldLeaseCel } from '../cel/lease-cel.ts';
-import { unenforcedLockNames, openShiftPrefix } from '../../policy/built-in.ts';
+import { unenforcedLockNames, openShiftNamespacePrefix } from '../../policy/built-in.ts';
 import { all, celList, celString, not, type Variable } from '../cel/cel.ts';
 import {
   mildestSettingsOf,
-  type NamespaceSettings,
-  type SettingsOverride,
+  type StandInNamespaceCoverage,
+  type LockNameSettingsOverride,
   type StandInScope,
   type StandInSettings,
 } from './scope.ts';
@@ -27,7 +27,11 @@ const tablesMax = 1_200_000;
  * Reduces a scope until it fits into one object. The largest namespaces give way first, so that one tenant's policies cannot push out those
  * of others. Their locks first share the mildest of their settings. If that is not enough, they are left out.
  */
-export function fitToSizeLimit({ unguarded, others: wanted, classes }: StandInScope): StandInScope {
+export function fitScopeToObjectSizeLimit({
+  unguarded,
+  others: wanted,
+  classes,
+}: StandInScope): StandInScope {
   const listingSize = sizeOfNamespaces([...unguarded, ...classes.flatMap(({ namespaces }) => namespaces)]);
   const room = new Room(tablesMax - listingSize);
   // If unlisted namespaces (`others`) stay covered, dropped namespaces must still be listed, or the settings of the unlisted ones would
@@ -66,7 +70,7 @@ class Room {
   }
 
   /** Takes the space for a coverage, or else for its merged form. Returns the one that fits, or null. */
-  admit(coverage: NamespaceSettings, extraSize: number): NamespaceSettings | null {
+  admit(coverage: StandInNamespaceCoverage, extraSize: number): StandInNamespaceCoverage | null {
     const [names, settings] = entriesOf(coverage);
     const added = [...new Set(settings)].filter((each) => !this.#storedSettings.has(each));
     const needed = sizeOf([...names, ...added]) + keySize * settings.length + extraSize;
@@ -84,7 +88,9 @@ class Room {
   }
 }
 
-function entriesOf(coverage: NamespaceSettings): [names: readonly string[], settings: readonly string[]] {
+function entriesOf(
+  coverage: StandInNamespaceCoverage,
+): [names: readonly string[], settings: readonly string[]] {
   const { overrides = [] } = coverage;
   const names = [namesOf(coverage, 0), ...(overrides.length > 0 ? [overridesOf(overrides, () => 0)] : [])];
   return [names, [coverage, ...overrides.map(({ settings }) => settings)].map(settingsOf)];
@@ -93,7 +99,7 @@ function entriesOf(coverage: NamespaceSettings): [names: readonly string[], sett
 /**
  * The CEL variables that look up the request's lock: `variables.names` (empty if its namespace is not covered) and `variables.settings`.
  */
-export function tableVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
+export function scopeLookupCelVariables({ unguarded, others, classes }: StandInScope): readonly Variable[] {
   const numbers = [
     ...unguarded.map((name) => entryOf(name)),
     ...classes.flatMap(({ namespaces }, index) => namespaces.map((name) => entryOf(name, index + 1))),
@@ -119,7 +125,7 @@ export function tableVariables({ unguarded, others, classes }: StandInScope): re
       'number',
       'request.namespace',
       numbers,
-      `request.namespace.startsWith(${celString(openShiftPrefix)}) ? -1 : 0`,
+      `request.namespace.startsWith(${celString(openShiftNamespacePrefix)}) ? -1 : 0`,
     ),
     ...lookUp('names', 'variables.number', names, '[]'),
     ...(overrides.length === 0 ? [] : lookUp('overrides', 'variables.number', overrides, '[]')),
@@ -137,7 +143,7 @@ const isNamedIn = (patterns: string): string => `request.name.matches('^(' + ${p
  * that the Lease is one of Longhorn's own elections.
  */
 const isLonghornShare = all(
-  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornAccount}`)}`,
+  `${user}.?username.orValue('') == 'system:serviceaccount:' + request.namespace + ${celString(`:${longhornServiceAccountName}`)}`,
   not(`${oldLeaseCel.holder}.matches('_[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$')`),
 );
 
@@ -159,13 +165,13 @@ export function enforcesRuleCel(rule: 'shortening' | 'stamps'): string {
 }
 
 /** A CEL list: the index of the settings, the pattern of included names, and the pattern of excluded names. */
-function namesOf({ names, excludeNames }: NamespaceSettings, settings: number): string {
+function namesOf({ names, excludeNames }: StandInNamespaceCoverage, settings: number): string {
   return celList([String(settings), names === null ? '.*' : patternOf(names), patternOf(excludeNames)]);
 }
 
 /** A CEL list with a pair for each override: the index of its settings, and the pattern of its names. */
 function overridesOf(
-  overrides: readonly SettingsOverride[],
+  overrides: readonly LockNameSettingsOverride[],
   indexOf: (settings: StandInSettings) => number,
 ): string {
   return `[${overrides.map(({ names, settings }) => celList([String(indexOf(settings)), patternOf(names)])).join(', ')}]`;

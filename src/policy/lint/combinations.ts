@@ -4,14 +4,22 @@ import type { Policy } from '../policy.ts';
 import { describePolicy } from '../policy-ref.ts';
 import { resolveEffectivePolicy } from '../resolve.ts';
 import type { PolicyStore } from '../store.ts';
-import { droppedRemarks, mayDropInherited } from './dropped.ts';
-import { labelsSatisfying, mayShareLocks, sharedLocks, type LintContext } from './example-locks.ts';
-import { remarksMax, type LintRemark } from './finding.ts';
-import { floorRemarks } from './floors.ts';
+import { lintDroppedInheritedValues, mayDropInheritedValues } from './dropped.ts';
+import {
+  labelsSatisfyingSelectors,
+  policiesMayCoverSameLock,
+  exampleLocksMatchingAllPolicies,
+  type LintContext,
+} from './example-locks.ts';
+import { lintRemarksPerPolicyMax, type LintRemark } from './finding.ts';
+import { lintValuesOverruledByFloor } from './floors.ts';
 
 /** The lint remarks about a policy's values that a floor overrules, or that drop inherited ones, for one lock. */
-export function remarksForLock(policy: Policy, effective: EffectivePolicy): readonly LintRemark[] {
-  return [...floorRemarks(policy, effective), ...droppedRemarks(policy, effective)];
+export function lintOverriddenValuesForLock(
+  policy: Policy,
+  effective: EffectivePolicy,
+): readonly LintRemark[] {
+  return [...lintValuesOverruledByFloor(policy, effective), ...lintDroppedInheritedValues(policy, effective)];
 }
 
 /**
@@ -19,22 +27,24 @@ export function remarksForLock(policy: Policy, effective: EffectivePolicy): read
  *
  * @param all the ClusterLockPolicies, and the LockPolicies of the policy's namespace. Another version of the policy is ignored
  */
-export function* combinationRemarks(
+export function* lintAgainstOtherPolicies(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,
 ): Generator<readonly LintRemark[]> {
   const { name, namespace } = policy.ref;
-  if (!all.some((other) => isFloorFor(policy, other) || mayDropInherited(policy, other))) return;
+  if (!all.some((other) => isFloorFor(policy, other) || mayDropInheritedValues(policy, other))) return;
   const others = all.filter(
-    (other) => (other.ref.name !== name || other.ref.namespace !== namespace) && mayShareLocks(policy, other),
+    (other) =>
+      (other.ref.name !== name || other.ref.namespace !== namespace) &&
+      policiesMayCoverSameLock(policy, other),
   );
   const ofCluster = others.filter(({ ref }) => ref.kind === 'ClusterLockPolicy');
   const reported = new Set<string>();
   for (const partners of partnersOf(policy, others, ofCluster)) {
     const policies = [...new Set([policy, ...partners, ...ofCluster])];
     const shared = new Map<string, EffectivePolicy>();
-    for (const example of sharedLocks([policy, ...partners], context)) {
+    for (const example of exampleLocksMatchingAllPolicies([policy, ...partners], context)) {
       const known = shared.size;
       const effective = resolveEffectivePolicy(
         { ...example, policies, ownNamespace: context.ownNamespace },
@@ -42,11 +52,11 @@ export function* combinationRemarks(
       );
       // An example that meets the same policies as an earlier one has the same remarks.
       const remarks = (
-        effective === null || shared.size === known ? [] : remarksForLock(policy, effective)
+        effective === null || shared.size === known ? [] : lintOverriddenValuesForLock(policy, effective)
       ).filter(({ message }) => !reported.has(message));
       for (const { message } of remarks) reported.add(message);
       yield remarks;
-      if (reported.size >= remarksMax) return;
+      if (reported.size >= lintRemarksPerPolicyMax) return;
     }
     // Yield even without an example, because the search took time and the caller may want to stop.
     yield [];
@@ -60,24 +70,26 @@ const assumedSelectorsMax = 8;
  * Checks a policy together with the others in some files. These often lack the Namespace, whose labels may put a LockPolicy under a floor.
  * The remarks then say what would happen if a ClusterLockPolicy's selector matched it.
  */
-export function combinationsInFiles(
+export function lintAgainstPoliciesInFiles(
   policy: Policy,
   all: readonly Policy[],
   context: LintContext,
 ): readonly LintRemark[] {
   const { namespace } = policy.ref;
-  const certain = [...combinationRemarks(policy, all, context)].flat();
+  const certain = [...lintAgainstOtherPolicies(policy, all, context)].flat();
   if (namespace === '' || context.namespaces.get(namespace) !== undefined) return certain;
   const remarks = new Map(certain.map((remark) => [remark.message, remark]));
   const selecting = all.filter(
     (other) =>
       other.spec.match?.namespaceSelector !== undefined &&
-      (isFloorFor(policy, other) || mayDropInherited(policy, other)) &&
-      mayShareLocks(policy, other),
+      (isFloorFor(policy, other) || mayDropInheritedValues(policy, other)) &&
+      policiesMayCoverSameLock(policy, other),
   );
   for (const { ref, spec } of selecting.slice(0, assumedSelectorsMax)) {
-    const namespaces = new Map([[namespace, labelsSatisfying([spec.match?.namespaceSelector ?? {}]) ?? {}]]);
-    for (const remark of [...combinationRemarks(policy, all, { ...context, namespaces })].flat())
+    const namespaces = new Map([
+      [namespace, labelsSatisfyingSelectors([spec.match?.namespaceSelector ?? {}]) ?? {}],
+    ]);
+    for (const remark of [...lintAgainstOtherPolicies(policy, all, { ...context, namespaces })].flat())
       if (!remarks.has(remark.message))
         remarks.set(remark.message, {
           ...remark,
@@ -89,7 +101,7 @@ export function combinationsInFiles(
 }
 
 /** Checks a policy together with the others in a cluster. `added` is a ClusterLockPolicy that is about to be stored. */
-export function combinationsInStore(
+export function lintAgainstPoliciesInCluster(
   policy: Policy,
   store: PolicyStore,
   ownNamespace: string,
@@ -102,7 +114,7 @@ export function combinationsInStore(
       ? stored
       : [added, ...stored.filter(({ ref }) => ref.namespace !== '' || ref.name !== added.ref.name)];
   const namespaces = { get: (name: string) => (store.hasNamespace(name) ? store.labelsOf(name) : undefined) };
-  return combinationRemarks(policy, all, { ownNamespace, namespaces });
+  return lintAgainstOtherPolicies(policy, all, { ownNamespace, namespaces });
 }
 
 function isFloorFor({ ref }: Policy, other: Policy): boolean {
@@ -124,5 +136,5 @@ function* partnersOf(
       if (other !== floor && (other.spec.match?.names ?? other.spec.match?.kinds) !== undefined)
         yield [floor, other];
   }
-  for (const other of others) if (mayDropInherited(policy, other)) yield [other];
+  for (const other of others) if (mayDropInheritedValues(policy, other)) yield [other];
 }

@@ -2,33 +2,39 @@
 import { parse, type ASTNode } from '@marcbachmann/cel-js';
 import type { Expiry } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
-import type { Transition } from '../../core/transition.ts';
-import type { Path } from '../../text/input/yaml.ts';
-import { childrenOf } from '../expression.ts';
+import type { LockWriteKind } from '../../core/transition.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { subexpressionsOf } from '../expression.ts';
 import type { Policy } from '../policy.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
 /** The transitions for which a holder expression is evaluated (docs/semantics.md, P3). */
-const acquisitions: readonly Transition[] = ['create-held', 'acquire', 'takeover'];
-const endings: readonly Transition[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
+const acquisitions: readonly LockWriteKind[] = ['create-held', 'acquire', 'takeover'];
+const endings: readonly LockWriteKind[] = ['release', 'shorten', 'strip-timing', 'strip-record', 'delete'];
 /** The transitions for which conditions are evaluated (P4). */
-const changes: readonly Transition[] = ['create-free', ...acquisitions, ...endings];
+const changes: readonly LockWriteKind[] = ['create-free', ...acquisitions, ...endings];
 
 const enumVariables = new Map<string, readonly string[]>([
-  ['transition', [...changes, 'renew', 'unchanged', 'unheld'] satisfies Transition[]],
+  ['transition', [...changes, 'renew', 'unchanged', 'unheld'] satisfies LockWriteKind[]],
   ['operation', ['CREATE', 'UPDATE', 'DELETE'] satisfies LockWrite['operation'][]],
   ['lease.state', ['free', 'untimed', 'live', 'expired', 'doubt'] satisfies Expiry['verdict'][]],
   ['lock.kind', lockKinds],
 ]);
 
-export function* comparisonRemarks({ spec: { conditions = [], candidates } }: Policy): Generator<LintRemark> {
+export function* lintImpossibleCelComparisons({
+  spec: { conditions = [], candidates },
+}: Policy): Generator<LintRemark> {
   for (const [index, { expression }] of conditions.entries())
     yield* remarksOn(expression, changes, ['spec', 'conditions', index, 'expression']);
   if (candidates?.holderExpression !== undefined)
     yield* remarksOn(candidates.holderExpression, acquisitions, ['spec', 'candidates', 'holderExpression']);
 }
 
-function* remarksOn(expression: string, transitions: readonly string[], path: Path): Generator<LintRemark> {
+function* remarksOn(
+  expression: string,
+  transitions: readonly string[],
+  path: YamlFieldPath,
+): Generator<LintRemark> {
   for (const [left, { op, args: text }] of comparedPairs(parse(expression).ast)) {
     const variable = nameOf(left) ?? '';
     const values = enumVariables.get(variable);
@@ -52,7 +58,7 @@ function* comparedPairs(node: ASTNode): Generator<readonly [ASTNode, ASTNode]> {
   }
   if (node.op === 'in' && node.args[1].op === 'list')
     for (const element of node.args[1].args) yield [node.args[0], element];
-  for (const child of childrenOf(node)) yield* comparedPairs(child);
+  for (const child of subexpressionsOf(node)) yield* comparedPairs(child);
 }
 
 /** The dotted name of a variable, such as `transition` or `lease.state`; null for other nodes. */

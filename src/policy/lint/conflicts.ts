@@ -1,29 +1,29 @@
 /** Policies that are equally specific and disagree. */
-import type { Path } from '../../text/input/yaml.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import type { LockRef } from '../../core/lock.ts';
-import type { Conflict, Field } from '../effective.ts';
+import type { PolicyFieldConflict, PolicyFieldName } from '../effective.ts';
 import type { Policy } from '../policy.ts';
 import { describePolicy } from '../policy-ref.ts';
 import {
-  haveConflictingValue,
-  mayShareLocks,
-  resolveSharedLocks,
+  mapsDisagreeOnSomeKey,
+  policiesMayCoverSameLock,
+  resolveExampleLocksOfPolicyPair,
   type LintContext,
 } from './example-locks.ts';
-import { findingAt, remarksMax, type LintFinding } from './finding.ts';
-import type { FilePolicy } from './read-policy.ts';
+import { lintFindingAtPosition, lintRemarksPerPolicyMax, type LintFinding } from './finding.ts';
+import type { PolicyFromFile } from './read-policy.ts';
 
 /** Finds the first conflicts of each policy, among the LockPolicies of one namespace or among ClusterLockPolicies. */
-export function* conflictFindings(
-  policies: readonly FilePolicy[],
+export function* lintConflictingPolicies(
+  policies: readonly PolicyFromFile[],
   context: LintContext,
 ): Generator<LintFinding> {
   const entries = policies.map((policy) => ({ policy, values: valuesOf(policy) }));
   for (const [index, a] of entries.entries()) {
     const findings: LintFinding[] = [];
     for (const b of entries.slice(index + 1)) {
-      if (findings.length >= remarksMax) break;
-      if (mayShareLocks(a.policy, b.policy) && haveConflictingValue(a.values, b.values))
+      if (findings.length >= lintRemarksPerPolicyMax) break;
+      if (policiesMayCoverSameLock(a.policy, b.policy) && mapsDisagreeOnSomeKey(a.values, b.values))
         findings.push(...findingsBetween(a.policy, b.policy, context));
     }
     yield* findings;
@@ -31,7 +31,7 @@ export function* conflictFindings(
 }
 
 /** The fields that a policy sets, as JSON, so that millions of pairs can be compared. */
-function valuesOf({ layer }: FilePolicy): Readonly<Record<string, string>> {
+function valuesOf({ layer }: PolicyFromFile): Readonly<Record<string, string>> {
   const fields = Object.entries(layer).filter(([, value]) => value !== undefined);
   return Object.fromEntries(fields.map(([field, value]) => [field, JSON.stringify(value)]));
 }
@@ -41,20 +41,24 @@ export function* conflictsBetween(
   a: Policy,
   b: Policy,
   context: LintContext,
-): Generator<Conflict & { readonly lock: LockRef }> {
-  const reported = new Set<Field>();
-  for (const { lock, conflicts } of resolveSharedLocks(a, b, context))
+): Generator<PolicyFieldConflict & { readonly lock: LockRef }> {
+  const reported = new Set<PolicyFieldName>();
+  for (const { lock, conflicts } of resolveExampleLocksOfPolicyPair(a, b, context))
     for (const conflict of conflicts.filter(({ field }) => !reported.has(field))) {
       reported.add(conflict.field);
       yield { ...conflict, lock };
     }
 }
 
-function* findingsBetween(a: FilePolicy, b: FilePolicy, context: LintContext): Generator<LintFinding> {
+function* findingsBetween(
+  a: PolicyFromFile,
+  b: PolicyFromFile,
+  context: LintContext,
+): Generator<LintFinding> {
   for (const { lock, field, winner: ref } of conflictsBetween(a, b, context)) {
     const [winner, loser] = ref === a.ref ? [a, b] : [b, a];
     const place = `${winner.manifest.file}:${winner.manifest.placeOf(pathOf(field, winner)).line}`;
-    yield findingAt(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
+    yield lintFindingAtPosition(loser.manifest.file, loser.manifest.placeOf(pathOf(field, loser)), {
       rule: 'ConflictingPolicies',
       message: `it disagrees about \`${field}\` with ${describePolicy(ref)} (${place}), which is equally specific and wins, for locks such as ${lock.kind.toLowerCase()}/${lock.name} in ${lock.namespace}`,
       suggestion: 'let one of the two match more narrowly, or say it in one only',
@@ -62,7 +66,7 @@ function* findingsBetween(a: FilePolicy, b: FilePolicy, context: LintContext): G
   }
 }
 
-function pathOf(field: Field, { spec: { rules = [] } }: FilePolicy): Path {
+function pathOf(field: PolicyFieldName, { spec: { rules = [] } }: PolicyFromFile): YamlFieldPath {
   const index = rules.findIndex(({ reason }) => field === `rules[${reason}]`);
   return index < 0 ? ['spec', field] : ['spec', 'rules', index];
 }

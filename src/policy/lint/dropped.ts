@@ -2,21 +2,21 @@
  * Whether a policy may drop parts of another's values. `exempt`, `leaseDuration` and `candidates` replace the inherited field as a whole,
  * so a policy drops the parts that it does not repeat.
  */
-import { quote } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
 import type { EffectivePolicy } from '../effective.ts';
 import { fieldsWithTrait, type FieldWithTrait } from '../field-traits.ts';
 import type { Policy } from '../policy.ts';
 import { describePolicy } from '../policy-ref.ts';
 import type { LintRemark } from './finding.ts';
-import { firstFew } from './values.ts';
+import { joinFirstFewItems } from './values.ts';
 
-export function mayDropInherited(policy: Policy, other: Policy): boolean {
+export function mayDropInheritedValues(policy: Policy, other: Policy): boolean {
   return fieldsWithTrait('hasParts').some(
     (field) => policy.layer[field] !== undefined && droppedParts(field, other, policy).length > 0,
   );
 }
 
-export function* droppedRemarks(
+export function* lintDroppedInheritedValues(
   policy: Policy,
   { replaced = [], overruled = [] }: EffectivePolicy,
 ): Generator<LintRemark> {
@@ -32,7 +32,7 @@ export function* droppedRemarks(
     yield {
       rule: 'DropsInherited',
       path: ['spec', field],
-      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${firstFew(parts)}`,
+      message: `it replaces all of \`${field}\` of ${describePolicy(from.ref)}, and so drops ${joinFirstFewItems(parts)}`,
       suggestion: 'repeat here what should still apply',
     };
   }
@@ -48,7 +48,7 @@ function droppedParts(
       return (['group', 'user'] as const).flatMap((kind) =>
         (inherited.exempt?.[`${kind}s`] ?? [])
           .filter((name) => own.exempt?.[`${kind}s`]?.includes(name) !== true)
-          .map((name) => `the ${kind} ${quote(name)}`),
+          .map((name) => `the ${kind} ${quoteUntrustedText(name)}`),
       );
     case 'leaseDuration':
       return (['min', 'max'] as const).flatMap((key) => {

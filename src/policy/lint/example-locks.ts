@@ -1,19 +1,19 @@
 /** Example locks that two policies cover. Resolving the settings of an example shows how the policies affect each other. */
 import type { LockRef } from '../../core/lock.ts';
 import type { EffectivePolicy } from '../effective.ts';
-import { withOverlaps } from '../overlaps.ts';
-import { isPatternWithin, patternsOverlap } from '../pattern.ts';
+import { patternsWithTheirOverlaps } from '../overlaps.ts';
+import { isPatternSubsetOf, patternsOverlap } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import { resolveEffectivePolicy } from '../resolve.ts';
 import {
-  nameLabel,
-  requirementsOf,
+  namespaceNameLabel,
+  selectorAsRequirements,
   selectorMatches,
   type Labels,
-  type PolicySelector,
-  type Requirement,
+  type PolicyNamespaceSelector,
+  type LabelSelectorRequirement,
 } from '../selector.ts';
-import { exampleNameFor, type NameKind } from './names.ts';
+import { exampleNameForPattern, type LockOrNamespace } from './names.ts';
 
 export interface LintContext {
   readonly ownNamespace: string;
@@ -29,9 +29,13 @@ const examplesMax = 256;
 const overlapLimits = { overlaps: examplesMax, steps: 20_000 };
 
 /** Resolves one lock for each pair of overlapping patterns, and yields those that both policies cover. */
-export function* resolveSharedLocks(a: Policy, b: Policy, context: LintContext): Generator<Example> {
-  if (!mayShareLocks(a, b)) return;
-  for (const example of sharedLocks([a, b], context)) {
+export function* resolveExampleLocksOfPolicyPair(
+  a: Policy,
+  b: Policy,
+  context: LintContext,
+): Generator<Example> {
+  if (!policiesMayCoverSameLock(a, b)) return;
+  for (const example of exampleLocksMatchingAllPolicies([a, b], context)) {
     const effective = resolveEffectivePolicy({
       ...example,
       policies: [a, b],
@@ -42,7 +46,7 @@ export function* resolveSharedLocks(a: Policy, b: Policy, context: LintContext):
 }
 
 /** One lock for each combination of overlapping patterns. A policy may still exclude it. */
-export function* sharedLocks(
+export function* exampleLocksMatchingAllPolicies(
   policies: readonly Policy[],
   context: LintContext,
 ): Generator<{ readonly lock: LockRef; readonly namespaceLabels: Labels }> {
@@ -67,10 +71,10 @@ export function* sharedLocks(
  * Whether two policies may cover a common lock. This check is cheap: thousands of policies make millions of pairs, and most have nothing in
  * common.
  */
-export function mayShareLocks(a: Policy, b: Policy): boolean {
+export function policiesMayCoverSameLock(a: Policy, b: Policy): boolean {
   return (
     mayOverlap(namesOf(a), namesOf(b)) &&
-    !haveConflictingValue(
+    !mapsDisagreeOnSomeKey(
       a.spec.match?.namespaceSelector?.matchLabels,
       b.spec.match?.namespaceSelector?.matchLabels,
     ) &&
@@ -83,16 +87,16 @@ function mayOverlap(a: readonly string[], b: readonly string[]): boolean {
 }
 
 /** Whether two maps have a common key with different values. */
-export function haveConflictingValue(a: Labels = {}, b: Labels = {}): boolean {
+export function mapsDisagreeOnSomeKey(a: Labels = {}, b: Labels = {}): boolean {
   for (const key in a) if (Object.hasOwn(b, key) && b[key] !== a[key]) return true;
   return false;
 }
 
-function exampleNames(kind: NameKind, lists: readonly (readonly string[])[]): ReadonlySet<string> {
+function exampleNames(kind: LockOrNamespace, lists: readonly (readonly string[])[]): ReadonlySet<string> {
   const shared = lists.reduce(sharedPatterns, ['*']);
   // Also try a longer name: the shortest name of `orders*` is `orders`, which a policy may exclude or name by itself.
   const longer = shared.map((pattern) => pattern.replaceAll('*', 'x'));
-  return new Set([...shared, ...longer].flatMap((pattern) => exampleNameFor(pattern, kind) ?? []));
+  return new Set([...shared, ...longer].flatMap((pattern) => exampleNameForPattern(pattern, kind) ?? []));
 }
 
 function sharedPatterns(a: readonly string[], b: readonly string[]): readonly string[] {
@@ -100,8 +104,8 @@ function sharedPatterns(a: readonly string[], b: readonly string[]): readonly st
   const lists = a.length <= b.length ? [a, b] : [b, a];
   const given = new Set(lists.flat());
   const isShared = (pattern: string): boolean =>
-    !given.has(pattern) || lists.every((list) => list.some((wider) => isPatternWithin(pattern, wider)));
-  return withOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
+    !given.has(pattern) || lists.every((list) => list.some((wider) => isPatternSubsetOf(pattern, wider)));
+  return patternsWithTheirOverlaps(lists, overlapLimits).patterns.filter(isShared).slice(0, examplesMax);
 }
 
 const namesOf = ({ spec }: Policy): readonly string[] => spec.match?.names ?? ['*'];
@@ -111,7 +115,9 @@ function namespacesOf({ ref, spec: { match = {} } }: Policy): readonly string[] 
   if (ref.kind === 'LockPolicy') return [ref.namespace];
   const { namespaces = ['*'], namespaceSelector } = match;
   if (namespaceSelector === undefined) return namespaces;
-  const names = listedValues(requirementsOf(namespaceSelector).filter(({ key }) => key === nameLabel));
+  const names = listedValues(
+    selectorAsRequirements(namespaceSelector).filter(({ key }) => key === namespaceNameLabel),
+  );
   return names.length === 0 ? namespaces : names;
 }
 
@@ -120,15 +126,18 @@ function labelsOf(namespace: string, policies: readonly Policy[], context: LintC
   const known = context.namespaces.get(namespace);
   const exists = known !== undefined || policies.some(({ ref }) => ref.kind === 'LockPolicy');
   const selectors = policies.map(({ spec }) => spec.match?.namespaceSelector ?? {});
-  const name = { [nameLabel]: namespace };
-  return exists ? { ...known, ...name } : labelsSatisfying([{ matchLabels: name }, ...selectors]);
+  const name = { [namespaceNameLabel]: namespace };
+  return exists ? { ...known, ...name } : labelsSatisfyingSelectors([{ matchLabels: name }, ...selectors]);
 }
 
 /** Labels that satisfy all selectors; null if that is impossible. */
-export function labelsSatisfying(selectors: readonly PolicySelector[]): Labels | null {
+export function labelsSatisfyingSelectors(selectors: readonly PolicyNamespaceSelector[]): Labels | null {
   const labels = {};
   // The requirements of different keys are independent, so each key is solved separately.
-  for (const [key, matchExpressions] of Map.groupBy(selectors.flatMap(requirementsOf), (each) => each.key)) {
+  for (const [key, matchExpressions] of Map.groupBy(
+    selectors.flatMap(selectorAsRequirements),
+    (each) => each.key,
+  )) {
     const options = ['any-other', ...listedValues(matchExpressions)].map((value) => ({ [key]: value }));
     const solution = [{}, ...options].find((option) => selectorMatches({ matchExpressions }, option));
     if (solution === undefined) return null;
@@ -137,6 +146,6 @@ export function labelsSatisfying(selectors: readonly PolicySelector[]): Labels |
   return labels;
 }
 
-function listedValues(requirements: readonly Requirement[]): string[] {
+function listedValues(requirements: readonly LabelSelectorRequirement[]): string[] {
   return requirements.flatMap(({ operator, values = [] }) => (operator === 'In' ? values : []));
 }

@@ -1,17 +1,17 @@
 /** Fields and values that the API server or lockwarden rejects. */
-import { quotedValue, valueAt, type Manifest } from '../../text/input/manifests.ts';
+import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
 import { unknownFields } from '../../text/input/unknown-fields.ts';
-import type { Path } from '../../text/input/yaml.ts';
-import { clusterLockPolicy, lockPolicy } from '../api.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../api.ts';
 import type { JsonSchema } from '../../text/input/json-schema.ts';
-import { objectSchemaOf } from '../json-schema.ts';
-import { describePath, type PolicyFault } from '../policy.ts';
-import { labelKey, labelValue } from '../selector.ts';
+import { jsonSchemaOfKind } from '../json-schema.ts';
+import { formatFieldPath, type PolicyValidationError } from '../policy.ts';
+import { labelKeyRegex, labelValueRegex } from '../selector.ts';
 import { didYouMean, quotedList, type LintRemark } from './finding.ts';
 
 const schemas = {
-  LockPolicy: objectSchemaOf(lockPolicy),
-  ClusterLockPolicy: objectSchemaOf(clusterLockPolicy),
+  LockPolicy: jsonSchemaOfKind(lockPolicyKindDefinition),
+  ClusterLockPolicy: jsonSchemaOfKind(clusterLockPolicyKindDefinition),
 };
 
 type Kind = keyof typeof schemas;
@@ -21,10 +21,10 @@ type Kind = keyof typeof schemas;
  *
  * @param faults what `parsePolicy` has found
  */
-export function* fieldRemarks(
+export function* lintUnknownAndInvalidFields(
   { value }: Manifest,
   kind: Kind,
-  faults: readonly PolicyFault[],
+  faults: readonly PolicyValidationError[],
 ): Generator<LintRemark> {
   yield* metadataRemarks(value, kind);
   for (const { path } of unknownFields(value, schemas[kind])) yield unknownField(path, kind);
@@ -33,31 +33,34 @@ export function* fieldRemarks(
 }
 
 /** The API server ignores case when it validates annotation keys. */
-const annotationKey = new RegExp(labelKey, 'i');
+const annotationKey = new RegExp(labelKeyRegex, 'i');
 
 /** Remarks about labels, annotations, and fields of a wrong type. */
 function* metadataRemarks(value: Manifest['value'], kind: Kind): Generator<LintRemark> {
-  for (const [field, content] of Object.entries(valueAt(value, ['metadata']) ?? {}) as [string, unknown][]) {
+  for (const [field, content] of Object.entries(valueAtFieldPath(value, ['metadata']) ?? {}) as [
+    string,
+    unknown,
+  ][]) {
     const type = schemaAt(schemas[kind], ['metadata', field])?.type;
     if (content === null || type === undefined || type === typeOf(content)) continue;
     yield {
       rule: 'InvalidValue',
       path: ['metadata', field],
-      message: `\`metadata.${field}\` does not take ${quotedValue(content)}`,
+      message: `\`metadata.${field}\` does not take ${quoteValueForMessage(content)}`,
       suggestion: `give a value of the type ${type}`,
     };
   }
   for (const field of ['labels', 'annotations']) {
-    const keyForm = field === 'labels' ? labelKey : annotationKey;
-    const texts = Object.entries(valueAt(value, ['metadata', field]) ?? {}) as [string, unknown][];
+    const keyForm = field === 'labels' ? labelKeyRegex : annotationKey;
+    const texts = Object.entries(valueAtFieldPath(value, ['metadata', field]) ?? {}) as [string, unknown][];
     for (const [key, text] of texts) {
       const isText = text === null || typeof text === 'string';
-      const isValid = isText && (field === 'annotations' || labelValue.test(text ?? ''));
+      const isValid = isText && (field === 'annotations' || labelValueRegex.test(text ?? ''));
       if (isValid && keyForm.test(key)) continue;
       yield {
         rule: 'InvalidValue',
         path: ['metadata', field, key],
-        message: `\`metadata.${field}\` does not take ${quotedValue(isValid ? key : text)}`,
+        message: `\`metadata.${field}\` does not take ${quoteValueForMessage(isValid ? key : text)}`,
         suggestion: isText
           ? 'keys and labels have at most 63 letters, digits, `-`, `_` and `.`, and begin and end with a letter or digit'
           : 'put it in quotes; without them it is no text',
@@ -75,11 +78,11 @@ function typeOf(value: unknown): string {
 /** Field names that people try in order to select locks by labels. */
 const labelSelection = /^((lock|object|label)?selector|(match)?labels|matchexpressions)$/i;
 
-function unknownField(path: Path, kind: Kind): LintRemark {
+function unknownField(path: YamlFieldPath, kind: Kind): LintRemark {
   const name = String(path.at(-1));
   const parent = path.slice(0, -1);
-  const where = parent.length === 0 ? 'a policy' : `\`${describePath(parent)}\``;
-  if (labelSelection.test(name) && /^spec(\.match)?$/.test(describePath(parent))) {
+  const where = parent.length === 0 ? 'a policy' : `\`${formatFieldPath(parent)}\``;
+  if (labelSelection.test(name) && /^spec(\.match)?$/.test(formatFieldPath(parent))) {
     return {
       rule: 'LabelSelection',
       path,
@@ -95,7 +98,7 @@ function unknownField(path: Path, kind: Kind): LintRemark {
   };
 }
 
-function advice(name: string, parent: Path, kind: Kind): string {
+function advice(name: string, parent: YamlFieldPath, kind: Kind): string {
   const other: Kind = kind === 'LockPolicy' ? 'ClusterLockPolicy' : 'LockPolicy';
   if (schemaAt(schemas[other], [...parent, name]) !== undefined) return `only a ${other} has it`;
   const known = Object.keys(schemaAt(schemas[kind], parent)?.properties ?? {});
@@ -105,7 +108,7 @@ function advice(name: string, parent: Path, kind: Kind): string {
 }
 
 /** Finds duplicates in lists that the API server treats as sets or keyed maps. */
-function* duplicates(value: unknown, schema: JsonSchema, path: Path): Generator<LintRemark> {
+function* duplicates(value: unknown, schema: JsonSchema, path: YamlFieldPath): Generator<LintRemark> {
   if (typeof value !== 'object' || value === null) return;
   if (Array.isArray(value)) yield* duplicateEntries(value, schema, path);
   for (const [name, child] of Object.entries(value) as [string, unknown][]) {
@@ -115,18 +118,22 @@ function* duplicates(value: unknown, schema: JsonSchema, path: Path): Generator<
   }
 }
 
-function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: Path): Generator<LintRemark> {
+function* duplicateEntries(
+  list: readonly unknown[],
+  schema: JsonSchema,
+  path: YamlFieldPath,
+): Generator<LintRemark> {
   const [key] = (schema['x-kubernetes-list-map-keys'] ?? []) as readonly string[];
   if (key === undefined && schema['x-kubernetes-list-type'] !== 'set') return;
   const seen = new Set<unknown>();
   for (const index of list.keys()) {
     const at = key === undefined ? [index] : [index, key];
-    const id = valueAt(list, at);
+    const id = valueAtFieldPath(list, at);
     if (typeof id === 'string' && seen.has(id)) {
       yield {
         rule: 'DuplicateEntry',
         path: [...path, ...at],
-        message: `\`${id}\` stands twice in \`${describePath(path)}\`, and the API server takes each once`,
+        message: `\`${id}\` stands twice in \`${formatFieldPath(path)}\`, and the API server takes each once`,
         suggestion: 'remove one of the two',
       };
     }
@@ -135,15 +142,15 @@ function* duplicateEntries(list: readonly unknown[], schema: JsonSchema, path: P
 }
 
 function faultRemark(
-  { path, field, why, isMisformed }: PolicyFault,
+  { path, field, why, isMisformed }: PolicyValidationError,
   value: Manifest['value'],
   kind: Kind,
 ): LintRemark {
-  const found = valueAt(value, path);
+  const found = valueAtFieldPath(value, path);
   const values = schemaAt(schemas[kind], path)?.enum;
   const remark = { rule: 'InvalidValue', path, suggestion: descriptionAt(path, kind) } as const;
   if (found === undefined) return { ...remark, message: `\`${field}\` is missing` };
-  const message = `\`${field}\` does not take ${quotedValue(found)}`;
+  const message = `\`${field}\` does not take ${quoteValueForMessage(found)}`;
   if (values !== undefined) return { ...remark, message, suggestion: oneOf(found, values) };
   if (isMisformed) return { ...remark, message };
   return { ...remark, message: `\`${field}\`: ${why.charAt(0).toLowerCase()}${why.slice(1)}` };
@@ -155,13 +162,13 @@ function oneOf(found: unknown, values: readonly string[]): string {
 }
 
 /** The schema's description of a field, or of its nearest parent that has one. `spec` has one. */
-function descriptionAt(path: Path, kind: Kind): string {
+function descriptionAt(path: YamlFieldPath, kind: Kind): string {
   const description = schemaAt(schemas[kind], path)?.description;
   if (description === undefined) return descriptionAt(path.slice(0, -1), kind);
-  return `${describePath(path)}: ${description}`;
+  return `${formatFieldPath(path)}: ${description}`;
 }
 
-function schemaAt(schema: JsonSchema, path: Path): JsonSchema | undefined {
+function schemaAt(schema: JsonSchema, path: YamlFieldPath): JsonSchema | undefined {
   return path.reduce<JsonSchema | undefined>(
     (current, step) => (typeof step === 'number' ? current?.items : current?.properties?.[String(step)]),
     schema,

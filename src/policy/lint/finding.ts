@@ -1,7 +1,7 @@
 /** Lint rules and findings. */
 import type { Manifest } from '../../text/input/manifests.ts';
 import { nearestName } from '../../text/input/nearest.ts';
-import type { Path, Place } from '../../text/input/yaml.ts';
+import type { YamlFieldPath, LineAndColumn } from '../../text/input/yaml.ts';
 
 /** How serious a lint finding is. With an error, the policy does not do what it says. A warning may be intentional. */
 export type Severity = 'error' | 'warning';
@@ -83,36 +83,36 @@ export type LintRule = keyof typeof lintRules;
 /** A lint rule's result for one policy. `message` and `suggestion` are lower-case clauses. */
 export interface LintRemark {
   readonly rule: LintRule;
-  readonly path: Path;
+  readonly path: YamlFieldPath;
   readonly message: string;
   readonly suggestion: string;
 }
 
 /** A remark with its place in a file. */
-export interface LintFinding extends Omit<LintRemark, 'path'>, Place {
+export interface LintFinding extends Omit<LintRemark, 'path'>, LineAndColumn {
   readonly file: string;
   readonly severity: Severity;
 }
 
 /** LIMIT: many errors of one kind in a policy usually have one cause, and the first few show it. */
-export const remarksMax = 20;
+export const lintRemarksPerPolicyMax = 20;
 
 /** Adds file positions to the first `remarksMax` remarks about an object. */
-export function findingsOf(
+export function locateLintRemarksInFile(
   { file, placeOf }: Manifest,
   remarks: Iterable<LintRemark>,
 ): readonly LintFinding[] {
   const findings: LintFinding[] = [];
   for (const remark of remarks) {
-    findings.push(findingAt(file, placeOf(remark.path), remark));
-    if (findings.length === remarksMax) break;
+    findings.push(lintFindingAtPosition(file, placeOf(remark.path), remark));
+    if (findings.length === lintRemarksPerPolicyMax) break;
   }
   return findings;
 }
 
-export function findingAt(
+export function lintFindingAtPosition(
   file: string,
-  { line, column }: Place,
+  { line, column }: LineAndColumn,
   remark: Omit<LintRemark, 'path'>,
 ): LintFinding {
   const { rule, message, suggestion } = remark;

@@ -1,15 +1,26 @@
 /** Values of a LockPolicy that do not hold, or only in part, because of a floor. */
-import { allReasons, type Reason } from '../../core/reasons.ts';
+import { allViolationReasons, type ViolationReason } from '../../core/reasons.ts';
 import type { Settings } from '../../core/settings.ts';
-import type { Path } from '../../text/input/yaml.ts';
-import type { EffectivePolicy, OverruledValue, RuleField } from '../effective.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import type { EffectivePolicy, ValueOverruledByFloor, RuleEnforcementFieldName } from '../effective.ts';
 import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
-import { describeDurationBounds, describeCandidates, describeDeadHolder, seconds } from './values.ts';
+import {
+  describeDurationBounds,
+  describeCandidates,
+  describeDeadHolderSettings,
+  formatMsAsSeconds,
+} from './values.ts';
 
-export function* floorRemarks(policy: Policy, effective: EffectivePolicy): Generator<LintRemark> {
+export function* lintValuesOverruledByFloor(
+  policy: Policy,
+  effective: EffectivePolicy,
+): Generator<LintRemark> {
   const own = (effective.overruled ?? []).filter((each) => each.policy === policy);
-  const values = own.map((each): [Path, string | null] => [[each.field], aboutValue(each, effective)]);
+  const values = own.map((each): [YamlFieldPath, string | null] => [
+    [each.field],
+    aboutValue(each, effective),
+  ]);
   for (const [path, message] of [...aboutRules(policy, own, effective.settings), ...values])
     if (message !== null)
       yield {
@@ -22,11 +33,11 @@ export function* floorRemarks(policy: Policy, effective: EffectivePolicy): Gener
 
 function* aboutRules(
   { spec }: Policy,
-  own: readonly OverruledValue[],
+  own: readonly ValueOverruledByFloor[],
   settings: Settings,
-): Generator<[Path, string]> {
+): Generator<[YamlFieldPath, string]> {
   const { rules = [] } = spec;
-  const floorOf = (reason: Reason): string | undefined =>
+  const floorOf = (reason: ViolationReason): string | undefined =>
     own.findLast(({ field }) => field === `rules[${reason}]`)?.floor;
   for (const [index, { reason, enforcement }] of rules.entries()) {
     const floor = floorOf(reason);
@@ -36,7 +47,7 @@ function* aboutRules(
         `\`${enforcement}\` for ${reason} does not hold: the ${floor} makes it \`${settings.enforcement[reason]}\``,
       ];
   }
-  const unlisted = allReasons.filter((reason) => !rules.some((rule) => rule.reason === reason));
+  const unlisted = allViolationReasons.filter((reason) => !rules.some((rule) => rule.reason === reason));
   const field =
     spec.profile !== undefined && (spec.enforcement ?? 'Deny') === 'Deny' ? 'profile' : 'enforcement';
   for (const [floor, [first = '', ...others]] of Map.groupBy(unlisted, floorOf)) {
@@ -49,7 +60,7 @@ function* aboutRules(
 }
 
 function aboutValue(
-  { field, policy: { spec, layer }, floor, cluster }: OverruledValue,
+  { field, policy: { spec, layer }, floor, cluster }: ValueOverruledByFloor,
   { settings, deadHolder }: EffectivePolicy,
 ): string | null {
   const replaced = (wanted: string, actual: string): string =>
@@ -66,8 +77,8 @@ function aboutValue(
   switch (field) {
     case 'tolerance':
       return toleranceMs === layer.tolerance
-        ? beside(seconds(cluster.tolerance))
-        : replaced(spec.tolerance ?? '', seconds(toleranceMs));
+        ? beside(formatMsAsSeconds(cluster.tolerance))
+        : replaced(spec.tolerance ?? '', formatMsAsSeconds(toleranceMs));
     case 'leaseDuration':
       return beside(describeDurationBounds(cluster.leaseDuration), (min ?? 0) > (max ?? Infinity));
     case 'candidates':
@@ -83,9 +94,12 @@ function aboutValue(
     case 'failurePolicy':
       return replaced('Ignore', 'Fail');
     case 'deadHolder':
-      return replaced(describeDeadHolder(layer.deadHolder ?? deadHolder), describeDeadHolder(deadHolder));
+      return replaced(
+        describeDeadHolderSettings(layer.deadHolder ?? deadHolder),
+        describeDeadHolderSettings(deadHolder),
+      );
     default:
-      field satisfies RuleField;
+      field satisfies RuleEnforcementFieldName;
       return null;
   }
 }

@@ -2,16 +2,26 @@
  * Finds mistakes in policies before a cluster gets them: in each policy, and between policies that cover the same locks. Pure: text
  * in, findings out.
  */
-import { readManifests, valueAt, type Manifest, type SourceFile } from '../../text/input/manifests.ts';
+import {
+  readManifests,
+  valueAtFieldPath,
+  type Manifest,
+  type SourceFile,
+} from '../../text/input/manifests.ts';
 import { describePolicy, type PolicyRef } from '../policy-ref.ts';
-import { nameLabel, type Labels } from '../selector.ts';
+import { namespaceNameLabel, type Labels } from '../selector.ts';
 import { PolicyStore } from '../store.ts';
-import { combinationsInFiles } from './combinations.ts';
-import { conflictFindings } from './conflicts.ts';
-import { findingAt, findingsOf, type LintFinding, type LintRemark } from './finding.ts';
-import { missingSettingRemarks } from './needs.ts';
-import { policyRemarks } from './policy-remarks.ts';
-import { isPolicy, readPolicy, type FilePolicy } from './read-policy.ts';
+import { lintAgainstPoliciesInFiles } from './combinations.ts';
+import { lintConflictingPolicies } from './conflicts.ts';
+import {
+  lintFindingAtPosition,
+  locateLintRemarksInFile,
+  type LintFinding,
+  type LintRemark,
+} from './finding.ts';
+import { lintRulesMissingRequiredSetting } from './needs.ts';
+import { lintSinglePolicy } from './policy-remarks.ts';
+import { isPolicy, readPolicy, type PolicyFromFile } from './read-policy.ts';
 
 /** Findings, file by file from top to bottom, and the number of policies. */
 export interface LintResult {
@@ -20,7 +30,7 @@ export interface LintResult {
 }
 
 /** Policies from files, loaded as in a cluster. */
-export interface PoliciesOfFiles {
+export interface PoliciesLoadedFromFiles {
   readonly store: PolicyStore;
   /** Policies that select namespaces by labels. Labels are known only for namespaces that the files define. */
   readonly byLabels: readonly PolicyRef[];
@@ -32,7 +42,7 @@ export interface PoliciesOfFiles {
 interface Contents {
   readonly findings: LintFinding[];
   /** The valid policies, by name. */
-  readonly policies: Map<string, FilePolicy>;
+  readonly policies: Map<string, PolicyFromFile>;
   readonly namespaces: Map<string, Labels>;
   /** The number of policies, including invalid ones. */
   count: number;
@@ -42,18 +52,22 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
   const { findings, policies, namespaces, count } = readFiles(files, ownNamespace);
   const context = { ownNamespace, namespaces };
   const byNamespace = Map.groupBy(policies.values(), ({ ref }) => ref.namespace);
-  const conflicts = [...byNamespace.values()].flatMap((group) => [...conflictFindings(group, context)]);
+  const conflicts = [...byNamespace.values()].flatMap((group) => [
+    ...lintConflictingPolicies(group, context),
+  ]);
   const combined = [...byNamespace].flatMap(([namespace, group]) => {
     const around = namespace === '' ? group : [...(byNamespace.get('') ?? []), ...group];
     return group.flatMap((policy) =>
-      findingsOf(
+      locateLintRemarksInFile(
         policy.manifest,
-        combinationsInFiles(policy, around, context).map((remark) => named(policy, remark)),
+        lintAgainstPoliciesInFiles(policy, around, context).map((remark) => named(policy, remark)),
       ),
     );
   });
   const all = [...policies.values()];
-  const unmet = all.flatMap((policy) => findingsOf(policy.manifest, missingSettingRemarks(policy, all)));
+  const unmet = all.flatMap((policy) =>
+    locateLintRemarksInFile(policy.manifest, lintRulesMissingRequiredSetting(policy, all)),
+  );
   return {
     findings: sortByPlace([...findings, ...conflicts, ...combined, ...unmet], files),
     policies: count,
@@ -61,7 +75,10 @@ export function lint(files: readonly SourceFile[], ownNamespace: string): LintRe
 }
 
 /** Reads the policies of the files, and the labels of the namespaces in them, into a store. */
-export function policiesOf(files: readonly SourceFile[], ownNamespace: string): PoliciesOfFiles {
+export function loadPoliciesFromFiles(
+  files: readonly SourceFile[],
+  ownNamespace: string,
+): PoliciesLoadedFromFiles {
   const { findings, policies, namespaces } = readFiles(files, ownNamespace);
   const store = new PolicyStore(ownNamespace);
   for (const [name, labels] of namespaces) store.putNamespace(name, labels);
@@ -72,7 +89,7 @@ export function policiesOf(files: readonly SourceFile[], ownNamespace: string): 
 }
 
 /** Puts the policy's name before a remark. Remarks are often read for the export of a whole cluster, in which a line number says little. */
-function named({ ref }: FilePolicy, remark: LintRemark): LintRemark {
+function named({ ref }: PolicyFromFile, remark: LintRemark): LintRemark {
   return { ...remark, message: `${describePolicy(ref)}: ${remark.message}` };
 }
 
@@ -95,7 +112,9 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
     if ('faults' in read) {
       const suggestion = 'mend the YAML; nothing else of this file was looked at';
       for (const { message, ...place } of read.faults)
-        contents.findings.push(findingAt(file.name, place, { rule: 'InvalidYaml', message, suggestion }));
+        contents.findings.push(
+          lintFindingAtPosition(file.name, place, { rule: 'InvalidYaml', message, suggestion }),
+        );
       continue;
     }
     for (const manifest of read.manifests) {
@@ -108,21 +127,21 @@ function readFiles(files: readonly SourceFile[], ownNamespace: string): Contents
           isPolicy(manifest) || ['LockFence', 'Namespace'].includes(String(manifest.value['kind'])),
       )
     )
-      contents.findings.push(findingAt(file.name, { line: 1, column: 1 }, noPolicy));
+      contents.findings.push(lintFindingAtPosition(file.name, { line: 1, column: 1 }, noPolicy));
   }
   return contents;
 }
 
 function addNamespace({ namespaces }: Contents, { value }: Manifest): void {
-  const name = valueAt(value, ['metadata', 'name']);
-  const labels = Object.entries(valueAt(value, ['metadata', 'labels']) ?? {});
+  const name = valueAtFieldPath(value, ['metadata', 'name']);
+  const labels = Object.entries(valueAtFieldPath(value, ['metadata', 'labels']) ?? {});
   const asText = Object.fromEntries(labels.map(([key, label]) => [key, String(label)]));
-  if (typeof name === 'string') namespaces.set(name, { [nameLabel]: name, ...asText });
+  if (typeof name === 'string') namespaces.set(name, { [namespaceNameLabel]: name, ...asText });
 }
 
 function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string): void {
   const report = (remarks: Iterable<LintRemark>): number =>
-    contents.findings.push(...findingsOf(manifest, remarks));
+    contents.findings.push(...locateLintRemarksInFile(manifest, remarks));
   const { policy, remarks } = readPolicy(manifest);
   contents.count += 1;
   report(remarks);
@@ -131,10 +150,10 @@ function addPolicy(contents: Contents, manifest: Manifest, ownNamespace: string)
   const earlier = contents.policies.get(describePolicy(policy.ref));
   contents.policies.set(describePolicy(policy.ref), policy);
   if (earlier !== undefined) report([duplicateOf(earlier)]);
-  policyRemarks(policy, ownNamespace).forEach(report);
+  lintSinglePolicy(policy, ownNamespace).forEach(report);
 }
 
-function duplicateOf({ manifest, ref }: FilePolicy): LintRemark {
+function duplicateOf({ manifest, ref }: PolicyFromFile): LintRemark {
   const path = ['metadata', 'name'];
   return {
     rule: 'DuplicatePolicy',

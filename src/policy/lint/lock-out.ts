@@ -1,38 +1,38 @@
 /** Checks whether the present holder of a lock could take it again. If not, the lock would have no leader after the next failover. Pure. */
 import { ruleContextOf } from '../../core/context.ts';
-import { emptyFacts } from '../../core/facts.ts';
+import { emptyDecisionFacts } from '../../core/facts.ts';
 import type { RuleFinding } from '../../core/finding.ts';
 import { isExempt } from '../../core/identity.ts';
 import {
   describeLock,
-  stampsAt,
+  syntheticManagedFieldsAt,
   type LockRecord,
   type LockRef,
   type LockState,
   type Requester,
 } from '../../core/lock.ts';
-import { quote } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
 import {
-  conditionsRule,
+  policyConditionsRule,
   forbiddenCandidateRule,
-  holderMismatchRule,
+  holderMustMatchPodRule,
   durationBoundsRule,
 } from '../../core/policy-rules.ts';
-import { reasons, type Reason } from '../../core/reasons.ts';
-import { responsiblePolicyFor, withFloors, type Settings } from '../../core/settings.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
+import { responsiblePolicyFor, floorAndOwnSettings, type Settings } from '../../core/settings.ts';
 import { serverMs } from '../../core/time.ts';
 import type { EffectivePolicy } from '../effective.ts';
-import { fieldsWithTrait, rulesConfiguredBy, type FieldWithTrait } from '../field-traits.ts';
-import { readsRequester, type Policy } from '../policy.ts';
+import { fieldsWithTrait, rulesConfiguredByField, type FieldWithTrait } from '../field-traits.ts';
+import { conditionDependsOnRequester, type Policy } from '../policy.ts';
 
-export interface HolderRecord {
+export interface LockRecordWithHolderUser {
   readonly record: LockRecord;
   /** The requester that took the lock; null: not known. */
   readonly requester: Requester | null;
 }
 
 /** Whether a holder could take its lock again. `unknown`: the answer depends on who holds the lock, and that is not known. */
-export type ReelectionCheck =
+export type HolderReelectionVerdict =
   | { readonly kind: 'allowed' | 'unknown' }
   | {
       readonly kind: 'refused'; /** The policy whose requirement it misses. */
@@ -43,7 +43,10 @@ export type ReelectionCheck =
 const restrictingFields = fieldsWithTrait('locksOut');
 
 /** The rules that keep rejecting a candidate however long it waits. */
-const lasting: readonly Reason[] = [...restrictingFields.flatMap(rulesConfiguredBy), 'ConditionNotMet'];
+const lasting: readonly ViolationReason[] = [
+  ...restrictingFields.flatMap(rulesConfiguredByField),
+  'ConditionNotMet',
+];
 
 /** Whether a policy says who may take a lock, or how. */
 export function restrictsCandidates({ spec }: Policy): boolean {
@@ -51,8 +54,8 @@ export function restrictsCandidates({ spec }: Policy): boolean {
 }
 
 /** Whether some writer could be rejected when it takes a lock that has expired. */
-export function mayLockOut(settings: Settings): boolean {
-  return withFloors(settings).some(hasLastingRule);
+export function mayRejectTakeoverOfExpiredLock(settings: Settings): boolean {
+  return floorAndOwnSettings(settings).some(hasLastingRule);
 }
 
 function hasLastingRule(settings: Settings): boolean {
@@ -70,12 +73,12 @@ function hasLastingRule(settings: Settings): boolean {
 /** LIMIT: a condition may ask candidates to wait for a while. Nobody means an hour. */
 const patienceMs = 3_600_000;
 
-export function reelectionOf(
+export function checkHolderCanBeReelected(
   lock: LockRef,
-  holding: HolderRecord,
+  holding: LockRecordWithHolderUser,
   { settings }: EffectivePolicy,
-): ReelectionCheck {
-  const results = withFloors(settings)
+): HolderReelectionVerdict {
+  const results = floorAndOwnSettings(settings)
     .filter((each) => each === settings || hasLastingRule(each))
     .map((each) => reelectionUnder(lock, holding, each));
   return (
@@ -86,9 +89,9 @@ export function reelectionOf(
 
 function reelectionUnder(
   lock: LockRef,
-  { record, requester }: HolderRecord,
+  { record, requester }: LockRecordWithHolderUser,
   settings: Settings,
-): ReelectionCheck {
+): HolderReelectionVerdict {
   const { usernames, groups } = settings.exempt;
   if (requester === null && usernames.length + groups.length > 0) return { kind: 'unknown' };
   if (requester !== null && isExempt(requester, settings.exempt)) return { kind: 'allowed' };
@@ -99,7 +102,7 @@ function reelectionUnder(
   const rejection = rejectionAfter(1_000) && rejectionAfter(patienceMs);
   if (rejection === undefined)
     return { kind: requester === null && asksWho(settings) ? 'unknown' : 'allowed' };
-  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quote(record.holder ?? '')} could not take it again: ${reasons[rejection.reason]} (${rejection.detail}) [${rejection.reason}]`;
+  const why = `${describeLock(lock)} may have no leader after a failover, because its holder ${quoteUntrustedText(record.holder ?? '')} could not take it again: ${violationReasonDescriptions[rejection.reason]} (${rejection.detail}) [${rejection.reason}]`;
   return {
     kind: 'refused',
     policy: rejection.policy ?? responsiblePolicyFor(settings, rejection.reason),
@@ -109,7 +112,9 @@ function reelectionUnder(
 
 function asksWho({ candidates: { usernames, holder, holderCondition }, conditions }: Settings): boolean {
   return (
-    usernames !== null || holder !== 'Any' || [holderCondition ?? [], conditions].flat().some(readsRequester)
+    usernames !== null ||
+    holder !== 'Any' ||
+    [holderCondition ?? [], conditions].flat().some(conditionDependsOnRequester)
   );
 }
 
@@ -120,9 +125,9 @@ function withoutRequester(settings: Settings): Settings {
     candidates: {
       usernames: null,
       holder: 'Any',
-      holderCondition: own === null || readsRequester(own) ? null : own,
+      holderCondition: own === null || conditionDependsOnRequester(own) ? null : own,
     },
-    conditions: settings.conditions.filter((condition) => !readsRequester(condition)),
+    conditions: settings.conditions.filter((condition) => !conditionDependsOnRequester(condition)),
   };
 }
 
@@ -142,7 +147,7 @@ function rejectionOf(
   const before = stateOf({ ...record, holder: `${record.holder ?? ''}-before`, transitions }, renewedAtMs);
   const after = stateOf({ ...record, transitions: transitions + 1 }, renewedAtMs + ageMs);
   const facts = {
-    ...emptyFacts,
+    ...emptyDecisionFacts,
     serverNow: { min: renewedAtMs + ageMs, max: renewedAtMs + ageMs },
     observation: { ageMs: { min: ageMs, max: ageMs }, stampedAt: serverMs(renewedAtMs) },
   };
@@ -151,7 +156,7 @@ function rejectionOf(
     facts,
     settings,
   );
-  return [durationBoundsRule, forbiddenCandidateRule, holderMismatchRule, conditionsRule]
+  return [durationBoundsRule, forbiddenCandidateRule, holderMustMatchPodRule, policyConditionsRule]
     .flatMap((rule) => rule(context) ?? [])
     .find(({ reason }) => lasting.includes(reason) && settings.enforcement[reason] === 'Deny');
 }
@@ -159,11 +164,18 @@ function rejectionOf(
 function stateOf(record: LockRecord, atMs: number): LockState {
   const time = { raw: String(atMs), at: serverMs(atMs) };
   const reading = { kind: 'record', record: { ...record, acquireTime: time, renewTime: time } } as const;
-  return { uid: '', version: null, reading, stamps: stampsAt(time.at), createdAt: null, terminating: false };
+  return {
+    uid: '',
+    version: null,
+    reading,
+    stamps: syntheticManagedFieldsAt(time.at),
+    createdAt: null,
+    terminating: false,
+  };
 }
 
 /** The ServiceAccounts that a policy names and that do not exist, as clauses. `exists` takes `namespace/name`; null: not known. */
-export function missingAccounts(
+export function describeMissingServiceAccounts(
   { ref, spec }: Policy,
   exists: (account: string) => boolean | null,
 ): readonly string[] {

@@ -1,22 +1,22 @@
 /** Valid Kubernetes names, and an example of one for a pattern. */
 
 /** The kind of name. Locks follow the rules for most objects; namespaces have stricter rules. */
-export type NameKind = 'lock' | 'namespace';
+export type LockOrNamespace = 'lock' | 'namespace';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/overview/working-with-objects/names/ (DNS subdomain, DNS label) */
-const forms: Readonly<Record<NameKind, { readonly form: RegExp; readonly lengthMax: number }>> = {
+const forms: Readonly<Record<LockOrNamespace, { readonly form: RegExp; readonly lengthMax: number }>> = {
   lock: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/, lengthMax: 253 },
   namespace: { form: /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/, lengthMax: 63 },
 };
 
 /** Whether Kubernetes allows the name. */
-export function isValidName(name: string, kind: NameKind): boolean {
+export function isValidName(name: string, kind: LockOrNamespace): boolean {
   const { form, lengthMax } = forms[kind];
   return name.length <= lengthMax && form.test(name);
 }
 
 /** A name that the pattern matches and Kubernetes allows, or null when there is none. */
-export function exampleNameFor(pattern: string, kind: NameKind): string | null {
+export function exampleNameForPattern(pattern: string, kind: LockOrNamespace): string | null {
   const shortest = pattern.replaceAll(/\*+/g, (_, at: number) => {
     const before = pattern[at - 1] ?? '';
     const after = /[^*]/.exec(pattern.slice(at))?.[0] ?? '';

@@ -1,18 +1,23 @@
 /** Values that have no effect, or less than they say, without another setting. `lint`, `kubectl apply` and `explain` report them. Pure. */
 import { hasRecordInAnnotation, type LockKind } from '../../core/lock.ts';
-import { milderEnforcement, enforcementSeverity, type Enforcement, type Reason } from '../../core/reasons.ts';
-import type { Path } from '../../text/input/yaml.ts';
+import {
+  milderEnforcement,
+  enforcementSeverity,
+  type Enforcement,
+  type ViolationReason,
+} from '../../core/reasons.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { isExcludedNamespace } from '../built-in.ts';
-import { durationMs } from '../duration.ts';
+import { parseDurationToMs } from '../duration.ts';
 import type { EffectivePolicy } from '../effective.ts';
 import { toleranceMsMax, type Policy } from '../policy.ts';
-import { mayShareLocks } from './example-locks.ts';
+import { policiesMayCoverSameLock } from './example-locks.ts';
 import type { LintRemark } from './finding.ts';
 
 /** The values that one policy sets, or those of a lock. */
 type Given = Pick<Policy, 'layer' | 'conditions'> & { readonly kinds: readonly LockKind[] };
 
-export interface RequiredSetting {
+export interface SettingRequiredByRule {
   /** Whether the values have the setting that the rule needs. Undefined if they leave it to other policies. */
   readonly isMet: (given: Given, wanted: Enforcement) => boolean | undefined;
   readonly isMetByDefault?: true;
@@ -26,13 +31,13 @@ export interface RequiredSetting {
 
 const neverApplies = 'never applies';
 
-const inspection = (without: string): RequiredSetting => ({
+const inspection = (without: string): SettingRequiredByRule => ({
   isMet: ({ layer }) => layer.inspectRenewals,
   setting: '`inspectRenewals: true`',
   without,
 });
 
-const takeoversRejected: RequiredSetting = {
+const takeoversRejected: SettingRequiredByRule = {
   isMet: ({ layer }, wanted) => {
     const takeovers = layer['rules[PrematureTakeover]'] ?? layer.enforcement;
     return takeovers && enforcementSeverity[takeovers] >= enforcementSeverity[wanted];
@@ -42,7 +47,7 @@ const takeoversRejected: RequiredSetting = {
   without: 'is only as strict as PrematureTakeover',
 };
 
-const annotations: RequiredSetting = {
+const annotations: SettingRequiredByRule = {
   isMet: ({ kinds }) => kinds.some(hasRecordInAnnotation),
   setting: 'a ConfigMap or Endpoints lock',
   without: neverApplies,
@@ -52,7 +57,7 @@ const annotations: RequiredSetting = {
  * The setting that each rule needs, if any. INVARIANT: every reason is listed, so that a new one does not compile before somebody has
  * thought about it.
  */
-const needs: Readonly<Record<Reason, RequiredSetting | null>> = {
+const needs: Readonly<Record<ViolationReason, SettingRequiredByRule | null>> = {
   PrematureTakeover: null,
   PrematureRecreation: null,
   HandedOn: takeoversRejected,
@@ -108,7 +113,7 @@ const needs: Readonly<Record<Reason, RequiredSetting | null>> = {
 };
 
 /** Whether a missing setting deserves a remark. A rule that is relaxed to `Audit` does what it says, even if it sees less than it could. */
-function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boolean {
+function isWorthSaying({ without }: SettingRequiredByRule, wanted: Enforcement): boolean {
   return wanted !== 'Audit' || without === neverApplies;
 }
 
@@ -117,9 +122,12 @@ function isWorthSaying({ without }: RequiredSetting, wanted: Enforcement): boole
  *
  * @param others the policies that may supply a missing setting
  */
-export function* missingSettingRemarks(policy: Policy, others: readonly Policy[]): Generator<LintRemark> {
+export function* lintRulesMissingRequiredSetting(
+  policy: Policy,
+  others: readonly Policy[],
+): Generator<LintRemark> {
   const givenBy = (each: Policy): Given => ({ ...each, kinds: each.scope.kinds });
-  const lists: [Path, Policy['spec']['rules']][] = [
+  const lists: [YamlFieldPath, Policy['spec']['rules']][] = [
     [['spec', 'rules'], policy.spec.rules],
     [['spec', 'floor', 'rules'], policy.spec.floor?.rules],
   ];
@@ -128,7 +136,7 @@ export function* missingSettingRemarks(policy: Policy, others: readonly Policy[]
       const need = needs[reason];
       if (need === null || need.isMinor || !isWorthSaying(need, enforcement)) continue;
       const supplies = (other: Policy): boolean =>
-        need.isMet(givenBy(other), enforcement) === true && mayShareLocks(policy, other);
+        need.isMet(givenBy(other), enforcement) === true && policiesMayCoverSameLock(policy, other);
       if (need.isMet(givenBy(policy), enforcement) ?? need.isMetByDefault ?? others.some(supplies)) continue;
       const suggestion = 'add that, unless another policy or a flag of the replicas sets it for these locks';
       yield {
@@ -141,8 +149,8 @@ export function* missingSettingRemarks(policy: Policy, others: readonly Policy[]
 }
 
 /** Values that have no effect, whatever other policies say. */
-export function* noEffectRemarks({ spec }: Policy): Generator<LintRemark> {
-  const idle = (path: Path, message: string, suggestion: string): LintRemark => ({
+export function* lintValuesWithoutEffect({ spec }: Policy): Generator<LintRemark> {
+  const idle = (path: YamlFieldPath, message: string, suggestion: string): LintRemark => ({
     rule: 'NoEffect',
     path: ['spec', ...path],
     message,
@@ -162,7 +170,7 @@ export function* noEffectRemarks({ spec }: Policy): Generator<LintRemark> {
       `renewals in \`${system}\` are never inspected`,
       `leave \`${system}\` to another policy`,
     );
-  if ((durationMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
+  if ((parseDurationToMs(floor?.toleranceMax ?? '') ?? 0) > toleranceMsMax)
     yield idle(
       ['floor', 'toleranceMax'],
       `no policy may have a tolerance above ${toleranceMsMax / 1_000}s anyway`,
@@ -170,16 +178,19 @@ export function* noEffectRemarks({ spec }: Policy): Generator<LintRemark> {
     );
 }
 
-export function describeRequiredSetting(reason: Reason, { without, setting }: RequiredSetting): string {
+export function describeRequiredSetting(
+  reason: ViolationReason,
+  { without, setting }: SettingRequiredByRule,
+): string {
   return `\`${reason}\` ${without} without ${setting}`;
 }
 
 /** What a rule really does for a lock, and the setting that it lacks to do more. */
-export function effectOfRule(
-  reason: Reason,
+export function actualEnforcementOfRule(
+  reason: ViolationReason,
   { settings, renewals }: EffectivePolicy,
   kind: LockKind,
-): { readonly enforcement: Enforcement; readonly need: RequiredSetting | null } {
+): { readonly enforcement: Enforcement; readonly need: SettingRequiredByRule | null } {
   const { deletion, candidates, conditions, enforcement, leaseDurationMs: leaseDuration } = settings;
   const { PrematureTakeover: takeovers, [reason]: wanted } = enforcement;
   const layer = {

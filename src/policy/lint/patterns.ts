@@ -1,19 +1,19 @@
 /** Patterns that match nothing, exclude everything, or exclude nothing. */
-import type { Path } from '../../text/input/yaml.ts';
-import { openShiftPrefix, istioPriorityLocks, excludedNamespaces } from '../built-in.ts';
-import { matchesEveryName, isPatternWithin, matchesPattern, patternsOverlap } from '../pattern.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { openShiftNamespacePrefix, istioPreemptibleLocks, excludedNamespaces } from '../built-in.ts';
+import { matchesEveryName, isPatternSubsetOf, matchesPattern, patternsOverlap } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
-import { labelsSatisfying } from './example-locks.ts';
+import { labelsSatisfyingSelectors } from './example-locks.ts';
 import { quotedList, type LintRemark } from './finding.ts';
-import { exampleNameFor, type NameKind } from './names.ts';
+import { exampleNameForPattern, type LockOrNamespace } from './names.ts';
 
-export function* patternRemarks(policy: Policy, ownNamespace: string): Generator<LintRemark> {
+export function* lintNamePatterns(policy: Policy, ownNamespace: string): Generator<LintRemark> {
   for (const kind of ['lock', 'namespace'] as const) {
     yield* impossibleNames(policy, kind);
     yield* exclusions(policy, kind);
   }
   const selector = policy.spec.match?.namespaceSelector;
-  if (selector !== undefined && labelsSatisfying([selector]) === null) {
+  if (selector !== undefined && labelsSatisfyingSelectors([selector]) === null) {
     const message = 'no labels can meet all requirements of the selector';
     yield matchesNothing(['namespaceSelector'], message, 'remove the requirement that contradicts another');
   }
@@ -28,30 +28,30 @@ const nameRules = {
   namespace: 'names of namespaces have at most 63 characters, none of them a `.`',
 };
 
-function matchesNothing(pathInMatch: Path, message: string, suggestion: string): LintRemark {
+function matchesNothing(pathInMatch: YamlFieldPath, message: string, suggestion: string): LintRemark {
   return { rule: 'MatchesNothing', path: ['spec', 'match', ...pathInMatch], message, suggestion };
 }
 
-function* impossibleNames({ spec: { match = {} } }: Policy, kind: NameKind): Generator<LintRemark> {
+function* impossibleNames({ spec: { match = {} } }: Policy, kind: LockOrNamespace): Generator<LintRemark> {
   for (const field of fields[kind])
     for (const [index, pattern] of (match[field] ?? []).entries()) {
       const message = `no ${kind} can have a name that \`${pattern}\` matches`;
-      if (exampleNameFor(pattern, kind) === null)
+      if (exampleNameForPattern(pattern, kind) === null)
         yield matchesNothing([field, index], message, nameRules[kind]);
     }
 }
 
-function* exclusions({ spec: { match = {} } }: Policy, kind: NameKind): Generator<LintRemark> {
+function* exclusions({ spec: { match = {} } }: Policy, kind: LockOrNamespace): Generator<LintRemark> {
   const [field, excludeField] = fields[kind];
   const { [field]: included, [excludeField]: excluded = [] } = match;
   for (const [index, pattern] of (included ?? []).entries()) {
-    const wider = excluded.find((each) => isPatternWithin(pattern, each));
-    if (wider === undefined || exampleNameFor(pattern, kind) === null) continue;
+    const wider = excluded.find((each) => isPatternSubsetOf(pattern, each));
+    if (wider === undefined || exampleNameForPattern(pattern, kind) === null) continue;
     const message = `whatever \`${pattern}\` matches, \`${wider}\` of ${excludeField} leaves out again`;
     yield matchesNothing([field, index], message, `remove one of the two, or narrow \`${wider}\``);
   }
   for (const [index, pattern] of excluded.entries()) {
-    if (exampleNameFor(pattern, kind) === null) continue;
+    if (exampleNameForPattern(pattern, kind) === null) continue;
     if (included === undefined && matchesEveryName(pattern)) {
       const message = `\`${pattern}\` leaves out every ${kind}`;
       yield matchesNothing([excludeField, index], message, 'narrow the pattern, or remove the policy');
@@ -74,7 +74,7 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<L
   );
   for (const [pattern, path] of namespaceFields(policy)) {
     const missed = unmentioned.filter((name) => matchesPattern(pattern, name));
-    const isOfOpenShift = pattern.startsWith(openShiftPrefix);
+    const isOfOpenShift = pattern.startsWith(openShiftNamespacePrefix);
     if (pattern === ownNamespace) {
       yield {
         rule: 'NeverCovered',
@@ -109,7 +109,7 @@ function* uncoveredNamespaces(policy: Policy, ownNamespace: string): Generator<L
 
 /** A policy for Istio's namespace covers Istio's locks only if it names them. */
 function* uncoveredIstioLocks(policy: Policy): Generator<LintRemark> {
-  const { namespace, pattern } = istioPriorityLocks;
+  const { namespace, pattern } = istioPreemptibleLocks;
   const [, path] = namespaceFields(policy).find(([name]) => name === namespace) ?? [];
   if (path === undefined || policy.spec.match?.names?.every(matchesEveryName) === false) return;
   yield {
@@ -120,7 +120,7 @@ function* uncoveredIstioLocks(policy: Policy): Generator<LintRemark> {
   };
 }
 
-function namespaceFields({ ref, spec }: Policy): readonly [pattern: string, path: Path][] {
+function namespaceFields({ ref, spec }: Policy): readonly [pattern: string, path: YamlFieldPath][] {
   if (ref.kind === 'LockPolicy') return [[ref.namespace, ['metadata', 'namespace']]];
   return (spec.match?.namespaces ?? []).map((name, index) => [name, ['spec', 'match', 'namespaces', index]]);
 }

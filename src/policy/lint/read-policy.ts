@@ -1,15 +1,15 @@
 /** Reads policies from manifests, and reports what the API server or lockwarden would reject. */
-import { quotedValue, valueAt, type Manifest } from '../../text/input/manifests.ts';
-import type { Path } from '../../text/input/yaml.ts';
+import { quoteValueForMessage, valueAtFieldPath, type Manifest } from '../../text/input/manifests.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
 import { apiGroup, apiVersion } from '../api.ts';
 import { parsePolicy, type Policy } from '../policy.ts';
 import type { PolicyRef } from '../policy-ref.ts';
-import { fieldRemarks } from './fields.ts';
+import { lintUnknownAndInvalidFields } from './fields.ts';
 import { didYouMean, type LintRemark } from './finding.ts';
 import { isValidName } from './names.ts';
 
 /** A valid policy from a file. */
-export interface FilePolicy extends Policy {
+export interface PolicyFromFile extends Policy {
   readonly manifest: Manifest;
 }
 
@@ -25,11 +25,11 @@ export function isPolicy({ value: { apiVersion: version, kind } }: Manifest): bo
 export function readPolicy(
   manifest: Manifest,
   defaultNamespace = 'default',
-): { readonly policy: FilePolicy | null; readonly remarks: Iterable<LintRemark> } {
+): { readonly policy: PolicyFromFile | null; readonly remarks: Iterable<LintRemark> } {
   const ref = refOf(manifest.value, defaultNamespace);
   if ('rule' in ref) return { policy: null, remarks: [ref] };
   const parsed = parsePolicy({ ref, generation: 1, spec: withoutNulls(manifest.value['spec']) });
-  const remarks = fieldRemarks(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
+  const remarks = lintUnknownAndInvalidFields(manifest, ref.kind, parsed.ok ? [] : parsed.faults);
   return { policy: parsed.ok ? { ...parsed.policy, manifest } : null, remarks };
 }
 
@@ -51,11 +51,11 @@ function isKind(kind: unknown): kind is PolicyRef['kind'] {
 /** The policy's name, or what is wrong with it. */
 function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | LintRemark {
   const { apiVersion: version, kind, spec } = value;
-  const name = valueAt(value, ['metadata', 'name']);
-  const namespace = valueAt(value, ['metadata', 'namespace']) ?? '';
+  const name = valueAtFieldPath(value, ['metadata', 'name']);
+  const namespace = valueAtFieldPath(value, ['metadata', 'namespace']) ?? '';
   if (!isKind(kind)) {
     const message =
-      kind === undefined ? 'the policy has no `kind`' : `${quotedValue(kind)} is no kind of policy`;
+      kind === undefined ? 'the policy has no `kind`' : `${quoteValueForMessage(kind)} is no kind of policy`;
     return invalid(['kind'], message, didYouMean(kind, kinds) ?? 'it is `LockPolicy` or `ClusterLockPolicy`');
   }
   if (version !== apiVersion)
@@ -63,12 +63,12 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
       ['apiVersion'],
       version === undefined
         ? `the \`apiVersion\` of a ${kind} is missing`
-        : `${quotedValue(version)} is not the version of a ${kind}`,
+        : `${quoteValueForMessage(version)} is not the version of a ${kind}`,
       `it is \`${apiVersion}\``,
     );
   if (typeof name !== 'string' || !isValidName(name, 'lock')) {
     const message =
-      name === undefined ? 'the policy has no name' : `${quotedValue(name)} is no name of an object`;
+      name === undefined ? 'the policy has no name' : `${quoteValueForMessage(name)} is no name of an object`;
     return invalid(['metadata', 'name'], message, 'give one of lower case letters, digits, `-` and `.`');
   }
   if (spec === undefined || spec === null)
@@ -79,11 +79,11 @@ function refOf(value: Manifest['value'], defaultNamespace: string): PolicyRef | 
   if (typeof namespace === 'string' && isValidName(namespace, 'namespace')) return { kind, name, namespace };
   return invalid(
     ['metadata', 'namespace'],
-    `${quotedValue(namespace)} is no name of a namespace`,
+    `${quoteValueForMessage(namespace)} is no name of a namespace`,
     'give one of at most 63 lower case letters, digits and `-`',
   );
 }
 
-function invalid(path: Path, message: string, suggestion: string): LintRemark {
+function invalid(path: YamlFieldPath, message: string, suggestion: string): LintRemark {
   return { rule: 'InvalidObject', path, message, suggestion };
 }

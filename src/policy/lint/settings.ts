@@ -1,7 +1,7 @@
 /** Valid settings that do harm or have no effect. */
 import { builtInDefaults } from '../../core/settings.ts';
-import type { Path } from '../../text/input/yaml.ts';
-import { isSystemNamespace } from '../built-in.ts';
+import type { YamlFieldPath } from '../../text/input/yaml.ts';
+import { isExcludedOrOwnNamespace } from '../built-in.ts';
 import { matchesEveryName } from '../pattern.ts';
 import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
@@ -19,7 +19,7 @@ const leaseStepMs = 1_000;
  */
 const shortestUsefulMs = 2_000;
 
-export function* durationRemarks({ layer }: Policy): Generator<LintRemark> {
+export function* lintLeaseDurationAndTolerance({ layer }: Policy): Generator<LintRemark> {
   const { min = null, max = null } = layer.leaseDuration ?? {};
   if (max !== null) yield* boundRemarks(min, max);
   const toleranceMs = layer.tolerance ?? 0;
@@ -68,7 +68,7 @@ function seconds(ms: number): string {
   return `${ms / 1_000} s`;
 }
 
-export function* failureRemarks({ spec, ref }: Policy, ownNamespace: string): Generator<LintRemark> {
+export function* lintFailurePolicy({ spec, ref }: Policy, ownNamespace: string): Generator<LintRemark> {
   if (spec.failurePolicy !== 'Fail') return;
   const path = ['spec', 'failurePolicy'];
   const { names, excludeNames, namespaces, namespaceSelector } = spec.match ?? {};
@@ -83,11 +83,12 @@ export function* failureRemarks({ spec, ref }: Policy, ownNamespace: string): Ge
   }
   const { namespace, kind } = ref;
   if (kind === 'LockPolicy') {
-    if (isSystemNamespace(namespace, ownNamespace)) yield neverFails(namespace, path);
+    if (isExcludedOrOwnNamespace(namespace, ownNamespace)) yield neverFails(namespace, path);
     return;
   }
   for (const [index, name] of (namespaces ?? []).entries()) {
-    if (isSystemNamespace(name, ownNamespace)) yield neverFails(name, ['spec', 'match', 'namespaces', index]);
+    if (isExcludedOrOwnNamespace(name, ownNamespace))
+      yield neverFails(name, ['spec', 'match', 'namespaces', index]);
   }
   if (namespaceSelector === undefined && (namespaces?.some(matchesEveryName) ?? true)) {
     yield {
@@ -99,7 +100,7 @@ export function* failureRemarks({ spec, ref }: Policy, ownNamespace: string): Ge
   }
 }
 
-export function* deadHolderRemarks({ spec }: Policy): Generator<LintRemark> {
+export function* lintDeadHolderAction({ spec }: Policy): Generator<LintRemark> {
   const { action = 'Wait' } = spec.deadHolder ?? {};
   if (action === 'Wait' || spec.match?.kinds?.includes('Lease') !== false) return;
   yield {
@@ -111,7 +112,7 @@ export function* deadHolderRemarks({ spec }: Policy): Generator<LintRemark> {
   };
 }
 
-export function* exemptionRemarks({ spec, ref, layer }: Policy): Generator<LintRemark> {
+export function* lintOverbroadExemptions({ spec, ref, layer }: Policy): Generator<LintRemark> {
   const namespaces = ref.kind === 'LockPolicy' ? [ref.namespace] : (spec.match?.namespaces ?? []);
   const everybody = new Map([
     ['system:authenticated', 'every client'],
@@ -133,7 +134,7 @@ export function* exemptionRemarks({ spec, ref, layer }: Policy): Generator<LintR
   }
 }
 
-function neverFails(namespace: string, path: Path): LintRemark {
+function neverFails(namespace: string, path: YamlFieldPath): LintRemark {
   return {
     rule: 'FailWhereNeeded',
     path,

@@ -1,12 +1,12 @@
 /** Exempt users and groups whose names match nobody. Other authenticators may issue any name, so these are warnings. */
-import { quote } from '../../core/message.ts';
+import { quoteUntrustedText } from '../../core/message.ts';
 import type { Policy } from '../policy.ts';
 import type { LintRemark } from './finding.ts';
 import { isValidName } from './names.ts';
 
 type Mistake = readonly [why: string, suggestion: string];
 
-export function* subjectRemarks({ spec: { exempt } }: Policy): Generator<LintRemark> {
+export function* lintExemptUserAndGroupNames({ spec: { exempt } }: Policy): Generator<LintRemark> {
   for (const [list, mistakeIn] of [
     ['users', mistakeInUser],
     ['groups', mistakeInGroup],
@@ -18,7 +18,7 @@ export function* subjectRemarks({ spec: { exempt } }: Policy): Generator<LintRem
       yield {
         rule: 'MatchesNobody',
         path: ['spec', 'exempt', list, index],
-        message: `${quote(name)} exempts nobody: ${why}`,
+        message: `${quoteUntrustedText(name)} exempts nobody: ${why}`,
         suggestion,
       };
     }

@@ -2,38 +2,40 @@
 import type { Settings } from '../../core/settings.ts';
 import type { DeadHolderSettings } from '../policy.ts';
 
-export function describeAccounts(usernames: readonly string[]): string {
+export function describeServiceAccounts(usernames: readonly string[]): string {
   return joinOrNone(usernames.map((name) => name.replace('system:serviceaccount:', '')));
 }
 
 export function describeCandidates({ usernames, holder, holderCondition }: Settings['candidates']): string {
-  const who = usernames === null ? 'anybody' : describeAccounts(usernames);
+  const who = usernames === null ? 'anybody' : describeServiceAccounts(usernames);
   const rules = [holder === 'Any' ? null : `holder ${holder}`, holderCondition?.message ?? null];
   return [who, ...rules.filter((rule) => rule !== null)].join('; ');
 }
 
 export function describeDurationBounds({ min, max }: Settings['leaseDurationMs']): string {
   if (min === null && max === null) return 'any';
-  if (max === null) return `at least ${seconds(min ?? 0)}`;
-  return min === null ? `at most ${seconds(max)}` : `${seconds(min)} to ${seconds(max)}`;
+  if (max === null) return `at least ${formatMsAsSeconds(min ?? 0)}`;
+  return min === null
+    ? `at most ${formatMsAsSeconds(max)}`
+    : `${formatMsAsSeconds(min)} to ${formatMsAsSeconds(max)}`;
 }
 
 export function joinOrNone(items: readonly string[]): string {
   return items.length === 0 ? 'none' : items.join(', ');
 }
 
-export function seconds(ms: number): string {
+export function formatMsAsSeconds(ms: number): string {
   return `${ms / 1_000}s`;
 }
 
-export function describeDeadHolder({ action, container }: DeadHolderSettings): string {
+export function describeDeadHolderSettings({ action, container }: DeadHolderSettings): string {
   return container === null ? action : `${action}, container ${container}`;
 }
 
 /** LIMIT: a policy may name 128 users and groups, and a warning has room for a few. */
 const shownMax = 8;
 
-export function firstFew(items: readonly string[]): string {
+export function joinFirstFewItems(items: readonly string[]): string {
   const more = items.length > shownMax ? ` and ${items.length - shownMax} more` : '';
   return `${joinOrNone(items.slice(0, shownMax))}${more}`;
 }

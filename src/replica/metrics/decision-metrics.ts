@@ -1,9 +1,9 @@
 /** Metrics about decisions. No label takes its value from a write. */
 import type { Decision } from '../../core/decision.ts';
-import { isTimedLease, type EvidenceSource } from '../../core/expiry.ts';
+import { isLeaseWithDurationAndTime, type RenewalTimeSource } from '../../core/expiry.ts';
 import { lockKinds, type LockWrite } from '../../core/lock.ts';
-import { allReasons } from '../../core/reasons.ts';
-import { startAtZero, type MetricRegistry } from './registry.ts';
+import { allViolationReasons } from '../../core/reasons.ts';
+import { initCounterSeriesAtZero, type MetricRegistry } from './registry.ts';
 
 export interface DecisionMetrics {
   record(write: LockWrite, decision: Decision, tookMs: number): void;
@@ -15,7 +15,7 @@ const decisionBuckets = [
   0.35, 1,
 ];
 
-const sources: readonly EvidenceSource[] = ['observed', 'stamped', 'recorded'];
+const sources: readonly RenewalTimeSource[] = ['observed', 'stamped', 'recorded'];
 
 export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics {
   const decisions = registry.counter(
@@ -44,21 +44,26 @@ export function createDecisionMetrics(registry: MetricRegistry): DecisionMetrics
     decisionBuckets,
   );
   for (const [enforcement, outcome] of Object.entries({ Deny: 'Deny', Warn: 'Warn', Audit: 'Allow' }))
-    startAtZero(decisions, {
+    initCounterSeriesAtZero(decisions, {
       kind: lockKinds,
       outcome: [outcome],
-      reason: allReasons,
+      reason: allViolationReasons,
       enforcement: [enforcement],
     });
-  startAtZero(decisions, { kind: lockKinds, outcome: ['Allow'], reason: ['None'], enforcement: ['None'] });
-  startAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
-  startAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
-  startAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
+  initCounterSeriesAtZero(decisions, {
+    kind: lockKinds,
+    outcome: ['Allow'],
+    reason: ['None'],
+    enforcement: ['None'],
+  });
+  initCounterSeriesAtZero(evidence, { source: sources, verdict: ['live', 'expired', 'doubt'] });
+  initCounterSeriesAtZero(evidence, { source: ['none'], verdict: ['untimed', 'free'] });
+  initCounterSeriesAtZero(takeovers, { kind: lockKinds, source: [...sources, 'none'] });
 
   return {
     record: (write, decision, tookMs) => {
       const { expiry, outcome, transition } = decision;
-      const source = isTimedLease(expiry) ? expiry.source : 'none';
+      const source = isLeaseWithDurationAndTime(expiry) ? expiry.source : 'none';
       decisions.inc({ kind: write.lock.kind, ...labelsOf(decision) });
       durationSeconds.observe(tookMs / 1000);
       evidence.inc({ source, verdict: expiry.verdict });

@@ -7,9 +7,9 @@ import { collectDefaultMetrics } from 'prom-client';
 import type { Clock } from '../../runtime/clock.ts';
 import { lockKinds } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { lossCauses } from '../../reports/diagnosis/evidence.ts';
+import { lockLossCauses } from '../../reports/diagnosis/evidence.ts';
 import { createDecisionMetrics } from './decision-metrics.ts';
-import { MetricRegistry, startAtZero, type ComputedGauge } from './registry.ts';
+import { MetricRegistry, initCounterSeriesAtZero, type ComputedGauge } from './registry.ts';
 
 const malformedCauses = [
   'method',
@@ -22,10 +22,10 @@ const malformedCauses = [
   'gone',
   'http',
 ] as const;
-export type MalformedCause = (typeof malformedCauses)[number];
+export type MalformedRequestCause = (typeof malformedCauses)[number];
 
 const unsharedCauses = ['size', 'queue', 'room', 'refused', 'unavailable', 'stopped'] as const;
-export type UnsharedCause = (typeof unsharedCauses)[number];
+export type SharedLockFactsDropCause = (typeof unsharedCauses)[number];
 
 const rotationSteps = ['create', 'replaceBroken', 'prepare', 'switch', 'renewLeaf', 'confirm', 'retire'];
 
@@ -227,8 +227,14 @@ export class Metrics {
   };
 
   readonly heartbeat = {
-    renewals: this.registry.counter('lockwarden_guard_lease_renewals_total', 'Renewals of the heartbeat Lease.'),
-    failures: this.registry.counter('lockwarden_guard_lease_failures_total', 'Failed updates of the heartbeat Lease.'),
+    renewals: this.registry.counter(
+      'lockwarden_guard_lease_renewals_total',
+      'Renewals of the heartbeat Lease.',
+    ),
+    failures: this.registry.counter(
+      'lockwarden_guard_lease_failures_total',
+      'Failed updates of the heartbeat Lease.',
+    ),
   };
 
   /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/metrics/prometheus/clientgo/leaderelection/metrics.go */
@@ -315,19 +321,19 @@ export class Metrics {
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;
-    startAtZero(this.webhook.malformed, { cause: malformedCauses });
-    startAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
-    startAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
-    startAtZero(this.locks.nearMisses, { kind: lockKinds });
-    startAtZero(this.protection.bypasses, { kind: lockKinds });
-    startAtZero(this.incidents.total, { cause: lossCauses });
-    startAtZero(this.certificates.steps, { step: rotationSteps });
-    startAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
-    startAtZero(this.deadHolders, {
+    initCounterSeriesAtZero(this.webhook.malformed, { cause: malformedCauses });
+    initCounterSeriesAtZero(this.webhook.unjudged, { cause: ['failed', 'late'] });
+    initCounterSeriesAtZero(this.watch.restarts, { kind: [...lockKinds, 'NodeLease'] });
+    initCounterSeriesAtZero(this.locks.nearMisses, { kind: lockKinds });
+    initCounterSeriesAtZero(this.protection.bypasses, { kind: lockKinds });
+    initCounterSeriesAtZero(this.incidents.total, { cause: lockLossCauses });
+    initCounterSeriesAtZero(this.certificates.steps, { step: rotationSteps });
+    initCounterSeriesAtZero(this.sharedFacts.dropped, { cause: unsharedCauses });
+    initCounterSeriesAtZero(this.deadHolders, {
       outcome: ['released', 'recorded', 'unproven', 'conflict', 'prevented', 'wrong'],
     });
-    startAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
-    startAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
+    initCounterSeriesAtZero(this.eventsDropped, { cause: ['noRoom', 'notWritten'] });
+    initCounterSeriesAtZero(this.reviewsDropped, { record: ['violation', 'change'] });
     for (const kind of lockKinds) this.watch.lagSeconds.zero({ kind });
   }
 

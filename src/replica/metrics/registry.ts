@@ -13,7 +13,10 @@ export interface ComputedGauge<Value = number> {
  * Creates a series with the value 0 for each combination of these label values. Prometheus sees an increase only after an earlier
  * sample, so it would miss an event that creates its series.
  */
-export function startAtZero(counter: Counter, values: Readonly<Record<string, readonly string[]>>): void {
+export function initCounterSeriesAtZero(
+  counter: Counter,
+  values: Readonly<Record<string, readonly string[]>>,
+): void {
   const combinations = Object.entries(values).reduce<readonly Labels[]>(
     (before, [label, all]) => before.flatMap((labels) => all.map((value) => ({ ...labels, [label]: value }))),
     [{}],

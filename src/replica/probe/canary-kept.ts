@@ -2,9 +2,13 @@
 import { KubeError } from '../../api-server/errors.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import { retryOnConflict } from '../../api-server/retry-on-conflict.ts';
-import { canaryThieves } from '../../core/canary.ts';
-import type { CanaryAttemptResult, CanaryLease, CanaryReading } from '../../stored/canary-lease.ts';
-import type { CanaryAttempt } from './canary-path.ts';
+import { canaryTakeoverIdentities } from '../../core/canary.ts';
+import type {
+  CanaryTakeoverResult,
+  CanaryLeaseClient,
+  CanaryLeaseWithServerTime,
+} from '../../stored/canary-lease.ts';
+import type { CanaryLeaseTheftAttempt } from './canary-path.ts';
 
 interface Options {
   readonly config: { readonly canaryFailsOpen: boolean };
@@ -25,16 +29,16 @@ const conflictsMax = 2;
 /** LIMIT: if renewing the Lease does not help, it is tried again before the heartbeat expires, and not on every attempt. */
 const renewalGapMs = 5_000;
 
-export class CachedCanary {
+export class CachedCanaryLease {
   readonly #options: Options;
-  #known: (CanaryReading & { readonly at: number }) | null = null;
+  #known: (CanaryLeaseWithServerTime & { readonly at: number }) | null = null;
   #renewedAt = -Infinity;
 
   constructor(options: Options) {
     this.#options = options;
   }
 
-  attempt(options: AttemptOptions): CanaryAttempt {
+  attempt(options: AttemptOptions): CanaryLeaseTheftAttempt {
     return (lease, signal) => {
       const once = () =>
         this.#attempt(lease, options, signal).catch((error: unknown) => {
@@ -46,13 +50,15 @@ export class CachedCanary {
   }
 
   async #attempt(
-    lease: CanaryLease,
+    lease: CanaryLeaseClient,
     { asksSuspension, mayRenew }: AttemptOptions,
     signal: AbortSignal,
-  ): Promise<CanaryAttemptResult> {
+  ): Promise<CanaryTakeoverResult> {
     const { config, clock } = this.#options;
     const reading = this.#remembered() ?? this.#remember(await lease.ensureLive(signal));
-    const thief = asksSuspension ? canaryThieves.unlessSuspended : canaryThieves.routine;
+    const thief = asksSuspension
+      ? canaryTakeoverIdentities.unlessSuspended
+      : canaryTakeoverIdentities.routine;
     const attempted = await lease.trySteal(reading, thief, signal);
     const { outcome } = attempted;
     if (outcome === 'proven') return { ...attempted, isUnsuspended: asksSuspension };
@@ -61,7 +67,7 @@ export class CachedCanary {
       // The routine probe has passed without a warning: a suspension may have begun, or a proxy may drop warnings. So try an attempt that
       // must be rejected, which depends on neither.
       return failure === outcome
-        ? lease.trySteal(reading, canaryThieves.refused, signal)
+        ? lease.trySteal(reading, canaryTakeoverIdentities.refused, signal)
         : { ...attempted, outcome: failure };
     }
     if (
@@ -73,15 +79,15 @@ export class CachedCanary {
     // After a step of the API server's clock, the stamps contradict what replicas have observed. That doubt lasts until a renewal.
     const renewed = await lease.renew(await lease.ensureLive(signal), signal);
     this.#renewedAt = clock.monotonicMs();
-    return lease.trySteal(this.#remember(renewed), canaryThieves.routine, signal);
+    return lease.trySteal(this.#remember(renewed), canaryTakeoverIdentities.routine, signal);
   }
 
-  #remember(reading: CanaryReading): CanaryReading {
+  #remember(reading: CanaryLeaseWithServerTime): CanaryLeaseWithServerTime {
     this.#known = { ...reading, at: this.#options.clock.monotonicMs() };
     return reading;
   }
 
-  #remembered(): CanaryReading | null {
+  #remembered(): CanaryLeaseWithServerTime | null {
     if (this.#known === null) return null;
     const { lease, serverMs, at } = this.#known;
     const ageMs = Math.floor(this.#options.clock.monotonicMs() - at);

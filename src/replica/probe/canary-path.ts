@@ -1,27 +1,31 @@
 /** Tries the canary on the API server at the end of one connection, and compares the clocks of several. For replicas and commands. */
 import type { KubeClient } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { greetApiServer } from '../../api-server/greeting.ts';
+import { readApiServerAddressAndTime } from '../../api-server/greeting.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
-import { clockOffsetOf, type ServerTimeSample } from '../../api-server/server-time.ts';
+import { serverClockOffsetBounds, type ServerTimeSample } from '../../api-server/server-time.ts';
 import { get } from '../../api-server/requests.ts';
 import { leases } from '../../api-server/resources.ts';
 import { parseVersion, type ResourceVersion } from '../../core/resource-version.ts';
 import { builtInDefaults } from '../../core/settings.ts';
 import type { Interval, MonotonicMs } from '../../core/time.ts';
-import type { Failure } from '../../enforcement/claims/failures.ts';
-import type { SeenHeartbeat } from '../../enforcement/stand-in/frozen-view.ts';
-import { CanaryLease, type CanaryAttemptResult, type CanaryReading } from '../../stored/canary-lease.ts';
-import { failureOfError, isConclusiveFailure } from '../../stored/canary-outcome.ts';
-import { failuresInWarnings } from '../../stored/failures.ts';
+import type { ReplicaTaskFailure } from '../../enforcement/claims/failures.ts';
+import type { CachedHeartbeatRenewTime } from '../../enforcement/stand-in/frozen-view.ts';
+import {
+  CanaryLeaseClient,
+  type CanaryTakeoverResult,
+  type CanaryLeaseWithServerTime,
+} from '../../stored/canary-lease.ts';
+import { canaryFailureOfApiError, provesWebhookIsNotWorking } from '../../stored/canary-outcome.ts';
+import { replicaFailuresInWarnings } from '../../stored/failures.ts';
 
 /** LIMIT: one lost call, as to a replica that has just died, must not wake the stand-in. */
-export const failuresToBlame = 2;
+export const failedProbesToBlameApiServer = 2;
 /**
  * LIMIT: a replica that hangs loses calls from every API server. So a server is blamed only after this many calls in a row have worked
  * elsewhere. By chance, so many calls miss the hanging replica once in 65,000 times with two replicas, and once in 650 with three.
  */
-export const proofsToBlame = 16;
+export const passedProbesToRuleOutReplica = 16;
 
 /**
  * LIMIT: an API server waits two seconds for the webhook, and since Kubernetes 1.38 a read waits three for its cache. A timeout here would
@@ -36,18 +40,21 @@ const timeoutMs = 5_000;
 const nameValidMs = 120_000;
 
 /** One attempt to steal the canary. @throws KubeError */
-export type CanaryAttempt = (lease: CanaryLease, signal: AbortSignal) => Promise<CanaryAttemptResult>;
+export type CanaryLeaseTheftAttempt = (
+  lease: CanaryLeaseClient,
+  signal: AbortSignal,
+) => Promise<CanaryTakeoverResult>;
 
-export interface CanaryProbeResult extends Pick<CanaryAttemptResult, 'isUnsuspended'> {
+export interface CanaryProbeResult extends Pick<CanaryTakeoverResult, 'isUnsuspended'> {
   /** The result of the attempt. `met`: the API server was only asked for its name and time. */
-  readonly outcome: CanaryAttemptResult['outcome'] | 'met';
+  readonly outcome: CanaryTakeoverResult['outcome'] | 'met';
   readonly address: string | null;
   readonly name: string | null;
   /** The API server's `Date` header, and its clock's offset. Both are null if the server did not answer. */
   readonly date: ServerTimeSample | null;
   readonly offsetMs: Interval | null;
   /** The tasks that fail at the replica that has answered. */
-  readonly failures?: readonly Failure[];
+  readonly failures?: readonly ReplicaTaskFailure[];
   readonly sentAt: MonotonicMs;
   readonly at: MonotonicMs;
 }
@@ -61,7 +68,7 @@ interface Options {
 }
 
 /** A connection of its own to one API server, for one request at a time. No method throws a KubeError. */
-export class CanaryConnection {
+export class ApiServerProbeConnection {
   readonly #client: KubeClient;
   readonly #options: Options;
   #greeted: { readonly name: string; readonly at: number; readonly opened: number | undefined } | null = null;
@@ -81,10 +88,13 @@ export class CanaryConnection {
    *
    * @param likelyName saves that request on a new connection, if the attempt succeeds
    */
-  async probe(attempt: CanaryAttempt, likelyName: string | null = null): Promise<CanaryProbeResult> {
+  async probe(
+    attempt: CanaryLeaseTheftAttempt,
+    likelyName: string | null = null,
+  ): Promise<CanaryProbeResult> {
     const { clock, namespace, signal } = this.#options;
     const sentAt = clock.monotonicMs();
-    const lease = new CanaryLease(this.#client, namespace, timeoutMs);
+    const lease = new CanaryLeaseClient(this.#client, namespace, timeoutMs);
     const {
       outcome,
       dateMs,
@@ -100,7 +110,7 @@ export class CanaryConnection {
       ...this.#result(outcome, sentAt, date),
       name,
       isUnsuspended,
-      failures: failuresInWarnings(warnings),
+      failures: replicaFailuresInWarnings(warnings),
     };
   }
 
@@ -115,9 +125,9 @@ export class CanaryConnection {
   }
 
   /** The heartbeat that this API server's admission policies see; undefined without an answer. */
-  seenHeartbeat(canary: CanaryReading): Promise<SeenHeartbeat | undefined> {
+  seenHeartbeat(canary: CanaryLeaseWithServerTime): Promise<CachedHeartbeatRenewTime | undefined> {
     const { namespace, signal } = this.#options;
-    return new CanaryLease(this.#client, namespace, timeoutMs).seenHeartbeat(canary, signal);
+    return new CanaryLeaseClient(this.#client, namespace, timeoutMs).seenHeartbeat(canary, signal);
   }
 
   close(): void {
@@ -130,9 +140,11 @@ export class CanaryConnection {
   }
 
   async #greet(): Promise<ServerTimeSample | null> {
-    const greeting = await greetApiServer(this.#client, this.#options.clock, this.#options.signal).catch(
-      unanswered,
-    );
+    const greeting = await readApiServerAddressAndTime(
+      this.#client,
+      this.#options.clock,
+      this.#options.signal,
+    ).catch(unanswered);
     if (greeting !== null)
       this.#greeted = { name: greeting.name, at: greeting.sentAt, opened: this.#client.opened?.() };
     return greeting;
@@ -150,7 +162,7 @@ export class CanaryConnection {
       address,
       name,
       date,
-      offsetMs: date && clockOffsetOf(date),
+      offsetMs: date && serverClockOffsetBounds(date),
       sentAt,
       at: clock.monotonicMs(),
     };
@@ -158,15 +170,15 @@ export class CanaryConnection {
 }
 
 /** Asks which heartbeat the API servers see, on a new connection to each address. Connections without an answer are left out. */
-export async function askForHeartbeats(
+export async function fetchHeartbeatsSeenByApiServers(
   client: KubeClient,
   addresses: readonly Options['address'][],
   options: Omit<Options, 'address'>,
-): Promise<readonly SeenHeartbeat[]> {
-  const reading = await new CanaryLease(client, options.namespace).readLive(options.signal);
+): Promise<readonly CachedHeartbeatRenewTime[]> {
+  const reading = await new CanaryLeaseClient(client, options.namespace).readLive(options.signal);
   if (reading === null) return [];
   const answers = addresses.map(async (address) => {
-    const connection = new CanaryConnection(client, { ...options, address });
+    const connection = new ApiServerProbeConnection(client, { ...options, address });
     try {
       return await connection.seenHeartbeat(reading);
     } finally {
@@ -181,8 +193,8 @@ function unanswered(error: unknown): null {
   return null;
 }
 
-function failedAttempt(error: unknown): CanaryAttemptResult {
-  const failure = failureOfError(error);
+function failedAttempt(error: unknown): CanaryTakeoverResult {
+  const failure = canaryFailureOfApiError(error);
   const isInTrouble =
     error instanceof KubeError && ['throttled', 'server-error', 'timeout'].includes(error.kind);
   const trouble = isInTrouble && { retryAfterMs: error.retryAfterMs, isStalled: error.kind === 'timeout' };
@@ -190,8 +202,10 @@ function failedAttempt(error: unknown): CanaryAttemptResult {
 }
 
 /** Whether the API server did not call the webhook. A wrong verdict came from a replica, so that call has worked. */
-export function isFailedCall(outcome: CanaryProbeResult['outcome']): boolean {
-  return typeof outcome === 'object' && isConclusiveFailure(outcome) && outcome.cause !== 'judgedWrongly';
+export function isFailedWebhookCall(outcome: CanaryProbeResult['outcome']): boolean {
+  return (
+    typeof outcome === 'object' && provesWebhookIsNotWorking(outcome) && outcome.cause !== 'judgedWrongly'
+  );
 }
 
 /** Bounds on the largest difference between clocks with these offsets; null unless it certainly exceeds the default tolerance. */

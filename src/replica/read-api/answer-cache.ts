@@ -1,8 +1,8 @@
 import type { Clock } from '../../runtime/clock.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 
 /** A bounded cache with expiry for answers of the API server. Concurrent lookups of a key share one request. */
-export class AnswerCache<T> {
+export class ApiServerResponseCache<T> {
   readonly #max: number;
   readonly #clock: Clock;
   readonly #cached = new Map<string, { readonly value: T; readonly expiresAt: number }>();
@@ -32,7 +32,7 @@ export class AnswerCache<T> {
     this.#pending.set(key, loading);
     try {
       const value = await loading;
-      setNewest(this.#cached, key, { value, expiresAt: startedAt + timeToLiveMs(value) }, this.#max);
+      setInLruMap(this.#cached, key, { value, expiresAt: startedAt + timeToLiveMs(value) }, this.#max);
       return value;
     } finally {
       this.#pending.delete(key);

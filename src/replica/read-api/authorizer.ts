@@ -8,13 +8,13 @@ import type { Resource } from '../../api-server/paths.ts';
 import { create } from '../../api-server/requests.ts';
 import { subjectAccessReviews, tokenReviews } from '../../api-server/resources.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { AnswerCache } from './answer-cache.ts';
-import { ClusterKeys } from './cluster-keys.ts';
-import type { ReadContext } from './context.ts';
-import { reviewGroup, type ReadQuery } from './query.ts';
+import { ApiServerResponseCache } from './answer-cache.ts';
+import { TokenIssuerKeyCache } from './cluster-keys.ts';
+import type { ReadApiDependencies } from './context.ts';
+import { readApiRbacGroup, type ReadQuery } from './query.ts';
 import { overloadedError, StatusError, unauthorizedError, unavailableError } from './status-error.ts';
 import { readApiAudience } from '../../stored/names.ts';
-import { hasTokenShape, verifyToken, type TokenFault } from './token.ts';
+import { isWellFormedJwt, verifyToken, type TokenRejectionReason } from './token.ts';
 
 interface User {
   readonly username: string;
@@ -24,7 +24,7 @@ interface User {
 }
 
 /** An authenticated caller. */
-export interface Caller {
+export interface AuthenticatedCaller {
   readonly user: User;
   /** A hash of the token, so that the caches do not hold the token itself. */
   readonly key: string;
@@ -36,33 +36,33 @@ type Access = Pick<ReadQuery, 'resource' | 'verb' | 'namespace'>;
 
 /** `remembered`: accepted from the cache. `rejected`: rejected by the API server. */
 type Authentication =
-  | { readonly outcome: 'accepted' | 'remembered'; readonly caller: Caller }
-  | { readonly outcome: 'missing' | 'rejected' | TokenFault };
+  | { readonly outcome: 'accepted' | 'remembered'; readonly caller: AuthenticatedCaller }
+  | { readonly outcome: 'missing' | 'rejected' | TokenRejectionReason };
 
 /** LIMIT: a user with a thousand groups takes some 100 KiB. */
 const answerBytesMax = 1024 * 1024;
 /** LIMIT: other log lines already report an unreachable API server. */
 const warnEveryMs = 60_000;
 
-type Options = Pick<ReadContext, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
+type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits' | 'log' | 'metrics' | 'nowMs'>;
 
 export class Authorizer {
   readonly #options: Options;
-  readonly #keys: ClusterKeys;
-  readonly #users: AnswerCache<User | null>;
-  readonly #permissions: AnswerCache<boolean>;
+  readonly #keys: TokenIssuerKeyCache;
+  readonly #users: ApiServerResponseCache<User | null>;
+  readonly #permissions: ApiServerResponseCache<boolean>;
   #reviewsInFlight = 0;
   #warnedAt = -Infinity;
 
   constructor(options: Options) {
     this.#options = options;
-    this.#keys = new ClusterKeys(options);
-    this.#users = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
-    this.#permissions = new AnswerCache(options.limits.cacheEntriesMax, options.clock);
+    this.#keys = new TokenIssuerKeyCache(options);
+    this.#users = new ApiServerResponseCache(options.limits.cacheEntriesMax, options.clock);
+    this.#permissions = new ApiServerResponseCache(options.limits.cacheEntriesMax, options.clock);
   }
 
   /** Authenticates the caller by the `Authorization` header. @throws StatusError */
-  async authenticate(authorization = ''): Promise<Caller> {
+  async authenticate(authorization = ''): Promise<AuthenticatedCaller> {
     const { authentications } = this.#options.metrics;
     const result = await this.#identify(authorization).catch((error: unknown) => {
       authentications.inc({ outcome: error === overloadedError ? 'overload' : 'unavailable' });
@@ -74,7 +74,7 @@ export class Authorizer {
   }
 
   /** Checks the caller's permission. @throws StatusError if the access is denied or cannot be checked */
-  async authorize({ user, key }: Caller, access: Access): Promise<void> {
+  async authorize({ user, key }: AuthenticatedCaller, access: Access): Promise<void> {
     const { resource, verb, namespace } = access;
     const { allowedTtlMs, deniedTtlMs } = this.#options.limits;
     const isAllowed = await this.#permissions.get(
@@ -85,7 +85,7 @@ export class Authorizer {
     if (isAllowed) return;
     // The message has the API server's wording. INVARIANT: it is the same whether the namespace exists or not, and whatever is in it.
     const scope = namespace === null ? 'at the cluster scope' : `in the namespace "${namespace}"`;
-    const message = `you cannot ${verb} resource "${resource}" in API group "${reviewGroup}" ${scope}`;
+    const message = `you cannot ${verb} resource "${resource}" in API group "${readApiRbacGroup}" ${scope}`;
     throw new StatusError(403, 'Forbidden', message);
   }
 
@@ -108,9 +108,9 @@ export class Authorizer {
     return user === null ? { outcome: 'rejected' } : { outcome, caller: { user, key, expiresMs: expiry } };
   }
 
-  async #verify(token: string): Promise<number | TokenFault> {
+  async #verify(token: string): Promise<number | TokenRejectionReason> {
     const { limits, nowMs } = this.#options;
-    if (!hasTokenShape(token, limits.tokenLengthMax)) return 'malformed';
+    if (!isWellFormedJwt(token, limits.tokenLengthMax)) return 'malformed';
     const keys = await this.#keys.current();
     const result = await verifyToken(token, keys, nowMs());
     const newer = result === 'unknownKey' ? await this.#keys.newerThan(keys) : null;
@@ -134,7 +134,13 @@ export class Authorizer {
       user: username,
       ...details,
       // SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/authorization-resources/subject-access-review-v1/ (an empty namespace: all)
-      resourceAttributes: { group: reviewGroup, version: 'v1', resource, verb, namespace: namespace ?? '' },
+      resourceAttributes: {
+        group: readApiRbacGroup,
+        version: 'v1',
+        resource,
+        verb,
+        namespace: namespace ?? '',
+      },
     };
     const { status } = await this.#review(subjectAccessReviews, { kind: 'SubjectAccessReview', spec });
     return status?.allowed === true && status.denied !== true;

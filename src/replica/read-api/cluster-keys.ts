@@ -4,7 +4,7 @@
  */
 import { createLocalJWKSet, type JSONWebKeySet } from 'jose';
 import { isObject, listAt, textAt } from '../../core/locks/json.ts';
-import type { ReadContext } from './context.ts';
+import type { ReadApiDependencies } from './context.ts';
 import type { IssuerKeys } from './token.ts';
 
 /** LIMIT: an RSA key takes 500 bytes; a cluster has one or two, and a few more while it rotates them. */
@@ -13,9 +13,9 @@ const keysMax = 32;
 /** LIMIT: a failed fetch is retried soon, but not for every request. */
 const failedMs = 1_000;
 
-type Options = Pick<ReadContext, 'client' | 'clock' | 'limits'>;
+type Options = Pick<ReadApiDependencies, 'client' | 'clock' | 'limits'>;
 
-export class ClusterKeys {
+export class TokenIssuerKeyCache {
   readonly #options: Options;
   #keys: IssuerKeys | null = null;
   #fetching: Promise<IssuerKeys> | null = null;

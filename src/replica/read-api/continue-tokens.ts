@@ -10,7 +10,7 @@ const tagBytes = 16;
 /** LIMIT: the key of a lock is 63 + 253 + 9 characters; with IV and tag, in base64, it stays below 600. */
 const tokenLengthMax = 700;
 
-export class ContinueTokens {
+export class ContinueTokenCipher {
   /** INVARIANT: the key never leaves this process. Tokens from another replica or from before a restart would be stale anyway. */
   readonly #key = randomBytes(32);
 

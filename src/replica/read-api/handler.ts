@@ -5,16 +5,16 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
-import { Authorizer, type Caller } from './authorizer.ts';
-import type { ReadContext } from './context.ts';
-import { ContinueTokens } from './continue-tokens.ts';
-import { listPageOf } from './pages.ts';
-import { parseReadQuery, type ReadQuery, type ReadResource } from './query.ts';
+import { Authorizer, type AuthenticatedCaller } from './authorizer.ts';
+import type { ReadApiDependencies } from './context.ts';
+import { ContinueTokenCipher } from './continue-tokens.ts';
+import { buildListResponsePage } from './pages.ts';
+import { parseReadQuery, type ReadQuery, type ReadApiResourceName } from './query.ts';
 import { StatusError, tooManyRequestsError, unavailableError } from './status-error.ts';
 import { RejectionStream } from './rejection-stream.ts';
 
 /** The resource that a request asks for. `other`: an unknown path. */
-type Resource = ReadResource | 'other';
+type Resource = ReadApiResourceName | 'other';
 
 /** LIMIT: a page of locks scans all known locks. Measured: 20 ms with 100,000 locks, and 1 ms for a page of 500 rejections. */
 const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, other: 1 };
@@ -22,17 +22,17 @@ const costs: Readonly<Record<Resource, number>> = { rejections: 1, locks: 10, ot
 /** INVARIANT: responses are never cached, and pages of other origins cannot read them. */
 const commonHeaders = { 'Cache-Control': 'no-store', 'X-Content-Type-Options': 'nosniff' };
 
-export class ReadHandler {
-  readonly #context: ReadContext;
+export class ReadApiRequestHandler {
+  readonly #context: ReadApiDependencies;
   readonly #authorizer: Authorizer;
-  readonly #tokens = new ContinueTokens();
+  readonly #tokens = new ContinueTokenCipher();
   readonly #sharedRate: TokenBucket;
   readonly #connectionRates = new WeakMap<Socket, TokenBucket>();
   /** The open streams, each with the name of its user. */
   readonly #streams = new Map<RejectionStream, string>();
   #closed = false;
 
-  constructor(context: ReadContext) {
+  constructor(context: ReadApiDependencies) {
     this.#context = context;
     this.#authorizer = new Authorizer(context);
     this.#sharedRate = new TokenBucket(context.limits.allCallers);
@@ -62,7 +62,7 @@ export class ReadHandler {
   }
 
   /** The checks that come before authentication. */
-  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadResource {
+  #checkRequest(response: ServerResponse, resource: Resource): asserts resource is ReadApiResourceName {
     const { limits, clock } = this.#context;
     const { headers, url = '', method, socket } = response.req;
     if (headers['transfer-encoding'] !== undefined || (headers['content-length'] ?? '0') !== '0') {
@@ -79,7 +79,7 @@ export class ReadHandler {
     if (resource === 'other') throw new StatusError(404, 'NotFound', 'there is nothing at this path');
   }
 
-  async #answer(response: ServerResponse, resource: ReadResource, search: string): Promise<void> {
+  async #answer(response: ServerResponse, resource: ReadApiResourceName, search: string): Promise<void> {
     const caller = await this.#authenticate(response);
     // INVARIANT: only authenticated callers count, or anybody could exhaust the shared rate limit.
     if (!this.#sharedRate.take(this.#context.clock.monotonicMs(), costs[resource]))
@@ -89,19 +89,23 @@ export class ReadHandler {
     if (response.destroyed) return;
     if (query.verb === 'watch') return this.#watch(response, query, caller);
 
-    const list = listPageOf(this.#context, query, this.#tokens);
+    const list = buildListResponsePage(this.#context, query, this.#tokens);
     // A stalled reader would keep the page in memory.
     response.setTimeout(this.#context.limits.stalledMs, () => response.destroy());
     this.#send(response, resource, 200, list);
   }
 
   /** Node would silently use the first of several `Authorization` headers. Such a request is suspicious, and is rejected. */
-  #authenticate({ req: request }: ServerResponse): Promise<Caller> {
+  #authenticate({ req: request }: ServerResponse): Promise<AuthenticatedCaller> {
     const headers = request.headersDistinct['authorization'] ?? [];
     return this.#authorizer.authenticate(headers.length === 1 ? headers[0] : undefined);
   }
 
-  async #watch(response: ServerResponse, query: ReadQuery, { user, expiresMs }: Caller): Promise<void> {
+  async #watch(
+    response: ServerResponse,
+    query: ReadQuery,
+    { user, expiresMs }: AuthenticatedCaller,
+  ): Promise<void> {
     const { limits, metrics } = this.#context;
     const own = [...this.#streams.values()].filter((name) => name === user.username).length;
     if (this.#closed) throw unavailableError;

@@ -1,11 +1,11 @@
 /** Paginated lists in the Kubernetes format. */
 import type { LockRef } from '../../core/lock.ts';
-import type { ReadContext } from './context.ts';
-import type { ContinueTokens } from './continue-tokens.ts';
-import { reviewVersion, type ReadQuery } from './query.ts';
+import type { ReadApiDependencies } from './context.ts';
+import type { ContinueTokenCipher } from './continue-tokens.ts';
+import { readApiGroupVersion, type ReadQuery } from './query.ts';
 import { StatusError } from './status-error.ts';
 
-type Sources = Pick<ReadContext, 'recent' | 'sources'>;
+type Sources = Pick<ReadApiDependencies, 'recent' | 'sources'>;
 
 interface Page {
   readonly kind: string;
@@ -25,7 +25,11 @@ const expired = new StatusError(
  * One page of rejections or locks. INVARIANT: the caller is authorized for `query.namespace`, and no other namespace is returned. @throws
  * StatusError
  */
-export function listPageOf(context: Sources, query: ReadQuery, tokens: ContinueTokens): object {
+export function buildListResponsePage(
+  context: Sources,
+  query: ReadQuery,
+  tokens: ContinueTokenCipher,
+): object {
   // A token is not bound to `limit`, because that may change between pages.
   const scope = JSON.stringify([query.resource, query.namespace, query.sinceMs]);
   const position = query.continueToken === null ? '' : tokens.decrypt(scope, query.continueToken);
@@ -33,7 +37,7 @@ export function listPageOf(context: Sources, query: ReadQuery, tokens: ContinueT
   const pageOf = query.resource === 'locks' ? lockPage : rejectionPage;
   const { kind, items, next } = pageOf(context, query, position);
   const metadata = { continue: next === undefined ? '' : tokens.encrypt(scope, next) };
-  return { kind, apiVersion: reviewVersion, metadata, replica: context.sources.replica, items };
+  return { kind, apiVersion: readApiGroupVersion, metadata, replica: context.sources.replica, items };
 }
 
 function rejectionPage({ recent }: Sources, query: ReadQuery, position: string): Page {

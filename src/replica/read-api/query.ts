@@ -3,15 +3,15 @@ import { isValidName } from '../../policy/lint/names.ts';
 import { StatusError } from './status-error.ts';
 
 /** The API group of the virtual resources in RBAC rules. No object of this group exists. */
-export const reviewGroup = 'review.lockwarden.dev';
-export const reviewVersion = `${reviewGroup}/v1`;
+export const readApiRbacGroup = 'review.lockwarden.dev';
+export const readApiGroupVersion = `${readApiRbacGroup}/v1`;
 
-export const readResources = ['rejections', 'locks'] as const;
+export const readApiResourceNames = ['rejections', 'locks'] as const;
 
-export type ReadResource = (typeof readResources)[number];
+export type ReadApiResourceName = (typeof readApiResourceNames)[number];
 
 export interface ReadQuery {
-  readonly resource: ReadResource;
+  readonly resource: ReadApiResourceName;
   readonly verb: 'list' | 'watch';
   /** The namespace to list. Null: all namespaces. */
   readonly namespace: string | null;
@@ -27,10 +27,10 @@ const limitMax = 500;
 const limitDefault = 100;
 
 /** Parses and validates the query string. @throws StatusError */
-export function parseReadQuery(resource: ReadResource, query: string): ReadQuery {
+export function parseReadQuery(resource: ReadApiResourceName, query: string): ReadQuery {
   const parameters = new URLSearchParams(query);
   const keys = [...parameters.keys()];
-  const known: readonly string[] = parametersOf[resource];
+  const known: readonly string[] = queryParametersByResource[resource];
   if (keys.some((key) => !known.includes(key))) throw badRequest(`the parameters are ${known.join(', ')}`);
   if (new Set(keys).size < keys.length) throw badRequest('a parameter can be given only once');
   const namespace = parameters.get('namespace') ?? '';
@@ -54,7 +54,7 @@ export function parseReadQuery(resource: ReadResource, query: string): ReadQuery
 }
 
 /** The parameters of the query, for each resource. */
-export const parametersOf: Readonly<Record<ReadResource, readonly string[]>> = {
+export const queryParametersByResource: Readonly<Record<ReadApiResourceName, readonly string[]>> = {
   rejections: ['namespace', 'limit', 'continue', 'since', 'watch'],
   // No `watch`: clients can watch the Leases directly.
   locks: ['namespace', 'limit', 'continue'],

@@ -4,13 +4,13 @@ import type { Metrics } from '../metrics/metrics.ts';
 import { readApiRoot } from '../../stored/names.ts';
 import { HttpsListener } from '../webhook/https.ts';
 import { createRouter } from '../webhook/router.ts';
-import type { ReadContext } from './context.ts';
-import { ReadHandler } from './handler.ts';
+import type { ReadApiDependencies } from './context.ts';
+import { ReadApiRequestHandler } from './handler.ts';
 import { readConnectionLimits, readLimits } from './limits.ts';
-import { readResources } from './query.ts';
+import { readApiResourceNames } from './query.ts';
 import { StatusError } from './status-error.ts';
 
-export interface ReadApiOptions extends Omit<ReadContext, 'limits' | 'metrics'> {
+export interface ReadApiOptions extends Omit<ReadApiDependencies, 'limits' | 'metrics'> {
   readonly metrics: Pick<Metrics, 'readApi' | 'webhook'>;
 }
 
@@ -18,10 +18,10 @@ export interface ReadApiOptions extends Omit<ReadContext, 'limits' | 'metrics'> 
 const graceMs = 2_000;
 
 export class ReadApi extends HttpsListener {
-  readonly #handler: ReadHandler;
+  readonly #handler: ReadApiRequestHandler;
 
   constructor({ metrics, ...options }: ReadApiOptions, limits = readLimits) {
-    const handler = new ReadHandler({ ...options, metrics: metrics.readApi, limits });
+    const handler = new ReadApiRequestHandler({ ...options, metrics: metrics.readApi, limits });
     super({
       handler: routesOf(handler),
       limits: readConnectionLimits,
@@ -42,10 +42,10 @@ export class ReadApi extends HttpsListener {
 }
 
 /** Wrong methods and paths go to the handler too, because they count against its rate limits. */
-function routesOf(handler: ReadHandler): RequestListener {
+function routesOf(handler: ReadApiRequestHandler): RequestListener {
   return createRouter(
     (router) => {
-      for (const resource of readResources)
+      for (const resource of readApiResourceNames)
         router.all(`${readApiRoot}/${resource}`, (_, response) => void handler.serve(response, resource));
     },
     (_, response) => void handler.serve(response, 'other'),

@@ -4,12 +4,12 @@
  */
 import type { Writable } from 'node:stream';
 import type { RecentRejection } from '../../reports/records/recent-rejections.ts';
-import type { ReadContext } from './context.ts';
-import { reviewVersion, type ReadQuery } from './query.ts';
+import type { ReadApiDependencies } from './context.ts';
+import { readApiGroupVersion, type ReadQuery } from './query.ts';
 import { StatusError, unavailableError } from './status-error.ts';
 
 /** INVARIANT: the caller is authorized for `namespace`. */
-export interface Subscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
+export interface RejectionSubscription extends Pick<ReadQuery, 'namespace' | 'sinceMs'> {
   /** When the caller's token expires, by the API server's clock. The stream does not outlive it. */
   readonly expiresMs: number;
   /** Checks the caller's permission again, and throws if it may no longer read. */
@@ -24,12 +24,12 @@ interface Line {
 /** LIMIT: heartbeats and deadlines only need a precision of seconds. */
 const tickMs = 1_000;
 
-type Options = Pick<ReadContext, 'clock' | 'limits' | 'nowMs' | 'recent' | 'sources'>;
+type Options = Pick<ReadApiDependencies, 'clock' | 'limits' | 'nowMs' | 'recent' | 'sources'>;
 
 export class RejectionStream {
   readonly #options: Options;
   readonly #output: Writable;
-  readonly #subscription: Subscription;
+  readonly #subscription: RejectionSubscription;
   /** The lines to write, by sequence number, so that a group of rejections takes one slot however often it changes. */
   readonly #queue = new Map<number, Line>();
   readonly #ended = Promise.withResolvers<undefined>();
@@ -40,7 +40,7 @@ export class RejectionStream {
   #wroteAt: number;
   #authorizedAt: number;
 
-  constructor(options: Options, output: Writable, subscription: Subscription) {
+  constructor(options: Options, output: Writable, subscription: RejectionSubscription) {
     const now = options.clock.monotonicMs();
     this.#options = options;
     this.#output = output;
@@ -123,7 +123,10 @@ export class RejectionStream {
     if (this.#state !== 'flowing') return;
     this.#caughtUp = true;
     const { replica } = this.#options.sources;
-    this.#write({ type: 'BOOKMARK', object: { kind: 'Rejection', apiVersion: reviewVersion, replica } });
+    this.#write({
+      type: 'BOOKMARK',
+      object: { kind: 'Rejection', apiVersion: readApiGroupVersion, replica },
+    });
   }
 
   #write(line: Line): void {

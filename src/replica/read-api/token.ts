@@ -12,7 +12,7 @@ export interface IssuerKeys {
 }
 
 /** Why a token fails the local check. `unknownKey`: its key may be newer than the cached keys. */
-export type TokenFault =
+export type TokenRejectionReason =
   'malformed' | 'issuer' | 'audience' | 'expired' | 'notYetValid' | 'unknownKey' | 'signature';
 
 /**
@@ -28,7 +28,7 @@ const toleranceSeconds = 5;
 /** A compact JWS: three non-empty parts in base64url. */
 const compact = /^[\w-]+\.[\w-]+\.[\w-]+$/;
 
-export function hasTokenShape(token: string, lengthMax: number): boolean {
+export function isWellFormedJwt(token: string, lengthMax: number): boolean {
   if (token.length > lengthMax || !compact.test(token)) return false;
   try {
     const { alg = '' } = decodeProtectedHeader(token);
@@ -44,7 +44,7 @@ export async function verifyToken(
   token: string,
   keys: IssuerKeys,
   nowMs: number,
-): Promise<number | TokenFault> {
+): Promise<number | TokenRejectionReason> {
   const { issuer, find } = keys;
   // INVARIANT: unverified claims can only reject a token, never accept it. This saves the signature check, and keeps tokens for other
   // services from triggering a key refresh.
@@ -66,7 +66,7 @@ export async function verifyToken(
   }
 }
 
-function faultOf(error: unknown): TokenFault {
+function faultOf(error: unknown): TokenRejectionReason {
   if (error instanceof errors.JWTExpired) return 'expired';
   if (error instanceof errors.JWKSNoMatchingKey) return 'unknownKey';
   if (error instanceof errors.JWTClaimValidationFailed)

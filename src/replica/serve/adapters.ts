@@ -1,23 +1,23 @@
 /** Builds the options of components from other folders, which do not know a replica's context. */
 import { EventRecorder } from '../../api-server/event-recorder.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { dualLockKindOf } from '../../enforcement/failover/dual-lock.ts';
-import { Failover } from '../../enforcement/failover/failover.ts';
-import { FenceKeeper, type FenceStop } from '../../enforcement/fence/keeper.ts';
-import { unlimitedLabel } from '../../enforcement/fence/limits.ts';
-import { lockViewOf } from '../../enforcement/judge/lock-view.ts';
-import { waitForExpiry } from '../../policy/policy.ts';
+import { legacyLockKindAlsoHeld } from '../../enforcement/failover/dual-lock.ts';
+import { EarlyReleaseController } from '../../enforcement/failover/failover.ts';
+import { FenceReconciler, type FencesDisabledReason } from '../../enforcement/fence/keeper.ts';
+import { fenceQuotaExemptionLabel } from '../../enforcement/fence/limits.ts';
+import { lockDisplayStateOf } from '../../enforcement/judge/lock-view.ts';
+import { defaultDeadHolderSettings } from '../../policy/policy.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { ReadApi } from '../read-api/read-api.ts';
 import { DecisionReporter, type DecisionReporterOptions } from '../../reports/records/decision-reporter.ts';
-import type { RecentRejections } from '../../reports/records/recent-rejections.ts';
-import type { Context } from './context.ts';
-import { FenceLeases } from './fence-leases.ts';
-import type { PolicyChecks } from './policies/policy-checks.ts';
-import type { TestedLocks } from './policies/tested-locks.ts';
+import type { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
+import type { ReplicaDependencies } from './context.ts';
+import { FenceLeaseStateReader } from './fence-leases.ts';
+import type { PolicyMistakeChecker } from './policies/policy-checks.ts';
+import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
 import { RenewalTracker } from './renewal-tracker.ts';
 
-export function createEventRecorder(context: Context): EventRecorder {
+export function createEventRecorder(context: ReplicaDependencies): EventRecorder {
   return new EventRecorder(context.client, {
     ...context,
     instance: context.config.replicaName,
@@ -25,31 +25,31 @@ export function createEventRecorder(context: Context): EventRecorder {
   });
 }
 
-function stopOf({ controls }: Context): FenceStop | null {
+function stopOf({ controls }: ReplicaDependencies): FencesDisabledReason | null {
   if (controls.isTurnedOff) return 'TurnedOff';
   return controls.suspension === null ? null : 'Suspended';
 }
 
 /** Creates early release together with the tracker of renewals, because both must agree on which locks may be released early. */
-export function createFailover(
-  context: Context,
+export function createFailoverAndRenewalTracker(
+  context: ReplicaDependencies,
   store: PolicyStore,
   events: EventRecorder,
-  tested: TestedLocks,
-): { renewals: RenewalTracker; failover: Failover } {
+  tested: LocksUnderPolicyTest,
+): { renewals: RenewalTracker; failover: EarlyReleaseController } {
   const { memories, clock, metrics } = context;
   const deadHolderFor = (lock: LockRef) =>
-    (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? waitForExpiry;
+    (stopOf(context) === null ? store.effectiveFor(lock)?.deadHolder : null) ?? defaultDeadHolderSettings;
   const isCovered = (lock: LockRef) => deadHolderFor(lock).action !== 'Wait';
   const renewals = new RenewalTracker({ ...context, isCovered, isTested: (lock) => tested.has(lock) });
-  const failover = new Failover({
+  const failover = new EarlyReleaseController({
     ...context,
     renewals,
     namespace: context.ownNamespace,
     deadHolderFor,
     holderPodOf: (lock) => memories.holderPod(lock),
     olderKindOf: (lock) =>
-      dualLockKindOf(lock, (it) => memories.shown(it, clock.monotonicMs())?.state ?? null),
+      legacyLockKindAlsoHeld(lock, (it) => memories.shown(it, clock.monotonicMs())?.state ?? null),
     recordEvent: (event) => events.record(event),
     count: (outcome) => metrics.deadHolders.inc({ outcome }),
   });
@@ -58,14 +58,18 @@ export function createFailover(
   return { renewals, failover };
 }
 
-export function createFenceKeeper(context: Context, store: PolicyStore, checks: PolicyChecks): FenceKeeper {
-  const leases = new FenceLeases(context, (namespace) => checks.locksIn(namespace));
-  return new FenceKeeper({
+export function createFenceKeeper(
+  context: ReplicaDependencies,
+  store: PolicyStore,
+  checks: PolicyMistakeChecker,
+): FenceReconciler {
+  const leases = new FenceLeaseStateReader(context, (namespace) => checks.locksIn(namespace));
+  return new FenceReconciler({
     ...context,
     nowMs: () => context.serverTime.atLeastMs,
     leaseFactsOf: (fence, signal) => leases.of(fence, signal),
     isUnlimited: (namespace) =>
-      store.labelsOf(context.ownNamespace)[unlimitedLabel(namespace)] === 'unlimited',
+      store.labelsOf(context.ownNamespace)[fenceQuotaExemptionLabel(namespace)] === 'unlimited',
     lacksNamespace: (name) => !store.hasNamespace(name),
     stops: { namespace: context.ownNamespace, current: () => stopOf(context) },
     synced: context.sync.done,
@@ -74,17 +78,21 @@ export function createFenceKeeper(context: Context, store: PolicyStore, checks: 
 
 type Outputs = Pick<DecisionReporterOptions, 'policies' | 'recent' | 'events' | 'summary'>;
 
-export function createReporter(context: Context, outputs: Outputs): DecisionReporter {
+export function createDecisionReporter(context: ReplicaDependencies, outputs: Outputs): DecisionReporter {
   const [instance, dropped] = [context.config.replicaName, context.metrics.reviewsDropped];
   return new DecisionReporter({ ...context, ...outputs, instance, dropped, log: context.logger });
 }
 
-export function createReadApi(context: Context, store: PolicyStore, recent: RecentRejections): ReadApi {
+export function createReadApi(
+  context: ReplicaDependencies,
+  store: PolicyStore,
+  recent: RecentRejectionsStore,
+): ReadApi {
   const { config, memories, clock, logger: log } = context;
   const viewOf = (lock: LockRef) => {
     const at = clock.monotonicMs();
     const [stored, now] = [memories.shown(lock, at), memories.serverTimeAt(at)];
-    return stored && lockViewOf({ lock, ...stored, effective: store.effectiveFor(lock) }, now);
+    return stored && lockDisplayStateOf({ lock, ...stored, effective: store.effectiveFor(lock) }, now);
   };
   const sources = { replica: config.replicaName, locks: () => memories.locks(), viewOf };
   return new ReadApi({ ...context, recent, sources, log });

@@ -1,5 +1,5 @@
 /** Where the API server finds this process, and so which names its certificate needs. */
-import { reviewPath as path, type ServeConfig } from '../config.ts';
+import { admissionReviewUrlPath as path, type ServeConfig } from '../config.ts';
 import type { WebhookAddress } from '../../enforcement/cel/webhook-configuration.ts';
 
 type Config = Pick<ServeConfig, 'namespace' | 'webhookUrl'>;
@@ -20,12 +20,12 @@ export function webhookAddress(config: Config & Pick<ServeConfig, 'port'>, port:
 }
 
 /** The only name that API servers look for in the certificate. They ask a Service for `<name>.<namespace>.svc`. */
-export function calledHost({ webhookUrl, namespace }: Config): string {
+export function webhookTlsServerName({ webhookUrl, namespace }: Config): string {
   return webhookUrl?.hostname.replace(/^\[(.*)\]$/, '$1') ?? `${serviceName}.${namespace}.svc`;
 }
 
 /** The names in lockwarden's own certificates. Replicas of earlier releases reject one that lacks the Service's full name. */
-export function webhookHosts(config: Config): readonly string[] {
-  const host = calledHost(config);
+export function webhookCertificateHostnames(config: Config): readonly string[] {
+  const host = webhookTlsServerName(config);
   return config.webhookUrl === null ? [host, `${host}.cluster.local`] : [host];
 }

@@ -18,18 +18,18 @@ const groups = [
 
 type Group = (typeof groups)[number];
 
-export interface Component {
+export interface ReplicaComponent {
   /** The next component starts once the result has resolved. */
   start?(stopping: AbortSignal): unknown;
   /** Stops the component, and is also called if it has not started. `hurry` aborts at a second SIGTERM or SIGINT. */
   stop?(hurry: AbortSignal): unknown;
 }
 
-export class Components {
+export class ComponentLifecycleManager {
   readonly leaderTasks: LeaderTask[] = [];
-  readonly #groups = new Map<Group, Component[]>(groups.map((group) => [group, []]));
+  readonly #groups = new Map<Group, ReplicaComponent[]>(groups.map((group) => [group, []]));
 
-  readonly add = <T extends Component>(group: Group, component: T): T => {
+  readonly add = <T extends ReplicaComponent>(group: Group, component: T): T => {
     this.#groups.get(group)?.push(component);
     return component;
   };
@@ -51,7 +51,7 @@ export class Components {
    */
   async stop(hurry: AbortSignal, deadline: Promise<unknown>, logger: Logger): Promise<void> {
     const errors: unknown[] = [];
-    const stopOne = async (component: Component): Promise<void> => {
+    const stopOne = async (component: ReplicaComponent): Promise<void> => {
       try {
         await component.stop?.(hurry);
       } catch (error) {

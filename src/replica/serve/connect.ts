@@ -1,18 +1,18 @@
 /** The first contact with the API server, before any watch starts. */
-import { isKind, isTransient, KubeError, nullIf } from '../../api-server/errors.ts';
+import { isKubeErrorOfKind, isTransientError, KubeError, nullOnErrorKind } from '../../api-server/errors.ts';
 import { heartbeatLeaseName } from '../../enforcement/stand-in/policies.ts';
-import { configurationPlace } from '../../enforcement/cel/webhook-configuration.ts';
-import { recordOf } from '../../election/record.ts';
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { webhookConfigurationPlace } from '../../enforcement/cel/webhook-configuration.ts';
+import { leaseRecordFromSpec } from '../../election/record.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 import { Backoff } from '../../runtime/backoff.ts';
-import { clusterIdentity } from '../../api-server/cluster-identity.ts';
-import { ownName } from '../../api-server/own-user.ts';
-import { create, exchange, get } from '../../api-server/requests.ts';
+import { readClusterUid } from '../../api-server/cluster-identity.ts';
+import { readOwnUsername } from '../../api-server/own-user.ts';
+import { create, sendObjectRequest, get } from '../../api-server/requests.ts';
 import { leases, namespaces } from '../../api-server/resources.ts';
 import { LockwardenError } from '../../runtime/errors.ts';
-import type { ContextParts } from './context.ts';
+import type { PickDependencies } from './context.ts';
 
-type Options = ContextParts<
+type Options = PickDependencies<
   'client' | 'identity' | 'isStandalone' | 'logger' | 'readiness' | 'serverTime' | 'sleep',
   'election' | 'namespace' | 'port' | 'replicaName' | 'webhookUrl'
 >;
@@ -24,7 +24,7 @@ const retryCapMs = 10_000;
  * Checks that no other lockwarden runs, and fills in `identity` and `serverTime`. Failed requests are retried until `signal` aborts.
  * @throws LockwardenError `AlreadyGuarded`
  */
-export async function connect(options: Options, signal: AbortSignal): Promise<void> {
+export async function connectToApiServerAtStartup(options: Options, signal: AbortSignal): Promise<void> {
   const { logger, readiness, sleep } = options;
   const backoff = new Backoff({ capMs: retryCapMs });
   while (!signal.aborted) {
@@ -52,10 +52,10 @@ async function connectOnce(options: Options, signal: AbortSignal): Promise<void>
     );
   }
   if (options.isStandalone) await createNamespace(options, signal);
-  identity.cluster = await clusterIdentity(client, signal);
+  identity.cluster = await readClusterUid(client, signal);
   await serverTime.sampleOnce(signal);
-  identity.username = await ownName(client, signal).catch((error: unknown) => {
-    if (isTransient(error)) throw error;
+  identity.username = await readOwnUsername(client, signal).catch((error: unknown) => {
+    if (isTransientError(error)) throw error;
     // An old API server cannot report the user name. The webhook then judges lockwarden's early releases like anybody else's.
     return null;
   });
@@ -68,7 +68,7 @@ async function createNamespace({ config, client, logger }: Options, signal: Abor
     logger.info({ namespace: config.namespace }, 'namespace created');
   } catch (error) {
     // Without the permission to create the namespace, it may still exist. If it does not, the canary says so.
-    if (!isKind(error, 'already-exists') && !isKind(error, 'forbidden')) throw error;
+    if (!isKubeErrorOfKind(error, 'already-exists') && !isKubeErrorOfKind(error, 'forbidden')) throw error;
   }
 }
 
@@ -79,7 +79,9 @@ const isInPod = (): boolean => process.env['KUBERNETES_SERVICE_HOST'] !== undefi
 async function otherInstallation({ config, client }: Options, signal: AbortSignal): Promise<string | null> {
   const { webhookUrl, namespace, port, election, replicaName } = config;
   // A process that may not read the configuration cannot write it either, and logs that later.
-  const configuration = await get(client, configurationPlace, { signal }).catch(nullIf('forbidden'));
+  const configuration = await get(client, webhookConfigurationPlace, { signal }).catch(
+    nullOnErrorKind('forbidden'),
+  );
   const { service, url = '' } = configuration?.webhooks?.[0]?.clientConfig ?? {};
   if (service?.name) {
     // Only pods are behind a Service.
@@ -91,11 +93,11 @@ async function otherInstallation({ config, client }: Options, signal: AbortSigna
   if (port !== 0 && url === webhookUrl.href) return null;
   // A configuration left by a killed process may be replaced. A live process renews the heartbeat Lease.
   const heartbeat = { ...leases, namespace, name: heartbeatLeaseName };
-  const answer = await exchange(client, heartbeat, { method: 'GET', signal })
-    .catch(nullIf('not-found'))
-    .catch(nullIf('forbidden'));
-  const { holder, renewTime, durationSeconds } = recordOf(answer?.object.spec);
-  const endsMs = (instantOf(renewTime) ?? 0) + durationSeconds * 1000;
+  const answer = await sendObjectRequest(client, heartbeat, { method: 'GET', signal })
+    .catch(nullOnErrorKind('not-found'))
+    .catch(nullOnErrorKind('forbidden'));
+  const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(answer?.object.spec);
+  const endsMs = (parseTimestampMs(renewTime) ?? 0) + durationSeconds * 1000;
   const isAlive = holder !== '' && holder !== replicaName && endsMs > (answer?.dateMs ?? 0);
   return isAlive ? url : null;
 }

@@ -9,14 +9,14 @@ import type { Suspension } from '../../enforcement/judge/suspension.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isNodeLease } from '../../policy/built-in.ts';
 import type { Log } from '../../reports/records/logger.ts';
-import { LockMemories, locksThatFit } from '../../enforcement/judge/lock-memories.ts';
+import { LockMemories, lockCountThatFitsInHeap } from '../../enforcement/judge/lock-memories.ts';
 import { Readiness } from '../webhook/readiness.ts';
-import { Failures } from './failures.ts';
+import { TaskFailureTracker } from './failures.ts';
 import { InitialSync } from './initial-sync.ts';
-import { ServerTime } from './server-time.ts';
+import { ApiServerTimeEstimator } from './server-time.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 
-export interface Context {
+export interface ReplicaDependencies {
   readonly client: KubeClient;
   readonly clock: Clock;
   readonly logger: Log;
@@ -37,36 +37,40 @@ export interface Context {
     unsuspendedAt: number;
   };
   readonly readiness: Readiness;
-  readonly failures: Failures;
+  readonly failures: TaskFailureTracker;
   readonly sync: InitialSync;
   readonly memories: LockMemories<TrackedLock>;
-  readonly serverTime: ServerTime;
+  readonly serverTime: ApiServerTimeEstimator;
   readonly sleep: Sleep;
 }
 
-type Part = Exclude<keyof Context, 'config'>;
+type Part = Exclude<keyof ReplicaDependencies, 'config'>;
 /** The named parts of the context, and the named settings of its `config`. */
-export type ContextParts<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<
-  Context,
+export type PickDependencies<Parts extends Part, Settings extends keyof ServeConfig = never> = Pick<
+  ReplicaDependencies,
   Parts
 > &
   ([Settings] extends [never] ? unknown : { readonly config: Pick<ServeConfig, Settings> });
 
 /** The parts that every watch of the API server needs. */
-export type BasicParts = 'client' | 'clock' | 'logger' | 'sleep';
-export type Events = Pick<EventRecorder, 'record'>;
-type Environment = ContextParts<'client' | 'clock' | 'logger' | 'metrics'>;
+export type CommonDependencyKeys = 'client' | 'clock' | 'logger' | 'sleep';
+export type KubernetesEventSink = Pick<EventRecorder, 'record'>;
+type Environment = PickDependencies<'client' | 'clock' | 'logger' | 'metrics'>;
 
-export function createContext(config: ServeConfig, environment: Environment, sleep = timerSleep): Context {
+export function createReplicaDependencies(
+  config: ServeConfig,
+  environment: Environment,
+  sleep = timerSleep,
+): ReplicaDependencies {
   const isStandalone = config.election === null;
   // With several replicas, readiness does not wait for the registration: a replica must be reachable before API servers call it.
   const readiness = new Readiness(
     isStandalone ? ['certificate', 'caches', 'webhook', 'serving'] : ['certificate', 'caches', 'serving'],
   );
   environment.metrics.ready.follow(() => Number(readiness.ready));
-  const locksMax = locksThatFit(heapBytesMax());
+  const locksMax = lockCountThatFitsInHeap(heapBytesMax());
   const memories = new LockMemories<TrackedLock>({ isNodeLease, locksMax });
-  const serverTime = new ServerTime(environment.client, memories, environment.clock);
+  const serverTime = new ApiServerTimeEstimator(environment.client, memories, environment.clock);
   return {
     ...environment,
     config,
@@ -76,7 +80,7 @@ export function createContext(config: ServeConfig, environment: Environment, sle
     nowMs: () => serverTime.estimateMs,
     controls: { suspension: null, isTurnedOff: false, unsuspendedAt: -Infinity },
     readiness,
-    failures: new Failures(config, environment),
+    failures: new TaskFailureTracker(config, environment),
     sync: new InitialSync(readiness, sleep),
     memories,
     serverTime,

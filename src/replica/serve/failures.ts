@@ -1,19 +1,19 @@
 /** Keeps the reason for each task that fails at this replica, until it works again. Commands, conditions and metrics repeat it. */
 import type { KubeClient } from '../../api-server/client.ts';
-import { isRejection } from '../../api-server/errors.ts';
-import { observedClient } from '../../api-server/observed-client.ts';
+import { isPermanentRejection } from '../../api-server/errors.ts';
+import { withRequestOutcomeListener } from '../../api-server/observed-client.ts';
 import type { MonotonicClock } from '../../runtime/ports.ts';
 import type { ServeConfig } from '../config.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import {
   failureReasonLengthMax,
-  taskNames,
-  type Failure,
+  replicaTaskNames,
+  type ReplicaTaskFailure,
   type ReplicaTask,
 } from '../../enforcement/claims/failures.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { printable } from '../../text/print/text.ts';
-import { ownObjectAccessOf, requestOutcomeOf } from '../../stored/own-objects.ts';
+import { classifyOwnObjectRequest, requestOutcomeOf } from '../../stored/own-objects.ts';
 
 /** LIMIT: a retry after a lost request or a broken connection succeeds within this time. */
 const lastingMs = 4_000;
@@ -31,35 +31,35 @@ interface Entry {
   readonly since: number;
   endsAt: number;
   /** The failure to report. Null while the error may be a passing one. */
-  readonly failure: Failure | null;
+  readonly failure: ReplicaTaskFailure | null;
 }
 
-export class Failures {
+export class TaskFailureTracker {
   readonly #config: Config;
   readonly #clock: MonotonicClock;
   readonly #entries = new Map<string, Entry>();
-  readonly #overheard = new Map<string, { endsAt: number; failures: readonly Failure[] }>();
+  readonly #overheard = new Map<string, { endsAt: number; failures: readonly ReplicaTaskFailure[] }>();
   #onChange = (): void => undefined;
 
   constructor(config: Config, { clock, metrics }: { clock: MonotonicClock; metrics: Metrics }) {
     this.#config = config;
     this.#clock = clock;
-    for (const task of taskNames)
+    for (const task of replicaTaskNames)
       metrics.failing.follow(() => Number(this.current.some((each) => each.task === task)), { task });
   }
 
   /** This replica's failures: at most one for each task, in the order of `taskNames`. */
-  get current(): readonly Failure[] {
+  get current(): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     const all = [...this.#entries.values()].map(({ failure, endsAt }) => (now < endsAt ? failure : null));
-    return taskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
+    return replicaTaskNames.flatMap((task) => all.find((each) => each?.task === task) ?? []);
   }
 
   /**
    * The failures that replicas have reported in recent answers to the canary. Those of `reporting` replicas are dropped, because their own
    * reports are better.
    */
-  overheardExcept(reporting: readonly string[]): readonly Failure[] {
+  overheardExcept(reporting: readonly string[]): readonly ReplicaTaskFailure[] {
     const now = this.#clock.monotonicMs();
     for (const [replica, { endsAt }] of this.#overheard)
       if (now >= endsAt || reporting.includes(replica)) this.#overheard.delete(replica);
@@ -67,15 +67,15 @@ export class Failures {
   }
 
   /** Records the failures in one answer to the canary, which are all of the same replica. */
-  overhear(failures: readonly Failure[]): void {
+  overhear(failures: readonly ReplicaTaskFailure[]): void {
     const endsAt = this.#clock.monotonicMs() + overheardMs;
     if (failures[0] !== undefined) this.#overheard.set(failures[0].replica, { endsAt, failures });
   }
 
   /** Returns a client that records the outcome of each request for one of lockwarden's own objects, whichever component sends it. */
   observe(client: KubeClient): KubeClient {
-    return observedClient(client, (request, error) => {
-      const access = ownObjectAccessOf(request, this.#config.namespace);
+    return withRequestOutcomeListener(client, (request, error) => {
+      const access = classifyOwnObjectRequest(request, this.#config.namespace);
       if (access === null || (access.task === 'StandIn' && !this.#config.standIn)) return;
       const outcome = requestOutcomeOf(request, error);
       if (outcome === 'worked') this.worked(access.task, access.part);
@@ -99,7 +99,7 @@ export class Failures {
     const now = this.#clock.monotonicMs();
     if (now >= (this.#entries.get(key)?.endsAt ?? now)) this.#entries.delete(key);
     const { since = now, failure: before = null } = this.#entries.get(key) ?? {};
-    const counts = before !== null || isRejection(error) || now - since >= lastingMs;
+    const counts = before !== null || isPermanentRejection(error) || now - since >= lastingMs;
     const failure = {
       replica: this.#config.replicaName,
       task,

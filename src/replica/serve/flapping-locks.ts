@@ -1,19 +1,19 @@
 /** Records an Event on each lock whose holders keep losing it. Mutexes and rollouts release a lock, so those changes do not count. */
 import { createHash } from 'node:crypto';
-import { flappingChanges, flappingWindowMs, isFlapping } from '../../core/flapping.ts';
+import { flappingHolderChangesMin, flappingWindowMs, isFlapping } from '../../core/flapping.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
-import { span } from '../../core/span.ts';
+import { formatTimeSpan } from '../../core/span.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { isSharedByDesign } from '../../reports/diagnosis/rivals.ts';
-import type { TermEnding } from '../../reports/history/change.ts';
-import { flappingReason } from '../../reports/records/holder-changes.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import { isLockSharedByDesign } from '../../reports/diagnosis/rivals.ts';
+import type { LeadershipTermEndKind } from '../../reports/history/change.ts';
+import { lockFlappingEventReason } from '../../reports/records/holder-changes.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
-import type { Events, ContextParts } from './context.ts';
+import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange } from './tracked-lock.ts';
 
-const losing: readonly TermEnding[] = ['expired', 'taken', 'freed', 'replaced'];
+const losing: readonly LeadershipTermEndKind[] = ['expired', 'taken', 'freed', 'replaced'];
 /** LIMIT: an entry takes about 300 bytes. */
 const locksMax = 10_000;
 /** LIMIT: the commands show an Event for one window, so a lock that goes on flapping gets two in that time. */
@@ -21,11 +21,11 @@ const periodMs = flappingWindowMs / 2;
 /** LIMIT: a sick control plane makes every lock flap. Twenty names show that. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 15 };
 
-interface Options extends ContextParts<'clock'> {
-  readonly events: Events;
+interface Options extends PickDependencies<'clock'> {
+  readonly events: KubernetesEventSink;
 }
 
-export class FlappingLocks {
+export class FlappingLockReporter {
   readonly #options: Options;
   /** The recent changes of holder, by lock. `reported` is the period of the lock's last Event. */
   readonly #recent = new Map<
@@ -42,12 +42,12 @@ export class FlappingLocks {
     const [change] = leads === null ? [] : tracked.history.changes;
     if (change === undefined || after === null || !losing.includes(change.how)) return;
     const key = describeLock(lock);
-    if (change.from.record?.holder === after.holder || isSharedByDesign(key)) return;
+    if (change.from.record?.holder === after.holder || isLockSharedByDesign(key)) return;
     const at = this.#options.clock.monotonicMs();
     const known = this.#recent.get(key);
-    const changedAt = [...(known?.changedAt ?? []), at].slice(-flappingChanges);
+    const changedAt = [...(known?.changedAt ?? []), at].slice(-flappingHolderChangesMin);
     const entry = { changedAt, reported: known?.reported ?? null };
-    setNewest(this.#recent, key, entry, locksMax);
+    setInLruMap(this.#recent, key, entry, locksMax);
     const period = Math.floor(change.atMs / periodMs);
     if (!isFlapping(entry, at) || entry.reported === period || !this.#reports.take(at)) return;
     entry.reported = period;
@@ -59,9 +59,9 @@ export class FlappingLocks {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: flappingReason,
+      reason: lockFlappingEventReason,
       action: 'Acquire',
-      note: `it changed hands at least ${flappingChanges} times in ${span(flappingWindowMs)} without a release by its holder; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
+      note: `it changed hands at least ${flappingHolderChangesMin} times in ${formatTimeSpan(flappingWindowMs)} without a release by its holder; \`lockwarden diagnose -n ${lock.namespace}\` says why`,
       id: createHash('sha256').update(`${uid} ${period} flapping`).digest('hex').slice(0, 16),
     });
   }

@@ -2,26 +2,26 @@
 import { randomUUID } from 'node:crypto';
 import { Backoff } from '../../runtime/backoff.ts';
 import type { KubeClient } from '../../api-server/client.ts';
-import { ObservedObject } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/observed-object.ts';
 import type { Lease } from '../../api-server/objects.ts';
 import { leases } from '../../api-server/resources.ts';
 import type { ElectionConfig } from '../config.ts';
 import { Elector, leaseLock, type Term } from '../../election/elector.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
-import { watchedLock } from '../../election/watched-lock.ts';
-import { electionName } from '../../stored/names.ts';
-import type { BasicParts, Events, ContextParts } from './context.ts';
+import { lockWithWatchCachedReads } from '../../election/watched-lock.ts';
+import { ownElectionLeaseName } from '../../stored/names.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
 /** LIMIT: the usual retry period, so a replica that lost the Lease rejoins the election without extra delay. */
 const rejoinMs = 2_000;
 
-interface Options extends ContextParts<
-  BasicParts | 'isStandalone' | 'metrics' | 'readiness',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'isStandalone' | 'metrics' | 'readiness',
   'election' | 'namespace' | 'replicaName'
 > {
   /** The election has a client of its own, so that no other traffic can starve renewals. It is closed at the end. */
   readonly electionClient: KubeClient;
-  readonly events: Events;
+  readonly events: KubernetesEventSink;
 }
 
 export class Leadership {
@@ -66,10 +66,10 @@ export class Leadership {
     const { config, logger, sleep } = this.#options;
     const identity = `${config.replicaName}_${randomUUID()}`;
     const backoff = new Backoff({ baseMs: rejoinMs });
-    const place = { ...leases, namespace: config.namespace, name: electionName };
-    const observed = new ObservedObject(place, {
+    const place = { ...leases, namespace: config.namespace, name: ownElectionLeaseName };
+    const observed = new SingleObjectWatch(place, {
       ...this.#options,
-      what: `lease/${electionName}`,
+      what: `lease/${ownElectionLeaseName}`,
       onChange: () => undefined,
     });
     observed.start();
@@ -87,13 +87,13 @@ export class Leadership {
     await observed.stop();
   }
 
-  #createElector(election: ElectionConfig, identity: string, observed: ObservedObject<Lease>): Elector {
+  #createElector(election: ElectionConfig, identity: string, observed: SingleObjectWatch<Lease>): Elector {
     const { config, metrics, readiness, clock, sleep, logger, events, electionClient: api } = this.#options;
-    const lease = { namespace: config.namespace, name: electionName };
+    const lease = { namespace: config.namespace, name: ownElectionLeaseName };
     const forgetLeader = (): void => readiness.setDetail('election', false, 'the leader is not known');
     return new Elector({
       ...election,
-      lock: watchedLock(leaseLock({ ...lease, api, identity }), () => observed.object),
+      lock: lockWithWatchCachedReads(leaseLock({ ...lease, api, identity }), () => observed.object),
       onStartedLeading: (term) => {
         // `onStoppedLeading` waits for the tasks, whose requests may hang for longer than the lease.
         term.signal.addEventListener('abort', forgetLeader);

@@ -1,14 +1,14 @@
 /** The metrics about held locks, holders, flapping and watch lag. They are updated on each watch event, so a scrape scans no locks. */
 import { flappingWindowMs, withObservedHolder, isFlapping, type HolderChanges } from '../../core/flapping.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef } from '../../core/lock.ts';
-import { isSameRenewal, type StoredLock } from '../../core/stored.ts';
-import { stampResolutionMs } from '../../core/time.ts';
-import type { ContextParts } from './context.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
+import type { PickDependencies } from './context.ts';
 
 /** LIMIT: about 300 bytes for each lock whose holder changed within the window. Beyond this number, flapping is undercounted. */
 const recentMax = 10_000;
 
-interface Options extends ContextParts<'clock' | 'metrics' | 'serverTime'> {
+interface Options extends PickDependencies<'clock' | 'metrics' | 'serverTime'> {
   /** The lock of a policy test changes hands on purpose, so it does not flap. */
   readonly isTested?: (lock: LockRef) => boolean;
 }
@@ -35,7 +35,7 @@ export class LockStatistics {
   }
 
   /** Records a change of a lock. Null: the lock is absent or unknown. */
-  record(lock: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  record(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const previous = before?.holder ?? null;
     const holder = after?.holder ?? null;
     if (previous === holder) return;
@@ -45,13 +45,16 @@ export class LockStatistics {
   }
 
   /** Measures how late the watch shows a write. Stamps have whole seconds, so one second is subtracted to get a lower bound on the lag. */
-  measureLag({ kind }: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  measureLag({ kind }: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (after?.stampedAt == null || (before !== null && isSameRenewal(before, after))) return;
     const { stampedAt } = after;
     const { serverTime, metrics } = this.#options;
     const now = serverTime.bounds;
     if (now === null) return;
-    metrics.watch.lagSeconds.observe({ kind }, Math.max(0, now.min - stampedAt - stampResolutionMs) / 1000);
+    metrics.watch.lagSeconds.observe(
+      { kind },
+      Math.max(0, now.min - stampedAt - serverTimestampResolutionMs) / 1000,
+    );
   }
 
   #addHeld(kind: LockKind, holder: string, difference: number): void {

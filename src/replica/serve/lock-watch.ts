@@ -7,16 +7,16 @@
 import { lockResources, type LockObject } from '../../api-server/lock-resources.ts';
 import type { Logger } from '../../runtime/ports.ts';
 import type { WatchedObject, WatchedResource } from '../../api-server/resource.ts';
-import { Watch, type WatchSink } from '../../api-server/watch.ts';
+import { Watch, type WatchEventHandler } from '../../api-server/watch.ts';
 import { describeLock, lockKinds, type LockKind, type LockRef, type LockState } from '../../core/lock.ts';
-import { isForeignLockInOwnNamespace, foreignLockAdvice } from '../../core/neighbours.ts';
+import { isForeignLockInOwnNamespace, lockInOwnNamespaceAdvice } from '../../core/neighbours.ts';
 import { parseVersion } from '../../core/resource-version.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import { mayBeLeaseless } from '../../core/locks/leaseless.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { mayBeDurationlessLock } from '../../core/locks/leaseless.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
-import type { BasicParts, ContextParts } from './context.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
 /** The name of a watch in logs and metrics. */
 type WatchName = LockKind | 'NodeLease';
@@ -36,13 +36,13 @@ const limitAdvice =
 /** Gets a watch event about a lock. `state` is the object's last one if it `isDeleted`. */
 export type LockEventListener = (
   lock: LockRef,
-  before: StoredLock | null,
+  before: ObservedStoredLock | null,
   state: LockState,
   isDeleted: boolean,
 ) => void;
 
-type Options = ContextParts<
-  BasicParts | 'failures' | 'memories' | 'metrics' | 'readiness' | 'sync',
+type Options = PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'readiness' | 'sync',
   'namespace'
 >;
 
@@ -99,7 +99,7 @@ export class LockWatches {
     watch.start();
   }
 
-  #sink(watchName: WatchName, logger: Logger): WatchSink<LockObject> {
+  #sink(watchName: WatchName, logger: Logger): WatchEventHandler<LockObject> {
     const { memories, metrics, sync, clock, failures } = this.#options;
     const kind = watchName === 'NodeLease' ? 'Lease' : watchName;
     const store = ({ namespace, name, object }: WatchedObject<LockObject>, isEvent: boolean): void => {
@@ -108,7 +108,7 @@ export class LockWatches {
       const state = readLock(kind, object, before?.state);
       if (isEvent) this.#onEvent(lock, before, state, false);
       memories.stored(lock, state, clock.monotonicMs(), isEvent);
-      if (kind === 'Lease' && recordOf(state)?.holder === null) this.#noteProgram(lock, object);
+      if (kind === 'Lease' && lockRecordOf(state)?.holder === null) this.#noteProgram(lock, object);
       this.#warnOfNeighbour(lock);
       this.#warnOfLimit();
     };
@@ -152,7 +152,7 @@ export class LockWatches {
 
   #noteProgram(lock: LockRef, object: LockObject): void {
     const tracked = this.#options.memories.entryOf(lock)?.notes;
-    if (tracked != null) tracked.isLeaseless = mayBeLeaseless(lock.kind, object);
+    if (tracked != null) tracked.isLeaseless = mayBeDurationlessLock(lock.kind, object);
   }
 
   #warnOfNeighbour(lock: LockRef): void {
@@ -162,7 +162,7 @@ export class LockWatches {
     const name = describeLock(lock);
     if (this.#neighbours.has(name)) return;
     this.#neighbours.add(name);
-    logger.warn({ lock: name, reason: foreignLockAdvice }, 'lock in lockwarden’s namespace');
+    logger.warn({ lock: name, reason: lockInOwnNamespaceAdvice }, 'lock in lockwarden’s namespace');
   }
 
   #warnOfLimit(): void {

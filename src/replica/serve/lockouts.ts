@@ -5,21 +5,21 @@
 import type { Decision } from '../../core/decision.ts';
 import { describeLock, type LockRef, type LockWrite } from '../../core/lock.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import { isSameRenewal, type StoredLock } from '../../core/stored.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import {
   commandToEndLockout,
   lockoutEndMessage,
   lockoutMessage,
-  lockoutOf,
+  lockoutShownByRejection,
   lockoutsConfigMapName,
-  lockoutTimeoutMs,
-  outdatedLockoutKeys,
+  lockoutReportExpiryMs,
+  outdatedLockoutConfigMapKeys,
   rejectsCandidate,
   type Lockout,
 } from '../../enforcement/judge/lockout.ts';
-import { setNewest } from '../../reports/records/lru.ts';
-import type { ContextParts } from './context.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
+import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 
 /** LIMIT: about 1 KiB each. One policy can lock out more, but the first few show the cause, and the metric is still an alarm. */
@@ -38,9 +38,9 @@ const singleRejectionMs = 20_000;
  */
 const confirmMs = 2_000;
 
-type Options = ConfigMapPublisherOptions & ContextParts<'controls' | 'memories' | 'metrics' | 'nowMs'>;
+type Options = ConfigMapPublisherOptions & PickDependencies<'controls' | 'memories' | 'metrics' | 'nowMs'>;
 
-export class Lockouts extends ConfigMapPublisher<Options> {
+export class CandidateLockoutReporter extends ConfigMapPublisher<Options> {
   /** The lockouts by lock. The one with the oldest last rejection comes first. */
   readonly #lockouts = new Map<string, Lockout>();
   /** By lock: the version that a candidate has failed to replace, and since when. Some records do not show their age. */
@@ -55,7 +55,7 @@ export class Lockouts extends ConfigMapPublisher<Options> {
       check: (signal) => this.#publish(signal),
       onError: (error, retryInMs) =>
         options.logger.warn({ reason: messageOf(error), retryInMs }, 'lockouts not written'),
-      outdatedIn: (configMap) => outdatedLockoutKeys(configMap, options.nowMs()),
+      outdatedIn: (configMap) => outdatedLockoutConfigMapKeys(configMap, options.nowMs()),
     });
     options.memories.onShown((lock, before, after) => this.#shown(lock, before, after));
     options.metrics.protection.lockedOut.follow(() => this.#alarming().length);
@@ -67,14 +67,14 @@ export class Lockouts extends ConfigMapPublisher<Options> {
     const { renewTimes, stored } = this.options.memories.memoryOf(write.lock);
     // A late review shows a state that has been replaced, and says nothing about the present holder.
     if (stored !== null && stored.version > (write.before?.version ?? stored.version)) return;
-    const lockout = lockoutOf(write, decision, atMs, {
+    const lockout = lockoutShownByRejection(write, decision, atMs, {
       renewTimes,
       unchangedMs: this.#unchangedMs(write, atMs),
     });
     if (lockout === null) return;
     const isFirst = this.#lockouts.size === 0;
     const sinceMs = this.#lockouts.get(lockout.lock)?.sinceMs ?? lockout.refusedAtMs;
-    setNewest(this.#lockouts, lockout.lock, { ...lockout, sinceMs }, trackedMax);
+    setInLruMap(this.#lockouts, lockout.lock, { ...lockout, sinceMs }, trackedMax);
     if (isFirst) this.wake();
   }
 
@@ -82,12 +82,12 @@ export class Lockouts extends ConfigMapPublisher<Options> {
     if (before?.version == null) return 0;
     const known = this.#contested.get(describeLock(lock));
     const sinceMs = known?.version === before.version ? known.sinceMs : atMs;
-    setNewest(this.#contested, describeLock(lock), { version: before.version, sinceMs }, trackedMax);
+    setInLruMap(this.#contested, describeLock(lock), { version: before.version, sinceMs }, trackedMax);
     return atMs - sinceMs;
   }
 
   /** A lockout ends when somebody takes or renews the lock, or frees it as advised. If that has not helped, the next rejection shows it. */
-  #shown(lock: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     if (this.#lockouts.size === 0 || after === null) return;
     const key = describeLock(lock);
     const hasEnded =
@@ -100,7 +100,7 @@ export class Lockouts extends ConfigMapPublisher<Options> {
   #current(): readonly Lockout[] {
     const { controls, nowMs } = this.options;
     for (const [lock, { refusedAtMs }] of this.#lockouts)
-      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutTimeoutMs)
+      if (controls.suspension !== null || nowMs() - refusedAtMs > lockoutReportExpiryMs)
         this.#lockouts.delete(lock);
     return [...this.#lockouts.values()];
   }
@@ -121,7 +121,7 @@ export class Lockouts extends ConfigMapPublisher<Options> {
       .map(({ lock }) => lock)
       .sort()
       .join();
-    const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutTimeoutMs / 3;
+    const isDue = all.length > 0 && atMs - this.#published.atMs >= lockoutReportExpiryMs / 3;
     if (locks !== this.#published.locks || isDue) {
       await this.write(all.length === 0 ? null : all.slice(-publishedMax), signal);
       this.#published = { locks, atMs };
@@ -139,7 +139,10 @@ export class Lockouts extends ConfigMapPublisher<Options> {
       logger.info({ ...last, endedAtMs: Math.round(this.options.nowMs()) }, lockoutEndMessage);
     }
     for (const each of latest) {
-      if (each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) < lockoutTimeoutMs / 3)
+      if (
+        each.refusedAtMs - (this.#logged.get(each.lock)?.refusedAtMs ?? -Infinity) <
+        lockoutReportExpiryMs / 3
+      )
         continue;
       this.#logged.set(each.lock, each);
       logger.warn({ ...each, command: commandToEndLockout(each) }, lockoutMessage);

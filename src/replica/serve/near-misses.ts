@@ -5,25 +5,25 @@ import { isSameRenewal } from '../../core/stored.ts';
 import { mayBeElectionLock } from '../../reports/diagnosis/elections.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import {
-  describeNearMiss,
-  gapBetween,
-  isUnusualGap,
-  nearMissReason,
-  tookMostOfLease,
-  usualGapsMin,
+  describeNearlyLostLock,
+  measureIntervalBetweenRenewals,
+  isUnusuallyLongRenewalInterval,
+  lockNearlyLostEventReason,
+  didRenewalTakeMostOfLease,
+  minSamplesForUsualRenewalInterval,
 } from '../../reports/records/near-miss.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
-import type { Events, ContextParts } from './context.ts';
+import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { LockChange, LongRenewalGap } from './tracked-lock.ts';
 
 /** LIMIT: one pause of etcd hits every lock. Twenty names show that, and leave room for the Events of rejections. */
 const reports: RateLimit = { burst: 20, perSecond: 1 / 30 };
 
-interface Options extends ContextParts<'clock' | 'logger' | 'metrics', 'namespace'> {
-  readonly events: Events;
+interface Options extends PickDependencies<'clock' | 'logger' | 'metrics', 'namespace'> {
+  readonly events: KubernetesEventSink;
 }
 
-export class NearMisses {
+export class NearlyExpiredLeaseReporter {
   readonly #options: Options;
   readonly #reports = new TokenBucket(reports);
 
@@ -34,15 +34,18 @@ export class NearMisses {
   changed({ lock, before, after, tracked }: LockChange): void {
     if (before !== null && after !== null && isSameRenewal(before, after)) return;
     // Only a state from a watch event has `stampedAt`. Before a listed one, renewals may have been missed.
-    const gap = before !== null && after?.stampedAt != null ? gapBetween(before.state, after.state) : null;
+    const gap =
+      before !== null && after?.stampedAt != null
+        ? measureIntervalBetweenRenewals(before.state, after.state)
+        : null;
     const { suspect } = tracked;
     tracked.suspect = null;
     if (gap === null || after === null) return;
-    if (suspect !== null && isUnusualGap(suspect.gap, gap.gapMs)) {
+    if (suspect !== null && isUnusuallyLongRenewalInterval(suspect.gap, gap.gapMs)) {
       const next = { ...suspect, laterGapsMs: [...suspect.laterGapsMs, gap.gapMs] };
-      if (next.laterGapsMs.length < usualGapsMin) tracked.suspect = next;
+      if (next.laterGapsMs.length < minSamplesForUsualRenewalInterval) tracked.suspect = next;
       else this.#report(lock, after.state.uid, next);
-    } else if (tookMostOfLease(gap) && mayBeElectionLock(lock, this.#options.config.namespace))
+    } else if (didRenewalTakeMostOfLease(gap) && mayBeElectionLock(lock, this.#options.config.namespace))
       tracked.suspect = { gap, version: after.version, laterGapsMs: [] };
   }
 
@@ -54,9 +57,9 @@ export class NearMisses {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: nearMissReason,
+      reason: lockNearlyLostEventReason,
       action: 'Renew',
-      note: describeNearMiss(gap, Math.max(...laterGapsMs)),
+      note: describeNearlyLostLock(gap, Math.max(...laterGapsMs)),
       id: createHash('sha256').update(`${uid} ${version} near miss`).digest('hex').slice(0, 16),
     });
   }

@@ -3,10 +3,10 @@ import type { Registry } from 'prom-client';
 import { createKubeClient, type KubeClient } from '../../api-server/client.ts';
 import { loadKubeconfig } from '../../api-server/login/kubeconfig.ts';
 import { timerSleep, type Sleep } from '../../runtime/ports.ts';
-import { webCryptoIssuer, type Issuer } from '../../certificates/issuer.ts';
+import { webCryptoIssuer, type CertificateIssuer } from '../../certificates/issuer.ts';
 import type { ServeConfig } from '../config.ts';
-import { createApp, type AppOptions } from '../webhook/app.ts';
-import { ClientCaFile, warnOfCallers } from '../webhook/client-ca.ts';
+import { createAdmissionApp, type AdmissionAppOptions } from '../webhook/app.ts';
+import { ClientCaFile, createClientAuthFailureLogger } from '../webhook/client-ca.ts';
 import { createHealthServer, type HealthServer } from '../webhook/health.ts';
 import { HttpsListener } from '../webhook/https.ts';
 import { connectionLimits } from '../webhook/limits.ts';
@@ -17,14 +17,16 @@ export type WebhookListener = Pick<HttpsListener, 'listen' | 'reload' | 'withhol
 export interface Platform {
   /** Creates a client for the API server. Each has connections of its own. */
   readonly createClient: () => KubeClient;
-  readonly createWebhookListener: (app: AppOptions, readiness: Readiness) => WebhookListener;
+  readonly createWebhookListener: (app: AdmissionAppOptions, readiness: Readiness) => WebhookListener;
   readonly createHealthServer: (readiness: Readiness, registry: Registry) => HealthServer;
   readonly sleep: Sleep;
-  readonly issuer: Issuer;
+  readonly issuer: CertificateIssuer;
 }
 
 /** Sockets, timers and WebCrypto. @throws LockwardenError when the kubeconfig or the client CA cannot be used */
-export function nodePlatform(config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>): Platform {
+export function createNodeJsPlatform(
+  config: Pick<ServeConfig, 'kubeconfig' | 'context' | 'clientCaFile'>,
+): Platform {
   const clientCa = config.clientCaFile === null ? undefined : new ClientCaFile(config.clientCaFile);
   const [file, context] = [config.kubeconfig ?? undefined, config.context ?? undefined];
   const kubeconfig = loadKubeconfig({ file, context, isAttended: false });
@@ -38,16 +40,21 @@ export function nodePlatform(config: Pick<ServeConfig, 'kubeconfig' | 'context' 
 }
 
 export function createHttpsListener(
-  app: AppOptions,
+  app: AdmissionAppOptions,
   readiness: Readiness,
   clientCa?: ClientCaFile,
 ): WebhookListener {
-  const options = { handler: createApp(app), limits: connectionLimits, metrics: app.metrics, readiness };
+  const options = {
+    handler: createAdmissionApp(app),
+    limits: connectionLimits,
+    metrics: app.metrics,
+    readiness,
+  };
   if (clientCa === undefined) return new HttpsListener(options);
   const listener = new HttpsListener({
     ...options,
     clientCaPem: clientCa.pem,
-    onUnauthenticated: warnOfCallers(app.log, app.clock),
+    onUnauthenticated: createClientAuthFailureLogger(app.log, app.clock),
   });
   const following = clientCa.follow((pem) => listener.trustClients(pem), app.log, timerSleep);
   return {

@@ -2,45 +2,45 @@
 import { Loop } from '../../runtime/loop.ts';
 import type { LockRef } from '../../core/lock.ts';
 import type { Settings } from '../../core/settings.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import {
   emptyProtectionCounts,
-  protectionOrder,
-  dependsOnHolderAccount,
-  doubtAboutProtection,
+  protectionStatesInOrder,
+  exemptsAnyServiceAccount,
+  whyProtectionIsUncertain,
   protectionOf,
-  protectionWhileDown,
-  protectionWithoutDuration,
+  protectionWhileWebhookIsDown,
+  protectionWithoutLeaseDuration,
   type InstallationState,
   type Protection,
   type ProtectionCounts,
-  type ProtectionWhileDown,
+  type ProtectionWhileWebhookIsDown,
 } from '../../enforcement/claims/protection.ts';
 import type { TheftTarget } from '../../enforcement/claims/thefts.ts';
 import type { PolicyStore } from '../../policy/store.ts';
 import { installationStateOf } from '../../enforcement/stand-in/guard.ts';
-import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
-import type { StandInKeeper } from '../../enforcement/stand-in/keeper.ts';
-import type { CanaryProber } from './canary/prober.ts';
+import type { HeartbeatLeaseRenewer } from '../../enforcement/stand-in/heartbeat.ts';
+import type { StandInReconciler } from '../../enforcement/stand-in/keeper.ts';
+import type { ApiServerProber } from './canary/prober.ts';
 import type { ReplicaRoster } from './roster.ts';
-import type { ContextParts } from './context.ts';
-import type { HolderLookups } from './facts/holders.ts';
-import { Pacer } from '../../runtime/pacer.ts';
-import type { WebhookWriter } from './webhook-writer.ts';
+import type { PickDependencies } from './context.ts';
+import type { HolderPodResolver } from './facts/holders.ts';
+import { WorkTimeSlicer } from '../../runtime/pacer.ts';
+import type { WebhookConfigurationWriter } from './webhook-writer.ts';
 
-interface Options extends ContextParts<
+interface Options extends PickDependencies<
   'clock' | 'controls' | 'logger' | 'memories' | 'metrics' | 'nowMs' | 'sleep'
 > {
   readonly store: PolicyStore;
-  readonly holders: Pick<HolderLookups, 'holdingOf'>;
+  readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
   readonly roster: Pick<ReplicaRoster, 'failures'>;
-  readonly webhookWriter: Pick<WebhookWriter, 'configuration'>;
-  readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
-  readonly heartbeat: Pick<Heartbeat, 'record' | 'isIntermittent'> | null;
-  readonly canary: Pick<CanaryProber, 'isProven' | 'servers'>;
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'configuration'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'isIntermittent'> | null;
+  readonly canary: Pick<ApiServerProber, 'isProven' | 'servers'>;
 }
 
 /** LIMIT: gauges are scraped every fifteen seconds or so. */
@@ -56,7 +56,7 @@ const recountMs = 60_000;
  */
 const restMsPerLock = 0.4;
 
-export class ProtectionReport implements LeaderTask {
+export class LockProtectionReporter implements LeaderTask {
   readonly #options: Options;
   /** The number of locks in each state of protection. Null unless this replica leads, and the states are known. */
   #counts: ProtectionCounts | null = null;
@@ -66,11 +66,11 @@ export class ProtectionReport implements LeaderTask {
 
   constructor(options: Options) {
     this.#options = options;
-    for (const state of protectionOrder)
+    for (const state of protectionStatesInOrder)
       options.metrics.protection.locks.follow(() => this.#counts?.[state] ?? null, { state });
   }
 
-  get guard(): InstallationState {
+  get installation(): InstallationState {
     // The failures of all replicas count, because a thief can try again until its write reaches the replica that fails.
     return { ...installationStateOf(this.#facts()), failures: this.#options.roster.failures() };
   }
@@ -78,36 +78,37 @@ export class ProtectionReport implements LeaderTask {
   /** The protection of a lock now, and while lockwarden is down. */
   of(
     lock: LockRef,
-    guard = this.guard,
-  ): { readonly now: Protection; readonly whileDown: ProtectionWhileDown } {
-    const [target, settings] = this.#targetOf(lock, guard);
+    installation = this.installation,
+  ): { readonly now: Protection; readonly whileDown: ProtectionWhileWebhookIsDown } {
+    const [target, settings] = this.#targetOf(lock, installation);
     return {
-      now: this.#protectionOf(guard, target, settings),
-      whileDown: protectionWhileDown(guard, target, settings),
+      now: this.#protectionOf(installation, target, settings),
+      whileDown: protectionWhileWebhookIsDown(installation, target, settings),
     };
   }
 
-  #protectionOf(guard: InstallationState, target: TheftTarget, settings: Settings | null): Protection {
+  #protectionOf(installation: InstallationState, target: TheftTarget, settings: Settings | null): Protection {
     const { lock, memory } = target;
-    const protection = protectionOf(guard, target, settings);
+    const protection = protectionOf(installation, target, settings);
     const isLeaseless =
       memory.stored?.holder === null && this.#options.memories.entryOf(lock)?.notes?.isLeaseless === true;
-    return isLeaseless && settings !== null ? protectionWithoutDuration(lock, protection) : protection;
+    return isLeaseless && settings !== null ? protectionWithoutLeaseDuration(lock, protection) : protection;
   }
 
-  #targetOf(lock: LockRef, guard: InstallationState): [TheftTarget, Settings | null] {
+  #targetOf(lock: LockRef, installation: InstallationState): [TheftTarget, Settings | null] {
     const { memories, clock, store, holders } = this.#options;
     const settings = store.effectiveFor(lock)?.settings ?? null;
     const needsHolder =
-      settings !== null && [settings, guard.standInFor(lock) ?? settings].some(dependsOnHolderAccount);
+      settings !== null &&
+      [settings, installation.standInFor(lock) ?? settings].some(exemptsAnyServiceAccount);
     const holder = needsHolder ? (holders.holdingOf(lock)?.requester ?? null) : null;
     const now = memories.serverTimeAt(clock.monotonicMs());
     return [{ lock, memory: memories.memoryOf(lock), now, holder }, settings];
   }
 
   /** Notes that the locks must be counted again, unless the change is a renewal, which changes no state of protection. */
-  shown(before: StoredLock | null, after: StoredLock | null): void {
-    const [was, is] = [recordOf(before?.state ?? null), recordOf(after?.state ?? null)];
+  shown(before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
+    const [was, is] = [lockRecordOf(before?.state ?? null), lockRecordOf(after?.state ?? null)];
     const isSame =
       before !== null &&
       after !== null &&
@@ -150,23 +151,23 @@ export class ProtectionReport implements LeaderTask {
 
   async #count(signal: AbortSignal): Promise<number> {
     const { memories, clock, sleep } = this.#options;
-    const { guard } = this;
+    const { installation } = this;
     // While the webhook is not called, the stand-in may wake at any time. So the locks are then counted in every check.
     const period = Math.floor(clock.monotonicMs() / (this.#counts?.Partial ? intervalMs : recountMs));
-    const failing = [guard.isViewStale, guard.failures?.map(({ task }) => task)].join();
+    const failing = [installation.isViewStale, installation.failures?.map(({ task }) => task)].join();
     const inputs =
-      guard.webhook === 'called'
-        ? `${guard.isSuspended} ${guard.clockSkewMs} ${this.#options.store.version} ${period} ${failing}`
+      installation.webhook === 'called'
+        ? `${installation.isSuspended} ${installation.clockSkewMs} ${this.#options.store.version} ${period} ${failing}`
         : null;
     if (inputs !== null && inputs === this.#counted) return intervalMs;
     this.#counted = inputs;
     const counts = emptyProtectionCounts();
     let seen = 0;
-    await new Pacer(this.#options, signal).forEach(memories.locks(), (lock) => {
+    await new WorkTimeSlicer(this.#options, signal).forEach(memories.locks(), (lock) => {
       seen += 1;
-      counts[this.#protectionOf(guard, ...this.#targetOf(lock, guard)).state] += 1;
+      counts[this.#protectionOf(installation, ...this.#targetOf(lock, installation)).state] += 1;
     });
-    this.#counts = doubtAboutProtection(guard) === null ? counts : null;
+    this.#counts = whyProtectionIsUncertain(installation) === null ? counts : null;
     const restMs = Math.floor(restMsPerLock * seen);
     if (restMs > 0) await sleep(restMs, signal);
     return Math.max(0, intervalMs - restMs);

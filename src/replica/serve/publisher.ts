@@ -3,14 +3,14 @@ import { Loop, type LoopOptions } from '../../runtime/loop.ts';
 import type { ConfigMap } from '../../api-server/objects.ts';
 import { patchConfigMap, type ConfigMapRef } from '../../api-server/patch-config-map.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import type { ContextParts } from './context.ts';
+import type { PickDependencies } from './context.ts';
 
 interface Topic extends Omit<ConfigMapRef, 'namespace'>, Omit<LoopOptions, 'sleep'> {
   /** Finds the keys that nobody needs any more. A replica that is killed cannot remove its own. */
   readonly outdatedIn: (configMap: ConfigMap) => readonly string[];
 }
 
-export type ConfigMapPublisherOptions = ContextParts<
+export type ConfigMapPublisherOptions = PickDependencies<
   'client' | 'logger' | 'sleep',
   'namespace' | 'replicaName'
 >;

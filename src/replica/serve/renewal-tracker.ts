@@ -6,20 +6,24 @@
  */
 import { isIdentityOfOnePod } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { renewalStampedAt, recordOf } from '../../core/stamps.ts';
-import { isSameRenewal, type StoredLock } from '../../core/stored.ts';
-import { stampResolutionMs } from '../../core/time.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs } from '../../core/time.ts';
 import { ApiServerAvailability } from '../../reports/diagnosis/contact.ts';
 import { mayBeElectionLock } from '../../reports/diagnosis/elections.ts';
-import { lossIn } from '../../reports/diagnosis/term-losses.ts';
-import { watchedEventOf } from '../../reports/diagnosis/watched-write.ts';
-import type { WriteEvent } from '../../reports/history/event.ts';
-import { next, noHistory, type TermHistory } from '../../reports/history/history.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
-import { paceAfterRenewal, type EarlyReleaseLocks } from '../../enforcement/failover/holding.ts';
+import { lockLossFromTermChange } from '../../reports/diagnosis/term-losses.ts';
+import { lockWriteEventFromWatch } from '../../reports/diagnosis/watched-write.ts';
+import type { LockWriteEvent } from '../../reports/history/event.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../reports/history/history.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
+import { timingAfterRenewal, type LocksTrackedForEarlyRelease } from '../../enforcement/failover/holding.ts';
 import type { LockMemories } from '../../enforcement/judge/lock-memories.ts';
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
-import { TrackedLock, type ForeignReleaseOrDeletion, type LockChange } from './tracked-lock.ts';
+import { TrackedLock, type NonHolderReleaseOrDeletion, type LockChange } from './tracked-lock.ts';
 
 export interface RenewalTrackerOptions {
   readonly memories: Pick<LockMemories<TrackedLock>, 'entries' | 'entryOf' | 'holderPod'>;
@@ -32,14 +36,15 @@ export interface RenewalTrackerOptions {
   readonly isTested?: (lock: LockRef) => boolean;
 }
 
-export class RenewalTracker implements EarlyReleaseLocks {
+export class RenewalTracker implements LocksTrackedForEarlyRelease {
   /** Each stored write shows that the API server works. */
   readonly contact = new ApiServerAvailability({ isAudited: false, periodsMax: 256 });
   readonly covered = new Set<TrackedLock>();
   lastLeaseWriteAt = -Infinity;
   readonly #options: RenewalTrackerOptions;
   readonly #listeners: ((change: LockChange) => void)[] = [];
-  #onWrite: (tracked: TrackedLock, before: StoredLock, after: StoredLock) => void = () => undefined;
+  #onWrite: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void = () =>
+    undefined;
   /** The silent locks that the last scan has found. No other lock can fall silent before `#scanAtMs`. */
   #silent: TrackedLock[] = [];
   #scanAtMs = Infinity;
@@ -53,7 +58,9 @@ export class RenewalTracker implements EarlyReleaseLocks {
   }
 
   /** `listener` gets every update of a lock, also a plain renewal that is on time. So it must be fast. */
-  onWrite(listener: (tracked: TrackedLock, before: StoredLock, after: StoredLock) => void): void {
+  onWrite(
+    listener: (tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock) => void,
+  ): void {
     this.#onWrite = listener;
   }
 
@@ -74,7 +81,7 @@ export class RenewalTracker implements EarlyReleaseLocks {
     return this.#silent.filter((tracked) => {
       const { term } = tracked;
       if (term?.release?.by !== 'deleter') return nowMs >= silentAtMs(term);
-      if (nowMs - term.renewedMs > term.leaseMs) tracked.history = noHistory;
+      if (nowMs - term.renewedMs > term.leaseMs) tracked.history = emptyLeadershipHistory;
       return false;
     });
   }
@@ -90,7 +97,7 @@ export class RenewalTracker implements EarlyReleaseLocks {
   }
 
   /** Takes each change of a lock from `memories`. Null: the lock is absent or unknown. */
-  shown(lock: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const entry = this.#options.memories.entryOf(lock);
     const tracked = entry && (entry.notes ??= after && new TrackedLock(entry));
     if (tracked == null) return;
@@ -106,7 +113,11 @@ export class RenewalTracker implements EarlyReleaseLocks {
     for (const listener of this.#listeners) listener({ lock, before, after, tracked, leads });
   }
 
-  #followPace(tracked: TrackedLock, before: StoredLock | null, after: StoredLock | null): void {
+  #followPace(
+    tracked: TrackedLock,
+    before: ObservedStoredLock | null,
+    after: ObservedStoredLock | null,
+  ): void {
     if (before !== null && after !== null) {
       if (isSameRenewal(before, after)) return;
       this.lastLeaseWriteAt = after.since.max;
@@ -114,29 +125,39 @@ export class RenewalTracker implements EarlyReleaseLocks {
     const isCovered = after?.holder != null && this.#options.isCovered(tracked.lock);
     if (isCovered) this.covered.add(tracked);
     else if (tracked.pace !== null) this.covered.delete(tracked);
-    tracked.pace = isCovered ? paceAfterRenewal(tracked.pace, before, after) : null;
+    tracked.pace = isCovered ? timingAfterRenewal(tracked.pace, before, after) : null;
   }
 
-  #followTerm(tracked: TrackedLock, before: StoredLock | null, after: StoredLock): LockChange['leads'] {
+  #followTerm(
+    tracked: TrackedLock,
+    before: ObservedStoredLock | null,
+    after: ObservedStoredLock,
+  ): LockChange['leads'] {
     const { lock, term: known } = tracked;
     const { ownNamespace, isTested, nowMs } = this.#options;
-    const event = watchedEventOf(before, after, nowMs);
+    const event = lockWriteEventFromWatch(before, after, nowMs);
     if (event === null) return null;
     if (after.stampedAt !== null) this.contact.served(event.atMs, known?.renewedMs ?? before?.stampedAt ?? 0);
     if (known === null && (!mayBeElectionLock(lock, ownNamespace) || isTested?.(lock) === true)) return null;
-    tracked.history = next(tracked.history, withTrouble(this.#withPod(event, tracked), tracked, before));
+    tracked.history = applyWriteToLeadershipHistory(
+      tracked.history,
+      withTrouble(this.#withPod(event, tracked), tracked, before),
+    );
     const { term, changes } = tracked.history;
     // A release or an edit leaves the record of the last renewal in the term.
     if (term?.record !== event.record) return null;
-    if (term.writes === 1) tracked.reviewed = noHistory;
+    if (term.writes === 1) tracked.reviewed = emptyLeadershipHistory;
     const renewed = tracked.renewed ?? after;
     tracked.renewed = null;
     // A watch names no clients, so one write reveals at most one change.
-    return { loss: changes[0] === undefined ? null : lossIn(describeLock(lock), changes[0]), renewed };
+    return {
+      loss: changes[0] === undefined ? null : lockLossFromTermChange(describeLock(lock), changes[0]),
+      renewed,
+    };
   }
 
   /** Adds the holder's pod to the first renewals of a term, because the lock's memory forgets it once another pod takes the lock. */
-  #withPod(event: WriteEvent, { lock, term }: TrackedLock): WriteEvent {
+  #withPod(event: LockWriteEvent, { lock, term }: TrackedLock): LockWriteEvent {
     const holder = event.record?.holder ?? null;
     const goesOn = term?.release === null && term.record?.holder === holder;
     if (holder === null || (goesOn && (term.pod !== null || term.renewals >= 3))) return event;
@@ -152,16 +173,23 @@ export class RenewalTracker implements EarlyReleaseLocks {
  * A lock's history after its deletion, which may be a release, a theft or a cleanup. Only its review can tell, and only the next holder
  * makes it an incident.
  */
-function afterDeletion(tracked: TrackedLock, before: StoredLock | null): TermHistory {
+function afterDeletion(tracked: TrackedLock, before: ObservedStoredLock | null): LockLeadershipHistory {
   const { by, atMs = 0 } = foreignEndAfter(before, tracked) ?? {};
-  if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null) return noHistory;
+  if (by !== 'deleter' || tracked.term === null || tracked.trouble?.vacancy !== null)
+    return emptyLeadershipHistory;
   const watched = { by, isClockOff: false, wasLive: null };
   const unknown = { record: null, client: null, pod: null };
-  return next(tracked.history, { did: 'deleted', atMs, isNext: true, watched, ...unknown });
+  return applyWriteToLeadershipHistory(tracked.history, {
+    did: 'deleted',
+    atMs,
+    isNext: true,
+    watched,
+    ...unknown,
+  });
 }
 
 /** When a holder counts as silent. A lock that was never renewed elects nobody, so it counts only if it was deleted. */
-function silentAtMs(term: LockTerm | null): number {
+function silentAtMs(term: LeadershipTerm | null): number {
   if (term === null || (term.renewals === 0 && term.release?.by !== 'deleter')) return Infinity;
   return term.renewedMs + term.leaseMs / 3;
 }
@@ -171,23 +199,29 @@ function hasNotes({ holding, declaration, trouble, suspect }: TrackedLock): bool
 }
 
 /** Whether the stamps prove a plain renewal in the first half of the lease. A list proves nothing, because it may skip writes. */
-function isOnTime(before: StoredLock, after: StoredLock): boolean {
+function isOnTime(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const gapMs =
-    (after.stampedAt ?? Infinity) - (renewalStampedAt(before.state) ?? -Infinity) + stampResolutionMs;
-  const leaseMs = recordOf(before.state)?.leaseDurationMs ?? 0;
+    (after.stampedAt ?? Infinity) -
+    (serverTimeOfLastRenewal(before.state) ?? -Infinity) +
+    serverTimestampResolutionMs;
+  const leaseMs = lockRecordOf(before.state)?.leaseDurationMs ?? 0;
   return gapMs <= leaseMs / 2 && isPlainRenewal(before.state, after.state);
 }
 
 function foreignEndAfter(
-  before: StoredLock | null,
+  before: ObservedStoredLock | null,
   { trouble }: TrackedLock,
-): ForeignReleaseOrDeletion | null {
+): NonHolderReleaseOrDeletion | null {
   const foreignEnd = trouble?.foreignEnd ?? null;
   return foreignEnd?.version === before?.state.version ? foreignEnd : null;
 }
 
 /** Adds to a write what this replica knows from reviews and direct reads, and the watch does not show. */
-function withTrouble(event: WriteEvent, tracked: TrackedLock, before: StoredLock | null): WriteEvent {
+function withTrouble(
+  event: LockWriteEvent,
+  tracked: TrackedLock,
+  before: ObservedStoredLock | null,
+): LockWriteEvent {
   const { watched, isNext } = event;
   if (tracked.trouble === null || watched === undefined) return event;
   // The watch cannot tell the pods of one program apart.

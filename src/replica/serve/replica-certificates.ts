@@ -1,68 +1,76 @@
 /** Serves a certificate, and reports its state to readiness, metrics and the other replicas. As a leader's task, it rotates the CA. */
-import { nullIf } from '../../api-server/errors.ts';
+import { nullOnErrorKind } from '../../api-server/errors.ts';
 import type { WebhookConfiguration } from '../../api-server/objects.ts';
 import { CaBundleRepair } from '../../certificates/ca-bundle-repair.ts';
 import { CertificateRotator } from '../../certificates/certificate-rotator.ts';
-import { isPublished } from '../../certificates/bundle.ts';
-import { pemOf, type Leaf } from '../../certificates/certificate.ts';
-import type { LeafStatus } from '../../certificates/choose-leaf.ts';
-import type { Issuer } from '../../certificates/issuer.ts';
-import { externalLifetimes } from '../../certificates/lifetimes.ts';
-import { folderSource, secretSource } from '../../certificates/external-source.ts';
-import { InitialTrustWait } from '../../certificates/first-trust.ts';
-import { neededFingerprintsOf, authoritiesRequiredBy } from '../../certificates/needs.ts';
-import { ClusterView, type ClusterFacts } from '../../certificates/observed-bundle.ts';
-import type { CertificateOffer, LeafSource } from '../../certificates/source.ts';
+import { isCaInEveryBundle } from '../../certificates/bundle.ts';
+import { pemOf, type LeafCertificate } from '../../certificates/certificate.ts';
+import type { LeafTrustStatus } from '../../certificates/choose-leaf.ts';
+import type { CertificateIssuer } from '../../certificates/issuer.ts';
+import { lifetimesForExternalCertificate } from '../../certificates/lifetimes.ts';
+import {
+  certificateSourceFromFolder,
+  certificateSourceFromSecret,
+} from '../../certificates/external-source.ts';
+import { StartupCaPropagationWait } from '../../certificates/first-trust.ts';
+import { caFingerprintsNeededByReplica, authoritiesRequiredBySource } from '../../certificates/needs.ts';
+import { TrustStateObserver, type ObservedTrustState } from '../../certificates/observed-bundle.ts';
+import type { CertificateSourceContent, ServingCertificateSource } from '../../certificates/source.ts';
 import type { RotationPlan } from '../../certificates/plan.ts';
-import { authoritySecretName, SecretStore } from '../../certificates/secret-store.ts';
+import { authoritySecretName, CaSecretStore } from '../../certificates/secret-store.ts';
 import { ServingCertificate, type CertificateServer } from '../../certificates/serving-certificate.ts';
-import { describeCertificate, firstToExpire } from '../../certificates/verify.ts';
+import { describeCertificate, firstToExpireInChain } from '../../certificates/verify.ts';
 import type { LeaderTask } from '../../election/leader-task.ts';
 import type { Term } from '../../election/term.ts';
 import { ownVersion } from '../../runtime/version.ts';
-import { calledHost, webhookHosts } from './address.ts';
-import type { BasicParts, Events, ContextParts } from './context.ts';
+import { webhookTlsServerName, webhookCertificateHostnames } from './address.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 import type { Leadership } from './leadership.ts';
-import { reportedPlan, type ReplicaState, type ReportedPlan } from '../../stored/presence.ts';
+import {
+  certRotationPlanToReport,
+  type ReplicaState,
+  type ReportedCertRotationPlan,
+} from '../../stored/presence.ts';
 import type { ReplicaRoster } from './roster.ts';
 
-interface Options extends ContextParts<
-  BasicParts | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'failures' | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'serverTime',
   'certificates' | 'namespace' | 'webhookUrl'
 > {
   /** The listeners that serve the certificate. */
   readonly servers: readonly CertificateServer[];
   readonly leadership: Pick<Leadership, 'leads' | 'wakeTasks'>;
   readonly roster: Pick<ReplicaRoster, 'living' | 'unheard' | 'report'>;
-  readonly events: Events;
-  readonly issuer: Issuer;
+  readonly events: KubernetesEventSink;
+  readonly issuer: CertificateIssuer;
 }
 
 export class ReplicaCertificates implements LeaderTask {
   readonly serving: ServingCertificate;
   readonly #options: Options;
   readonly #version = ownVersion();
-  readonly #view: ClusterView;
+  readonly #view: TrustStateObserver;
   /** Rotates lockwarden's own CA. Null if the certificate is external. */
   readonly #rotator: CertificateRotator | null;
-  readonly #source: LeafSource;
+  readonly #source: ServingCertificateSource;
   readonly #repair: CaBundleRepair;
-  readonly #firstTrust: InitialTrustWait;
+  readonly #firstTrust: StartupCaPropagationWait;
   /** The result of the last check of the serving certificate. */
   #state: ReplicaState | null = null;
   /** The rotation plan that this replica reports while it leads. */
-  #plan: ReportedPlan | null = null;
+  #plan: ReportedCertRotationPlan | null = null;
 
   constructor(options: Options) {
     const { config, metrics, serverTime, clock, sleep, logger, roster, servers, issuer } = options;
     const source = config.certificates;
     this.#options = options;
     this.#repair = new CaBundleRepair(options);
-    this.#firstTrust = new InitialTrustWait(clock);
-    this.#view = new ClusterView({
+    this.#firstTrust = new StartupCaPropagationWait(clock);
+    this.#view = new TrustStateObserver({
       clock,
-      hosts: source.kind === 'own' ? webhookHosts(config) : [calledHost(config)],
-      lifetimes: source.kind === 'own' ? source.lifetimes : externalLifetimes(source.publishDwellMs),
+      hosts: source.kind === 'own' ? webhookCertificateHostnames(config) : [webhookTlsServerName(config)],
+      lifetimes:
+        source.kind === 'own' ? source.lifetimes : lifetimesForExternalCertificate(source.publishDwellMs),
       nowMs: () => serverTime.atLeastMs,
       replicas: () => roster.living(),
       unheard: () => roster.unheard(),
@@ -110,7 +118,8 @@ export class ReplicaCertificates implements LeaderTask {
    * @throws KubeError
    */
   async refresh(): Promise<void> {
-    if (this.#source instanceof SecretStore) await this.#source.refresh().catch(nullIf('forbidden'));
+    if (this.#source instanceof CaSecretStore)
+      await this.#source.refresh().catch(nullOnErrorKind('forbidden'));
   }
 
   /** Reads from the stored webhook configuration which CAs the API servers trust. */
@@ -121,14 +130,14 @@ export class ReplicaCertificates implements LeaderTask {
     this.#changed();
   }
 
-  #createSource(): readonly [LeafSource, CertificateRotator | null] {
+  #createSource(): readonly [ServingCertificateSource, CertificateRotator | null] {
     const { config, isStandalone, identity, client, metrics, clock, sleep, logger } = this.#options;
     const { namespace, certificates: source } = config;
     const common = { client, namespace, clock, sleep, logger, onChange: () => this.#changed() };
     const external = { ...common, onRejected: () => metrics.certificates.failures.inc() };
-    if (source.kind === 'folder') return [folderSource(source.path, external), null];
-    if (source.kind === 'secret') return [secretSource(source.name, external), null];
-    const store = new SecretStore({ ...common, isStandalone, identity });
+    if (source.kind === 'folder') return [certificateSourceFromFolder(source.path, external), null];
+    if (source.kind === 'secret') return [certificateSourceFromSecret(source.name, external), null];
+    const store = new CaSecretStore({ ...common, isStandalone, identity });
     const rotator = new CertificateRotator({
       store,
       issuer: this.#options.issuer,
@@ -148,10 +157,10 @@ export class ReplicaCertificates implements LeaderTask {
   }
 
   #checked(
-    served: Leaf | null,
-    { problem, works }: LeafStatus,
-    offer: CertificateOffer,
-    facts: ClusterFacts,
+    served: LeafCertificate | null,
+    { problem, works }: LeafTrustStatus,
+    offer: CertificateSourceContent,
+    facts: ObservedTrustState,
   ): void {
     const { failures, leadership, readiness, metrics } = this.#options;
     const { expiry } = metrics.certificates;
@@ -162,7 +171,7 @@ export class ReplicaCertificates implements LeaderTask {
     // The leader repairs lockwarden's own Secret, but only a person can repair an external source.
     if (this.#rotator !== null || offer.problem === undefined) failures.worked('CertificateSource');
     else failures.failed('CertificateSource', offer.problem);
-    const last = served && firstToExpire(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
+    const last = served && firstToExpireInChain(served, [...new Set(facts.bundles)].join('\n'), facts.nowMs);
     if (last !== null) expiry.set({ certificate: 'leaf' }, last.notAfterMs / 1000);
     const authorityEndsMs = offer.issuer?.certificate.notAfterMs ?? null;
     if (authorityEndsMs !== null) expiry.set({ certificate: 'authority' }, authorityEndsMs / 1000);
@@ -172,7 +181,7 @@ export class ReplicaCertificates implements LeaderTask {
       endsWith: last
         ? { what: describeCertificate(last, served.certificate), notBeforeMs: last.notBeforeMs }
         : undefined,
-      needs: neededFingerprintsOf(offer, served, facts),
+      needs: caFingerprintsNeededByReplica(offer, served, facts),
       hesitates: problem,
       version: this.#version,
     };
@@ -186,10 +195,15 @@ export class ReplicaCertificates implements LeaderTask {
    * Lets a follower publish its own CA, or issue its own certificate, if no leader does so. In a rollout, the leader may have another
    * source of certificates.
    */
-  #follow(served: Leaf | null, problem: string | null, offer: CertificateOffer, facts: ClusterFacts): void {
-    const required = pemOf(authoritiesRequiredBy(offer, facts.nowMs));
+  #follow(
+    served: LeafCertificate | null,
+    problem: string | null,
+    offer: CertificateSourceContent,
+    facts: ObservedTrustState,
+  ): void {
+    const required = pemOf(authoritiesRequiredBySource(offer, facts.nowMs));
     const isWaiting = problem !== null || served?.certificate.pem !== offer.leaf?.certificate.pem;
-    this.#repair.check(isWaiting && !isPublished(facts.bundles, required) ? required : null);
+    this.#repair.check(isWaiting && !isCaInEveryBundle(facts.bundles, required) ? required : null);
     if (served !== null) return;
     const replicas = this.#options.roster.living();
     // Only a leader that uses lockwarden's own CA reports a plan.
@@ -202,7 +216,7 @@ export class ReplicaCertificates implements LeaderTask {
     metrics.certificates.nextStep.set((plan?.next.atMs ?? 0) / 1000);
     // A standalone process has nobody to report to, and would only wake itself.
     if (isStandalone) return;
-    this.#plan = plan && reportedPlan(this.#plan, plan, serverTime.atLeastMs ?? 0);
+    this.#plan = plan && certRotationPlanToReport(this.#plan, plan, serverTime.atLeastMs ?? 0);
     this.#report();
   }
 

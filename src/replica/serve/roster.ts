@@ -1,22 +1,22 @@
 /** Reports this replica's state to the others, and watches theirs. */
 import type { ConfigMap } from '../../api-server/objects.ts';
-import { ObservedObject } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/observed-object.ts';
 import { configMaps } from '../../api-server/resources.ts';
 import { abortAfter, untilAborted } from '../../runtime/ports.ts';
-import type { Failure } from '../../enforcement/claims/failures.ts';
+import type { ReplicaTaskFailure } from '../../enforcement/claims/failures.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { CertificateSource } from '../config.ts';
-import type { ContextParts } from './context.ts';
+import type { PickDependencies } from './context.ts';
 import { ConfigMapPublisher, type ConfigMapPublisherOptions } from './publisher.ts';
 import type { Leadership } from './leadership.ts';
 import {
-  afterOwnReport,
-  livenessReferenceMs,
+  nextOwnReportTimes,
+  replicaLivenessReferenceTimeMs,
   recentlyReportingReplicas,
   replicasConfigMapLabels,
   replicasConfigMapName,
-  readReplicas,
-  type OwnReports,
+  readReplicaReports,
+  type OwnReportTimes,
   type ReplicaReport,
   type ReplicaState,
 } from '../../stored/presence.ts';
@@ -29,19 +29,19 @@ const forgottenMs = 5 * 60_000;
 const removeTimeoutMs = 1_000;
 
 type Options = ConfigMapPublisherOptions &
-  ContextParts<'clock' | 'failures' | 'isStandalone' | 'serverTime', 'certificates'> & {
+  PickDependencies<'clock' | 'failures' | 'isStandalone' | 'serverTime', 'certificates'> & {
     readonly leadership: Pick<Leadership, 'wakeTasks' | 'leads'>;
   };
 
 /** The list of replicas. A standalone process lists only itself, in memory. */
 export class ReplicaRoster extends ConfigMapPublisher<Options> {
   readonly #name: string;
-  readonly #observed: ObservedObject<ConfigMap>;
+  readonly #observed: SingleObjectWatch<ConfigMap>;
   #state: ReplicaState | null = null;
   #parsed: { readonly object: ConfigMap | null; readonly replicas: readonly ReplicaReport[] } | null = null;
   /** The replicas that the ConfigMap listed when it was deleted. A replica that is cut off cannot list itself again, but still counts. */
   #lost: readonly ReplicaReport[] = [];
-  #reports: OwnReports | null = null;
+  #reports: OwnReportTimes | null = null;
   /** The last regular write of this replica's line. */
   #reporting: Promise<unknown> = Promise.resolve();
   #isLeaving = false;
@@ -57,12 +57,12 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
       },
       outdatedIn: (list) =>
         options.leadership.leads
-          ? readReplicas(list).flatMap((it) => (this.#isForgotten(it) ? it.name : []))
+          ? readReplicaReports(list).flatMap((it) => (this.#isForgotten(it) ? it.name : []))
           : [],
       retryMs: intervalMs,
     });
     this.#name = options.config.replicaName;
-    this.#observed = new ObservedObject(
+    this.#observed = new SingleObjectWatch(
       { ...configMaps, namespace: options.config.namespace, name: replicasConfigMapName },
       { ...options, what: `configmap/${replicasConfigMapName}`, onChange: () => this.#changed() },
     );
@@ -94,7 +94,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   get #replicas(): readonly ReplicaReport[] {
     const { object } = this.#observed;
     if (this.#parsed?.object !== object) {
-      const replicas = readReplicas(object);
+      const replicas = readReplicaReports(object);
       const lost = object === null ? [...this.#lost, ...(this.#parsed?.replicas ?? [])] : this.#lost;
       this.#lost = lost.filter(({ name }) => !replicas.some((each) => each.name === name));
       this.#parsed = { object, replicas };
@@ -105,12 +105,15 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
   /** The live replicas, including this one. */
   living(): readonly ReplicaReport[] {
     if (!this.options.isStandalone)
-      return recentlyReportingReplicas(this.#replicas, livenessReferenceMs(this.#reports, this.#nowMs));
+      return recentlyReportingReplicas(
+        this.#replicas,
+        replicaLivenessReferenceTimeMs(this.#reports, this.#nowMs),
+      );
     return this.#state === null ? [] : [{ ...this.#state, name: this.#name, saidAtMs: this.#nowMs }];
   }
 
   /** The tasks that fail at any replica. */
-  failures(): readonly Failure[] {
+  failures(): readonly ReplicaTaskFailure[] {
     const others = this.living().filter(({ name }) => name !== this.#name);
     return [...this.#failuresToReport(), ...others.flatMap(({ failures }) => failures ?? [])];
   }
@@ -119,7 +122,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
    * The failures for this replica's line: its own, and those that replicas which cannot write their lines have reported in answers to the
    * canary.
    */
-  #failuresToReport(): readonly Failure[] {
+  #failuresToReport(): readonly ReplicaTaskFailure[] {
     const punctual = this.living().filter(({ saidAtMs }) => this.#nowMs - saidAtMs < 1.5 * intervalMs);
     const reporting = [this.#name, ...punctual.map(({ name }) => name)];
     return [...this.options.failures.current, ...this.options.failures.overheardExcept(reporting)];
@@ -149,7 +152,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     } catch (error) {
       this.options.logger.warn({ replica: this.#name, reason: messageOf(error) }, 'leave not told');
     }
-    const others = recentlyReportingReplicas(readReplicas(list), this.#nowMs).filter(
+    const others = recentlyReportingReplicas(readReplicaReports(list), this.#nowMs).filter(
       ({ name }) => name !== this.#name,
     );
     return others.every(({ leaves, servesLeaf }) => leaves === true || servesLeaf === null);
@@ -159,7 +162,7 @@ export class ReplicaRoster extends ConfigMapPublisher<Options> {
     const line = this.#line();
     if (line === null) return intervalMs;
     await this.write(line, signal);
-    this.#reports = afterOwnReport(this.#reports, this.#nowMs);
+    this.#reports = nextOwnReportTimes(this.#reports, this.#nowMs);
     return intervalMs;
   }
 

@@ -1,7 +1,7 @@
 /** The replica's estimate of the API server's time. */
 import type { LockMemories } from '../../enforcement/judge/lock-memories.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { ServerNow } from '../../core/server-clock.ts';
+import type { ApiServerTimeBounds } from '../../core/server-clock.ts';
 import type { KubeClient } from '../../api-server/client.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../api-server/server-time.ts';
 
@@ -9,7 +9,7 @@ import { sampleServerTime, type ServerTimeSample } from '../../api-server/server
 const sampleGapMs = 500;
 
 /** Passes samples of the API server's clock to `LockMemories`, which computes the error bounds. */
-export class ServerTime {
+export class ApiServerTimeEstimator {
   readonly #client: KubeClient;
   readonly #memories: LockMemories;
   readonly #clock: Clock;
@@ -37,7 +37,7 @@ export class ServerTime {
   }
 
   /** Bounds on the API server's time, in Unix milliseconds; null: not known. */
-  get bounds(): ServerNow | null {
+  get bounds(): ApiServerTimeBounds | null {
     return this.#memories.serverTimeAt(this.#clock.monotonicMs());
   }
 

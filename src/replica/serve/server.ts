@@ -1,5 +1,5 @@
 /** The components of `lockwarden serve`. Each is added once, to a group of `components.ts`, and is given the earlier ones that it uses. */
-import { every, untilAborted } from '../../runtime/ports.ts';
+import { periodicTask, untilAborted } from '../../runtime/ports.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ServeConfig } from '../config.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -9,47 +9,47 @@ import { pauseCheckEveryMs } from '../../enforcement/judge/pauses.ts';
 import type { Protection } from '../../enforcement/claims/protection.ts';
 import { Metrics } from '../metrics/metrics.ts';
 import type { Log } from '../../reports/records/logger.ts';
-import { RecentRejections } from '../../reports/records/recent-rejections.ts';
-import { startMessage } from '../../reports/records/record.ts';
-import { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
-import { StandInKeeper } from '../../enforcement/stand-in/keeper.ts';
+import { RecentRejectionsStore } from '../../reports/records/recent-rejections.ts';
+import { processStartLogMessage } from '../../reports/records/record.ts';
+import { HeartbeatLeaseRenewer } from '../../enforcement/stand-in/heartbeat.ts';
+import { StandInReconciler } from '../../enforcement/stand-in/keeper.ts';
 import type { Readiness } from '../webhook/readiness.ts';
 import * as adapters from './adapters.ts';
-import { BypassCheck } from './bypasses/bypass-check.ts';
-import { bypassReporter } from './bypasses/reporter.ts';
-import { FrozenViewCheck } from './canary/frozen-view-check.ts';
-import { CanaryProber } from './canary/prober.ts';
-import { ProtectionReport } from './protection-report.ts';
+import { WebhookBypassMonitor } from './bypasses/bypass-check.ts';
+import { createWebhookBypassReporter } from './bypasses/reporter.ts';
+import { FrozenLeaseViewDetector } from './canary/frozen-view-check.ts';
+import { ApiServerProber } from './canary/prober.ts';
+import { LockProtectionReporter } from './protection-report.ts';
 import { ReplicaCertificates } from './replica-certificates.ts';
 import { ReplicaRoster } from './roster.ts';
-import { Components } from './components.ts';
-import { connect } from './connect.ts';
-import { createContext, type Context } from './context.ts';
-import { podAccessCheck } from './facts/access-checks.ts';
-import { HolderLookups } from './facts/holders.ts';
-import { SharedFacts } from './facts/shared-facts.ts';
-import { FlappingLocks } from './flapping-locks.ts';
-import { IncidentRecorder } from './incidents/recorder.ts';
-import { IncidentReporter } from './incidents/reporter.ts';
+import { ComponentLifecycleManager } from './components.ts';
+import { connectToApiServerAtStartup } from './connect.ts';
+import { createReplicaDependencies, type ReplicaDependencies } from './context.ts';
+import { createPodAccessCheckLoop } from './facts/access-checks.ts';
+import { HolderPodResolver } from './facts/holders.ts';
+import { LockFactsConfigMapSyncer } from './facts/shared-facts.ts';
+import { FlappingLockReporter } from './flapping-locks.ts';
+import { LockLossInvestigator } from './incidents/recorder.ts';
+import { LockLossReporter } from './incidents/reporter.ts';
 import { Leadership } from './leadership.ts';
 import { LockStatistics } from './lock-statistics.ts';
 import { LockWatches } from './lock-watch.ts';
-import { Lockouts } from './lockouts.ts';
-import { NearMisses } from './near-misses.ts';
-import { nodePlatform, type Platform } from './platform.ts';
+import { CandidateLockoutReporter } from './lockouts.ts';
+import { NearlyExpiredLeaseReporter } from './near-misses.ts';
+import { createNodeJsPlatform, type Platform } from './platform.ts';
 import { PolicyWatch } from './policies/policies.ts';
-import { PolicyChecks } from './policies/policy-checks.ts';
+import { PolicyMistakeChecker } from './policies/policy-checks.ts';
 import { PolicyStatusWriter } from './policies/policy-status.ts';
-import { ServiceAccounts } from './policies/service-accounts.ts';
-import { TestedLocks } from './policies/tested-locks.ts';
-import { SharedIdentities } from './shared-identities.ts';
+import { ServiceAccountNameWatch } from './policies/service-accounts.ts';
+import { LocksUnderPolicyTest } from './policies/tested-locks.ts';
+import { SharedHolderIdentityReporter } from './shared-identities.ts';
 import { shutdownDeadline, takeOutOfService } from './shutdown.ts';
-import { SummaryWriter } from './summary/writer.ts';
+import { SummaryConfigMapWriter } from './summary/writer.ts';
 import { SuspensionWatch } from './suspension-watch.ts';
-import { TurnOffWatch } from './turn-off-watch.ts';
+import { WebhookConfigDeletionDetector } from './turn-off-watch.ts';
 import { RivalWorkloadReporter } from './two-workloads.ts';
 import { createWebhookServer } from './webhook-server.ts';
-import { WebhookWriter } from './webhook-writer.ts';
+import { WebhookConfigurationWriter } from './webhook-writer.ts';
 
 export interface ServerOptions {
   readonly log: Log;
@@ -63,29 +63,29 @@ export interface ServerOptions {
 const tickMs = 5_000;
 
 /** The replica's knowledge of locks and policies. */
-function addState(context: Context, { add }: Components) {
+function addState(context: ReplicaDependencies, { add }: ComponentLifecycleManager) {
   const { memories, serverTime, metrics, clock, sleep } = context;
-  const sweep = every(tickMs, sleep, () => {
+  const sweep = periodicTask(tickMs, sleep, () => {
     memories.sweep(clock.monotonicMs());
     const { bounds } = serverTime;
     if (bounds !== null) metrics.serverClockWidthSeconds.set((bounds.max - bounds.min) / 1000);
   });
-  const pulse = every(pauseCheckEveryMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
+  const pulse = periodicTask(pauseCheckEveryMs, sleep, () => memories.pauses.runs(clock.monotonicMs()));
   for (const each of [context.sync, sweep, pulse]) add('background', each);
   // Two recorders, so that a flood of rejections cannot displace lockwarden's own Events, such as elections.
   const events = add('background', adapters.createEventRecorder(context));
   const lockEvents = add('background', adapters.createEventRecorder(context));
   const locks = add('background', new LockWatches(context));
   const policies = add('background', new PolicyWatch({ ...context, locks }));
-  const facts = add('background', new SharedFacts(context));
+  const facts = add('background', new LockFactsConfigMapSyncer(context));
   memories.onFacts((lock, ownFacts) => facts.publish(lock, ownFacts));
-  const holders = add('background', new HolderLookups(context));
+  const holders = add('background', new HolderPodResolver(context));
   const onDecision: { readonly decided: DecisionListener }[] = [holders];
-  add('background', podAccessCheck(context));
-  const accounts = add('background', new ServiceAccounts(context));
-  const checks = new PolicyChecks({ ...context, store: policies.store, holders, accounts });
-  const recent = new RecentRejections();
-  const tested = new TestedLocks({ ...context, store: policies.store });
+  add('background', createPodAccessCheckLoop(context));
+  const accounts = add('background', new ServiceAccountNameWatch(context));
+  const checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
+  const recent = new RecentRejectionsStore();
+  const tested = new LocksUnderPolicyTest({ ...context, store: policies.store });
   return {
     events,
     lockEvents,
@@ -101,7 +101,12 @@ function addState(context: Context, { add }: Components) {
 }
 
 /** The three ports, and the first contact with the API server. */
-function addPorts(context: Context, { add }: Components, platform: Platform, state: State) {
+function addPorts(
+  context: ReplicaDependencies,
+  { add }: ComponentLifecycleManager,
+  platform: Platform,
+  state: State,
+) {
   const { config, client, logger } = context;
   const { store, checks, recent, tested, onDecision } = state;
   const report: DecisionListener = (...review) => onDecision.forEach((each) => each.decided(...review));
@@ -116,20 +121,32 @@ function addPorts(context: Context, { add }: Components, platform: Platform, sta
   );
   const readApi = config.readPort === null ? null : adapters.createReadApi(context, store, recent);
   const listen = async (): Promise<void> => {
-    logger.info({ healthPort: await health.listen(config.healthPort, config.bindAddress) }, startMessage);
+    logger.info(
+      { healthPort: await health.listen(config.healthPort, config.bindAddress) },
+      processStartLogMessage,
+    );
     context.identity.port = await webhook.listen(config.port, config.bindAddress);
     logger.info({ port: context.identity.port, server: client.server }, 'webhook listening');
     const readPort = await readApi?.listen(config.readPort ?? 0, config.bindAddress);
     if (readPort !== undefined) logger.info({ readPort }, 'read API listening');
   };
   add('process', { start: listen, stop: () => health.close() });
-  add('process', { start: (stopping) => connect(context, stopping), stop: () => client.close() });
+  add('process', {
+    start: (stopping) => connectToApiServerAtStartup(context, stopping),
+    stop: () => client.close(),
+  });
   add('service', { stop: () => readApi?.close() });
   return { webhook, servers: readApi === null ? [webhook] : [webhook, readApi] };
 }
 
 /** The election, the leader's tasks, and the proof that API servers call lockwarden. */
-function addTasks(context: Context, components: Components, platform: Platform, state: State, ports: Ports) {
+function addTasks(
+  context: ReplicaDependencies,
+  components: ComponentLifecycleManager,
+  platform: Platform,
+  state: State,
+  ports: Ports,
+) {
   const { add, lead, leaderTasks } = components;
   const { config, sync, logger } = context;
   const { events, lockEvents, policies, store, holders, checks } = state;
@@ -141,14 +158,21 @@ function addTasks(context: Context, components: Components, platform: Platform, 
   const roster = add('background', new ReplicaRoster({ ...context, leadership }));
   const forCertificates = { ...context, servers, events, leadership, roster, issuer: platform.issuer };
   const certificates = lead(add('background', new ReplicaCertificates(forCertificates)));
-  const webhookWriter = lead(add('background', new WebhookWriter({ ...context, store, certificates })));
-  const heartbeat = config.standIn ? new Heartbeat(context) : null;
-  const standInKeeper = lead(new StandInKeeper({ ...context, heartbeat }, store));
+  const webhookWriter = lead(
+    add('background', new WebhookConfigurationWriter({ ...context, store, certificates })),
+  );
+  const heartbeat = config.standIn ? new HeartbeatLeaseRenewer(context) : null;
+  const standInKeeper = lead(new StandInReconciler({ ...context, heartbeat }, store));
   if (config.fences) lead(adapters.createFenceKeeper(context, store, checks));
-  const { renewals, failover } = adapters.createFailover(context, store, lockEvents, state.tested);
+  const { renewals, failover } = adapters.createFailoverAndRenewalTracker(
+    context,
+    store,
+    lockEvents,
+    state.tested,
+  );
   lead(failover);
 
-  let started: Heartbeat | null = null;
+  let started: HeartbeatLeaseRenewer | null = null;
   add('service', { start: () => (started = heartbeat)?.start() });
   add('service', { start: () => leadership.start(leaderTasks) });
   const stop = (hurry: AbortSignal) =>
@@ -158,15 +182,15 @@ function addTasks(context: Context, components: Components, platform: Platform, 
     );
   add('service', { stop });
 
-  const canary = add('checks', new CanaryProber({ ...context, webhookWriter, heartbeat }));
-  if (heartbeat !== null) lead(new FrozenViewCheck({ ...context, heartbeat, standInKeeper, canary }));
+  const canary = add('checks', new ApiServerProber({ ...context, webhookWriter, heartbeat }));
+  if (heartbeat !== null) lead(new FrozenLeaseViewDetector({ ...context, heartbeat, standInKeeper, canary }));
   const forReport = { ...context, store, holders, roster, webhookWriter, standInKeeper, heartbeat, canary };
-  const protection = lead(new ProtectionReport(forReport));
+  const protection = lead(new LockProtectionReporter(forReport));
   renewals.onChange(({ before, after }) => protection.shown(before, after));
   const forStatuses = { ...context, policies, checks, leadership, failover, standInKeeper, protection };
   const statuses = add('background', new PolicyStatusWriter(forStatuses));
   const refreshStatuses = (): void => void statuses.refresh();
-  add('background', every(tickMs, context.sleep, refreshStatuses));
+  add('background', periodicTask(tickMs, context.sleep, refreshStatuses));
   policies.on('update', refreshStatuses);
 
   // An administrator has two ways to stop lockwarden.
@@ -175,7 +199,7 @@ function addTasks(context: Context, components: Components, platform: Platform, 
     refreshStatuses();
   };
   add('background', new SuspensionWatch({ ...context, events, onChange }));
-  add('checks', new TurnOffWatch({ ...context, webhookWriter, heartbeat, onChange }));
+  add('checks', new WebhookConfigDeletionDetector({ ...context, webhookWriter, heartbeat, onChange }));
 
   add('checks', { start: (stopping) => Promise.race([webhookWriter.registered, untilAborted(stopping)]) });
   add('checks', { start: () => logger.info({}, 'lockwarden registered') });
@@ -184,11 +208,19 @@ function addTasks(context: Context, components: Components, platform: Platform, 
 }
 
 /** The reports about locks. None of them can change a verdict. */
-function addReports(context: Context, { add }: Components, state: State, tasks: Tasks): void {
+function addReports(
+  context: ReplicaDependencies,
+  { add }: ComponentLifecycleManager,
+  state: State,
+  tasks: Tasks,
+): void {
   const { lockEvents: events, locks, policies, store, recent, tested, onDecision } = state;
   const { roster, webhookWriter, renewals, canary, protection } = tasks;
-  const summary = add('background', new SummaryWriter({ ...context, canary, roster }));
-  const decisions = add('reporting', adapters.createReporter(context, { policies, recent, events, summary }));
+  const summary = add('background', new SummaryConfigMapWriter({ ...context, canary, roster }));
+  const decisions = add(
+    'reporting',
+    adapters.createDecisionReporter(context, { policies, recent, events, summary }),
+  );
   // A policy test stages its thefts, so its writes are not reported.
   const onRealDecision = (report: DecisionListener): void => {
     onDecision.push({
@@ -202,20 +234,20 @@ function addReports(context: Context, { add }: Components, state: State, tasks: 
   const statistics = new LockStatistics({ ...context, isTested: (lock) => tested.has(lock) });
   context.memories.onShown((lock, before, after) => statistics.measureLag(lock, before, after));
   renewals.onChange(({ lock, before, after }) => statistics.record(lock, before, after));
-  const nearMisses = new NearMisses({ ...context, events });
+  const nearMisses = new NearlyExpiredLeaseReporter({ ...context, events });
   // Findings get an Event recorder of their own: the commands rely on these Events, so a flood of rejections must not displace them.
   const findingEvents = add('background', adapters.createEventRecorder(context));
-  const flapping = new FlappingLocks({ ...context, events: findingEvents });
+  const flapping = new FlappingLockReporter({ ...context, events: findingEvents });
   const moves = add('background', new RivalWorkloadReporter({ ...context, renewals, events: findingEvents }));
   renewals.onChange((change) => {
     if (!tested.has(change.lock)) for (const each of [nearMisses, flapping, moves]) each.changed(change);
   });
-  const sharing = new SharedIdentities({ ...context, events: findingEvents });
+  const sharing = new SharedHolderIdentityReporter({ ...context, events: findingEvents });
   renewals.onWrite((tracked, before, after) => sharing.stored(tracked, before, after));
-  const lockouts = add('background', new Lockouts(context));
+  const lockouts = add('background', new CandidateLockoutReporter(context));
 
-  const report = bypassReporter(context, events, summary);
-  const bypasses = new BypassCheck({ ...context, store, protection, webhookWriter, roster, report });
+  const report = createWebhookBypassReporter(context, events, summary);
+  const bypasses = new WebhookBypassMonitor({ ...context, store, protection, webhookWriter, roster, report });
   add('background', bypasses);
   locks.onEvent((lock, before, stored, isDeleted) => {
     if (!tested.has(lock)) bypasses.event(lock, before, stored, isDeleted);
@@ -224,8 +256,8 @@ function addReports(context: Context, { add }: Components, state: State, tasks: 
   // write for a bypass.
   onDecision.push(bypasses);
 
-  const reporter = new IncidentReporter({ ...context, events, summary });
-  const incidents = add('background', new IncidentRecorder({ ...context, renewals, bypasses, reporter }));
+  const reporter = new LockLossReporter({ ...context, events, summary });
+  const incidents = add('background', new LockLossInvestigator({ ...context, renewals, bypasses, reporter }));
   renewals.onChange((change) => incidents.changed(change));
   recent.subscribe(({ record }) => incidents.refused(record));
   for (const each of [sharing, lockouts, incidents])
@@ -240,18 +272,23 @@ type Tasks = ReturnType<typeof addTasks>;
 /** One replica of lockwarden. `start` and `stop` may be called in any order, `stop` more than once. */
 export class Server {
   readonly readiness: Readiness;
-  readonly #context: Context;
-  readonly #protection: ProtectionReport;
-  readonly #components = new Components();
+  readonly #context: ReplicaDependencies;
+  readonly #protection: LockProtectionReporter;
+  readonly #components = new ComponentLifecycleManager();
   readonly #stopping = new AbortController();
   readonly #hurrying = new AbortController();
   #stopped: Promise<void> | null = null;
 
   /** @throws LockwardenError when the kubeconfig cannot be used */
   constructor(config: ServeConfig, options: ServerOptions) {
-    const { log: logger, clock, metrics = new Metrics(clock), platform = nodePlatform(config) } = options;
+    const {
+      log: logger,
+      clock,
+      metrics = new Metrics(clock),
+      platform = createNodeJsPlatform(config),
+    } = options;
     const client = platform.createClient();
-    const plain = createContext(config, { client, clock, logger, metrics }, platform.sleep);
+    const plain = createReplicaDependencies(config, { client, clock, logger, metrics }, platform.sleep);
     const context = { ...plain, client: plain.failures.observe(client) };
     const state = addState(context, this.#components);
     const ports = addPorts(context, this.#components, platform, state);

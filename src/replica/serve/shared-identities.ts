@@ -8,22 +8,22 @@ import type { Decision } from '../../core/decision.ts';
 import { requesterPodOf } from '../../core/identity.ts';
 import { describeLock, type LockRef, type LockState, type LockWrite } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import type { WriteEvent } from '../../reports/history/event.ts';
-import { next } from '../../reports/history/history.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import type { LockWriteEvent } from '../../reports/history/event.ts';
+import { applyWriteToLeadershipHistory } from '../../reports/history/history.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
 import {
-  evidenceAnnotation,
-  renewedRecord,
+  sharedIdentityEvidenceAnnotation,
+  lockRecordIfRenewal,
   SharedIdentityDetector,
-  sharedIdentityReason,
+  sharedIdentityEventReason,
   sharedIdentityRemedy,
-  sharedShownMs,
-  turnsSign,
-  type SharingSign,
+  sharedIdentityEvidenceMaxAgeMs,
+  evidenceOfPodsRenewingInTurn,
+  type SharedIdentityEvidence,
 } from '../../reports/records/shared-identity.ts';
-import type { Events, ContextParts } from './context.ts';
+import type { KubernetesEventSink, PickDependencies } from './context.ts';
 import type { TrackedLock } from './tracked-lock.ts';
 
 /** LIMIT: each reported lock takes two requests a minute. Further locks are reported when these have been corrected. */
@@ -35,11 +35,11 @@ interface Report {
   seenAt: number;
 }
 
-interface Options extends ContextParts<'clock' | 'logger' | 'memories' | 'metrics'> {
-  readonly events: Events;
+interface Options extends PickDependencies<'clock' | 'logger' | 'memories' | 'metrics'> {
+  readonly events: KubernetesEventSink;
 }
 
-export class SharedIdentities {
+export class SharedHolderIdentityReporter {
   readonly #options: Options;
   readonly #reports = new Map<string, Report>();
 
@@ -51,7 +51,7 @@ export class SharedIdentities {
   /**
    * Looks for a shared identity in each write that the watch shows. A lock that elects nobody, such as the Lease of a node, has no term.
    */
-  stored(tracked: TrackedLock, before: StoredLock, after: StoredLock): void {
+  stored(tracked: TrackedLock, before: ObservedStoredLock, after: ObservedStoredLock): void {
     if (tracked.term === null) return;
     const at = this.#options.clock.monotonicMs();
     const sign = (tracked.sharing ??= new SharedIdentityDetector()).stored(before.state, after.state, at);
@@ -64,20 +64,24 @@ export class SharedIdentities {
     const event = outcome === 'Deny' || dryRun ? null : renewalIn(write, this.#options.clock.monotonicMs());
     const tracked = event && this.#options.memories.entryOf(lock)?.notes;
     if (event === null || after === null || tracked?.term == null) return;
-    tracked.reviewed = next(tracked.reviewed, event);
+    tracked.reviewed = applyWriteToLeadershipHistory(tracked.reviewed, event);
     for (const { how, from, to } of tracked.reviewed.changes)
       if (how === 'shared')
-        this.#report(lock, after, turnsSign(to.record?.holder ?? '', podNameOf(from), podNameOf(to)));
+        this.#report(
+          lock,
+          after,
+          evidenceOfPodsRenewingInTurn(to.record?.holder ?? '', podNameOf(from), podNameOf(to)),
+        );
   }
 
   #current(): ReadonlyMap<string, Report> {
     const now = this.#options.clock.monotonicMs();
     for (const [lock, { seenAt }] of this.#reports)
-      if (now - seenAt >= sharedShownMs) this.#reports.delete(lock);
+      if (now - seenAt >= sharedIdentityEvidenceMaxAgeMs) this.#reports.delete(lock);
     return this.#reports;
   }
 
-  #report(ref: LockRef, state: LockState, sign: SharingSign): void {
+  #report(ref: LockRef, state: LockState, sign: SharedIdentityEvidence): void {
     const { clock, logger } = this.#options;
     const lock = describeLock(ref);
     let report = this.#current().get(lock);
@@ -97,16 +101,16 @@ export class SharedIdentities {
  * A reviewed write as an event for the lock's history. Null unless a pod renews an election. Other replicas review renewals too, so some
  * may have been missed.
  */
-function renewalIn({ before, after, requester }: LockWrite, atMs: number): WriteEvent | null {
-  const record = before && after && renewedRecord(before, after);
+function renewalIn({ before, after, requester }: LockWrite, atMs: number): LockWriteEvent | null {
+  const record = before && after && lockRecordIfRenewal(before, after);
   const pod = requesterPodOf(requester);
-  if (record === null || pod === null || record.renewTime?.raw === recordOf(before)?.renewTime?.raw)
+  if (record === null || pod === null || record.renewTime?.raw === lockRecordOf(before)?.renewTime?.raw)
     return null;
   const client = { user: requester.username, pod: { ...pod, id: pod.uid }, address: '', agent: '' };
   return { did: 'stored', record, atMs, isNext: false, client, pod: null };
 }
 
-function podNameOf({ client }: LockTerm): string {
+function podNameOf({ client }: LeadershipTerm): string {
   return client?.pod?.name ?? '';
 }
 
@@ -114,16 +118,21 @@ function podNameOf({ client }: LockTerm): string {
  * The Event about a shared identity. All replicas give it the same name in one term, so they update one object. Its text cannot change, so
  * a proof gets a new Event.
  */
-function eventAbout(lock: LockRef, state: LockState, sign: SharingSign, remedy: string): EventContent {
-  const { holder, transitions } = recordOf(state) ?? {};
-  const key = JSON.stringify([sharedIdentityReason, state.uid, holder, transitions, sign.isProven]);
+function eventAbout(
+  lock: LockRef,
+  state: LockState,
+  sign: SharedIdentityEvidence,
+  remedy: string,
+): EventContent {
+  const { holder, transitions } = lockRecordOf(state) ?? {};
+  const key = JSON.stringify([sharedIdentityEventReason, state.uid, holder, transitions, sign.isProven]);
   return {
     regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid: state.uid },
     type: 'Warning',
-    reason: sharedIdentityReason,
+    reason: sharedIdentityEventReason,
     action: 'Renew',
     note: `${sign.message}. ${remedy}`,
-    annotations: { [evidenceAnnotation]: sign.message },
+    annotations: { [sharedIdentityEvidenceAnnotation]: sign.message },
     id: createHash('sha256').update(key).digest('hex').slice(0, 16),
   };
 }

@@ -2,9 +2,9 @@
 import { abortAfter, untilAborted } from '../../runtime/ports.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import type { HttpsListener } from '../webhook/https.ts';
-import type { ContextParts } from './context.ts';
+import type { PickDependencies } from './context.ts';
 
-type Shared = ContextParts<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
+type Shared = PickDependencies<'isStandalone' | 'logger' | 'sleep', 'shutdownGraceMs' | 'webhookUrl'>;
 
 export interface ShutdownOptions extends Shared {
   /** Null if the stand-in is off, or the start did not get far enough to announce this replica. */

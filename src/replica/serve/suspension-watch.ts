@@ -1,19 +1,19 @@
 /** Follows the RoleBinding that suspends lockwarden, reports its changes, and deletes it when its time is over. Every replica does this. */
-import { isKind, nullIf } from '../../api-server/errors.ts';
+import { isKubeErrorOfKind, nullOnErrorKind } from '../../api-server/errors.ts';
 import type { RoleBinding } from '../../api-server/objects.ts';
 import { Loop, retryAfterOf } from '../../runtime/loop.ts';
-import { ObservedObject } from '../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../api-server/observed-object.ts';
 import { remove } from '../../api-server/requests.ts';
-import { suspensionName } from '../../enforcement/cel/suspension.ts';
+import { suspensionRoleBindingName } from '../../enforcement/cel/suspension.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import {
   readSuspension,
   suspensionEvent,
-  suspensionPlace,
+  suspensionRoleBindingPlace,
   type Suspension,
 } from '../../enforcement/judge/suspension.ts';
-import { probeRoundMs } from './canary/view.ts';
-import type { BasicParts, Events, ContextParts } from './context.ts';
+import { probeRoundIntervalMs } from './canary/view.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 
 /**
  * LIMIT: `suspend` and `resume` take effect within three seconds, but a watch that hangs is noticed only after minutes. So the RoleBinding
@@ -21,32 +21,32 @@ import type { BasicParts, Events, ContextParts } from './context.ts';
  * server would take all replicas out.
  */
 const pollMs = 2_000;
-const probeValidMs = probeRoundMs + 120;
+const probeValidMs = probeRoundIntervalMs + 120;
 /** LIMIT: a probe asks the cluster's authorizer, which may ignore the RoleBinding. So the binding is read once a minute in any case. */
 const readGapMaxMs = 60_000;
 /** LIMIT: a replica with the permissions of an earlier release should not fill the audit log with rejections. */
 const forbiddenMs = 60_000;
 
-interface Options extends ContextParts<
-  BasicParts | 'controls' | 'metrics' | 'nowMs' | 'readiness' | 'sync',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'controls' | 'metrics' | 'nowMs' | 'readiness' | 'sync',
   'namespace'
 > {
-  readonly events: Events;
+  readonly events: KubernetesEventSink;
   readonly onChange: () => void;
 }
 
 export class SuspensionWatch {
   readonly #options: Options;
-  readonly #observed: ObservedObject<RoleBinding>;
+  readonly #observed: SingleObjectWatch<RoleBinding>;
   readonly #loop: Loop;
   #readAt = -Infinity;
 
   constructor(options: Options) {
     const { config, controls, metrics, sync, logger, sleep } = options;
     this.#options = options;
-    this.#observed = new ObservedObject(suspensionPlace(config.namespace), {
+    this.#observed = new SingleObjectWatch(suspensionRoleBindingPlace(config.namespace), {
       ...options,
-      what: `rolebinding/${suspensionName}`,
+      what: `rolebinding/${suspensionRoleBindingName}`,
       onChange: () => this.#changed(),
       // A replica that runs with the permissions of an earlier release cannot be suspended, but must go on protecting.
       onLost: (_reason, _retryInMs, kind) => {
@@ -111,7 +111,7 @@ export class SuspensionWatch {
       await this.#observed.poll({ timeoutMs: pollMs, signal });
     } catch (error) {
       // The watch and the canary log why the API server does not answer.
-      return isKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
+      return isKubeErrorOfKind(error, 'forbidden') ? forbiddenMs : Math.max(pollMs, retryAfterOf(error));
     }
     return this.#endIfDue(signal);
   }
@@ -124,9 +124,9 @@ export class SuspensionWatch {
     // The preconditions spare a suspension that somebody has just prolonged.
     const { uid = '', resourceVersion = '' } = this.#observed.object?.metadata ?? {};
     const body = { preconditions: { uid, resourceVersion } };
-    await remove(client, suspensionPlace(config.namespace), { body, signal })
-      .catch(nullIf('not-found'))
-      .catch(nullIf('conflict'));
+    await remove(client, suspensionRoleBindingPlace(config.namespace), { body, signal })
+      .catch(nullOnErrorKind('not-found'))
+      .catch(nullOnErrorKind('conflict'));
     return pollMs;
   }
 }

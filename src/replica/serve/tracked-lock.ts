@@ -4,27 +4,31 @@
  */
 import type { LockRef } from '../../core/lock.ts';
 import type { ResourceVersion } from '../../core/resource-version.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import type { Fact, Loss } from '../../reports/diagnosis/evidence.ts';
-import { noHistory, type TermHistory } from '../../reports/history/history.ts';
-import type { LockTerm } from '../../reports/history/term.ts';
-import type { EarlyReleaseLock, DeadHolderSearch, RenewalPace } from '../../enforcement/failover/holding.ts';
-import type { DeathDeclaration } from '../../enforcement/failover/self-check.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import type { DiagnosisFact, LockLoss } from '../../reports/diagnosis/evidence.ts';
+import { emptyLeadershipHistory, type LockLeadershipHistory } from '../../reports/history/history.ts';
+import type { LeadershipTerm } from '../../reports/history/term.ts';
+import type {
+  LockTrackedForEarlyRelease,
+  LateHolderInvestigation,
+  HolderRenewalTiming,
+} from '../../enforcement/failover/holding.ts';
+import type { HolderDeclaredDead } from '../../enforcement/failover/self-check.ts';
 import type { LockEntry } from '../../enforcement/judge/lock-table.ts';
-import type { RenewalGap } from '../../reports/records/near-miss.ts';
+import type { IntervalBetweenRenewals } from '../../reports/records/near-miss.ts';
 import type { SharedIdentityDetector } from '../../reports/records/shared-identity.ts';
 
-export class TrackedLock implements EarlyReleaseLock {
+export class TrackedLock implements LockTrackedForEarlyRelease {
   /** The lock's terms as the watch shows them. The history stays empty if the lock elects nobody. */
-  history: TermHistory = noHistory;
+  history: LockLeadershipHistory = emptyLeadershipHistory;
   /** The renewals of the present term that this replica has allowed. Only their reviews name the pods. */
-  reviewed: TermHistory = noHistory;
+  reviewed: LockLeadershipHistory = emptyLeadershipHistory;
   /** The state of the term's last renewal, if it is not the latest, as after a release. */
-  renewed: StoredLock | null = null;
-  pace: RenewalPace | null = null;
-  holding: DeadHolderSearch | null = null;
-  declaration: DeathDeclaration | null = null;
-  trouble: LossEvidence | null = null;
+  renewed: ObservedStoredLock | null = null;
+  pace: HolderRenewalTiming | null = null;
+  holding: LateHolderInvestigation | null = null;
+  declaration: HolderDeclaredDead | null = null;
+  trouble: LockLossEvidence | null = null;
   suspect: LongRenewalGap | null = null;
   /** Looks for several processes behind one identity. Null until an election is seen to be written. */
   sharing: SharedIdentityDetector | null = null;
@@ -41,12 +45,12 @@ export class TrackedLock implements EarlyReleaseLock {
   }
 
   /** The term of the last holder. Null if there was none, or its record has no lease duration. */
-  get term(): LockTerm | null {
+  get term(): LeadershipTerm | null {
     const { term } = this.history;
     return term?.leaseMs === Infinity ? null : term;
   }
 
-  get latest(): StoredLock | null {
+  get latest(): ObservedStoredLock | null {
     return this.#entry.memory.stored;
   }
 }
@@ -54,24 +58,24 @@ export class TrackedLock implements EarlyReleaseLock {
 /** A write that the tracker passes to its listeners. `before` and `after` are null if the lock is absent or unknown. */
 export interface LockChange {
   readonly lock: LockRef;
-  readonly before: StoredLock | null;
-  readonly after: StoredLock | null;
+  readonly before: ObservedStoredLock | null;
+  readonly after: ObservedStoredLock | null;
   readonly tracked: TrackedLock;
   /** Set if the write shows that somebody leads. `loss` says how the previous term ended or paused, and `renewed` is its last renewal. */
-  readonly leads: { readonly loss: Loss | null; readonly renewed: StoredLock } | null;
+  readonly leads: { readonly loss: LockLoss | null; readonly renewed: ObservedStoredLock } | null;
 }
 
 /** The evidence about a lock that may lose its leader. */
-export interface LossEvidence {
+export interface LockLossEvidence {
   /** The writes that this replica has rejected since the last one that was stored. */
-  rejections: readonly Fact[];
+  rejections: readonly DiagnosisFact[];
   /** The last release or deletion that this replica has allowed to somebody other than the holder. */
-  foreignEnd: ForeignReleaseOrDeletion | null;
+  foreignEnd: NonHolderReleaseOrDeletion | null;
   /** The search for the cause, while nobody leads. */
-  vacancy: LossCase | null;
+  vacancy: LockLossInvestigation | null;
 }
 
-export interface ForeignReleaseOrDeletion {
+export interface NonHolderReleaseOrDeletion {
   readonly by: 'stranger' | 'deleter';
   readonly atMs: number;
   /**
@@ -82,11 +86,11 @@ export interface ForeignReleaseOrDeletion {
 }
 
 /** A lost lock whose cause is being looked for. */
-export interface LossCase {
+export interface LockLossInvestigation {
   readonly tracked: TrackedLock;
-  readonly renewed: StoredLock;
-  loss: Loss;
-  facts: readonly Fact[];
+  readonly renewed: ObservedStoredLock;
+  loss: LockLoss;
+  facts: readonly DiagnosisFact[];
   /** The time of the next lookup, and the number of lookups since the lock was taken or should have been. */
   dueMs: number;
   looks: number;
@@ -100,7 +104,7 @@ export interface LossCase {
 
 /** A long gap between renewals. It is a near miss once the holder has gone on with much shorter ones. */
 export interface LongRenewalGap {
-  readonly gap: RenewalGap;
+  readonly gap: IntervalBetweenRenewals;
   /** The version of the renewal that ended the gap. All replicas agree on it. */
   readonly version: ResourceVersion;
   readonly laterGapsMs: readonly number[];

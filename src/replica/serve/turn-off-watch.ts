@@ -4,20 +4,20 @@
  */
 import { Loop } from '../../runtime/loop.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import type { Heartbeat } from '../../enforcement/stand-in/heartbeat.ts';
-import type { ContextParts } from './context.ts';
-import type { WebhookWriter } from './webhook-writer.ts';
+import type { HeartbeatLeaseRenewer } from '../../enforcement/stand-in/heartbeat.ts';
+import type { PickDependencies } from './context.ts';
+import type { WebhookConfigurationWriter } from './webhook-writer.ts';
 
-interface Options extends ContextParts<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
-  readonly webhookWriter: Pick<WebhookWriter, 'isDeleted'>;
-  readonly heartbeat: Pick<Heartbeat, 'proven'> | null;
+interface Options extends PickDependencies<'clock' | 'controls' | 'logger' | 'serverTime' | 'sleep'> {
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'isDeleted'>;
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'proven'> | null;
   readonly onChange: () => void;
 }
 
 /** LIMIT: the heartbeat keeps the stand-in asleep for at least seven seconds after the deletion. Two checks must fit into that. */
 const intervalMs = 1_500;
 
-export class TurnOffWatch extends Loop {
+export class WebhookConfigDeletionDetector extends Loop {
   readonly #options: Options;
   #wasDeleted = false;
 

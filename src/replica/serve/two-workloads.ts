@@ -5,26 +5,38 @@
 import { createHash } from 'node:crypto';
 import { KubeError } from '../../api-server/errors.ts';
 import type { Pod } from '../../api-server/objects.ts';
-import { readPodNamed, watchRunningPods } from '../../api-server/pod-reports.ts';
+import { readPodByName, watchRunningPods } from '../../api-server/pod-reports.ts';
 import { describeLock } from '../../core/lock.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
-import { storedHoldsFact, workloadKeyOf } from '../../reports/diagnosis/abandoned.ts';
-import { candidatesIn, listedPodOf } from '../../reports/diagnosis/candidates.ts';
-import type { Acquisition, Fact, Loss } from '../../reports/diagnosis/evidence.ts';
-import { podFacts, podKey, podOfHolder, usualGraceMs } from '../../reports/diagnosis/pod-facts.ts';
-import { describeRivals, isSharedByDesign, twoWorkloadsRemedy } from '../../reports/diagnosis/rivals.ts';
-import { hasExpiredAt } from '../../reports/history/term.ts';
-import { formerPodAnnotation, twoWorkloadsReason } from '../../reports/records/holder-changes.ts';
-import { setNewest } from '../../reports/records/lru.ts';
+import { holdsLockFactFromLockState, workloadKeyFromPodName } from '../../reports/diagnosis/abandoned.ts';
+import { findCandidatesByLock, podWithWorkloadAndState } from '../../reports/diagnosis/candidates.ts';
+import type { LockAcquisition, DiagnosisFact, LockLoss } from '../../reports/diagnosis/evidence.ts';
+import {
+  lifecycleFactsOfPod,
+  namespacedPodName,
+  guessPodFromHolderIdentity,
+  defaultTerminationGracePeriodMs,
+} from '../../reports/diagnosis/pod-facts.ts';
+import {
+  describeCompetingWorkloads,
+  isLockSharedByDesign,
+  twoWorkloadsOneLockAdvice,
+} from '../../reports/diagnosis/rivals.ts';
+import { hasLeaseOfTermExpiredAt } from '../../reports/history/term.ts';
+import {
+  formerHolderPodAnnotation,
+  twoWorkloadsOneLockEventReason,
+} from '../../reports/records/holder-changes.ts';
+import { setInLruMap } from '../../reports/records/lru.ts';
 import { messageOf } from '../../runtime/errors.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
-import type { BasicParts, Events, ContextParts } from './context.ts';
+import type { CommonDependencyKeys, KubernetesEventSink, PickDependencies } from './context.ts';
 import type { RenewalTracker } from './renewal-tracker.ts';
 import type { LockChange, TrackedLock } from './tracked-lock.ts';
 
 /** LIMIT: a pod that has released its lock in order to end has ended by then. One that goes on has used a mutex. */
-const settleMs = usualGraceMs + 1_000;
+const settleMs = defaultTerminationGracePeriodMs + 1_000;
 /** LIMIT: remembering that a lock has moved takes about 1 KiB. */
 const movesMax = 1_000;
 /** LIMIT: checking a moved lock costs two requests, and a short watch of its namespace's pods. Further moves are not checked. */
@@ -35,15 +47,15 @@ const searchMs = 2_000;
 interface Move {
   readonly tracked: TrackedLock;
   /** The end of the former holder's term, and its pod as `NAMESPACE/NAME`. */
-  readonly loss: Loss;
+  readonly loss: LockLoss;
   readonly formerPod: string;
   /** The version of that holder's last renewal. All replicas agree on it. */
   readonly version: string;
   readonly dueAt: number;
 }
 
-interface Options extends ContextParts<BasicParts | 'nowMs'> {
-  readonly events: Events;
+interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs'> {
+  readonly events: KubernetesEventSink;
   readonly renewals: Pick<RenewalTracker, 'all'>;
 }
 
@@ -67,12 +79,12 @@ export class RivalWorkloadReporter extends Loop {
     const { loss = null, renewed } = leads ?? {};
     if (loss?.holder == null || renewed === undefined || loss.holder === loss.next?.holder) return;
     // An excluded lock has no reviews that name its pods. A wrong guess finds no pod, and so gives no Event.
-    const pod = loss.pod ?? podOfHolder(loss.lock, loss.holder);
-    if (pod === null || !loss.isElection || isSharedByDesign(loss.lock)) return;
+    const pod = loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder);
+    if (pod === null || !loss.isElection || isLockSharedByDesign(loss.lock)) return;
     if (!mayBeRivals(pod, holderPodOf(tracked))) return;
     const dueAt = this.#options.clock.monotonicMs() + settleMs;
     const move = { tracked, loss: { ...loss, pod }, formerPod: pod, version: String(renewed.version), dueAt };
-    setNewest(this.#moves, loss.lock, move, movesMax);
+    setInLruMap(this.#moves, loss.lock, move, movesMax);
     this.wake();
   }
 
@@ -90,9 +102,9 @@ export class RivalWorkloadReporter extends Loop {
   }
 
   /** The lock's present term. Null unless a holder renews it. */
-  #liveTermOf(tracked: TrackedLock): Acquisition | null {
+  #liveTermOf(tracked: TrackedLock): LockAcquisition | null {
     const { lock, term } = tracked;
-    if (term?.release !== null || term.renewals === 0 || hasExpiredAt(term, this.#options.nowMs()))
+    if (term?.release !== null || term.renewals === 0 || hasLeaseOfTermExpiredAt(term, this.#options.nowMs()))
       return null;
     const held = { holder: term.record?.holder ?? null, pod: holderPodOf(tracked) };
     const times = { atMs: term.seenMs, untilMs: term.renewedMs };
@@ -101,7 +113,7 @@ export class RivalWorkloadReporter extends Loop {
 
   /** Reads the holder's pod, and a running pod of the former workload. @throws KubeError */
   async #readPods(formerPod: string, holderPod: string, signal: AbortSignal): Promise<readonly Pod[]> {
-    const read = (pod: string) => readPodNamed(this.#options.client, placeOf(pod), signal);
+    const read = (pod: string) => readPodByName(this.#options.client, placeOf(pod), signal);
     const holder = await read(holderPod);
     if (holder === null) return [];
     const former = await read(formerPod);
@@ -117,7 +129,12 @@ export class RivalWorkloadReporter extends Loop {
     void sleep(searchMs, over.signal).then(() => watch.close());
     try {
       for await (const { object, isDeleted } of watch.changes)
-        if (!isDeleted && runs(object) && workloadKeyOf(podKey(object)) === workloadKeyOf(pod)) return object;
+        if (
+          !isDeleted &&
+          runs(object) &&
+          workloadKeyFromPodName(namespacedPodName(object)) === workloadKeyFromPodName(pod)
+        )
+          return object;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
     } finally {
@@ -131,22 +148,25 @@ export class RivalWorkloadReporter extends Loop {
    * Describes two workloads that compete for a lock, by the same rules as the commands. Null for mutexes, the locks of nodes, and a
    * workload that has got another lock.
    */
-  #describe({ loss, formerPod }: Move, term: Acquisition, pods: readonly Pod[]): string | null {
+  #describe({ loss, formerPod }: Move, term: LockAcquisition, pods: readonly Pod[]): string | null {
     if (pods.length === 0) return null;
-    const ofPods = pods.flatMap((pod) => podFacts(pod, this.#options.nowMs()));
+    const ofPods = pods.flatMap((pod) => lifecycleFactsOfPod(pod, this.#options.nowMs()));
     const facts = [...ofPods, ...this.#holdingsBeside(formerPod)];
-    const candidates = candidatesIn({ losses: [loss], acquisitions: [term], facts }, pods.map(listedPodOf));
-    return describeRivals(loss.lock, candidates.get(loss.lock) ?? []);
+    const candidates = findCandidatesByLock(
+      { losses: [loss], acquisitions: [term], facts },
+      pods.map(podWithWorkloadAndState),
+    );
+    return describeCompetingWorkloads(loss.lock, candidates.get(loss.lock) ?? []);
   }
 
   /** The locks that the pod's workload holds now in its namespace. */
-  *#holdingsBeside(pod: string): Iterable<Fact> {
-    const [{ namespace }, workload] = [placeOf(pod), workloadKeyOf(pod)];
+  *#holdingsBeside(pod: string): Iterable<DiagnosisFact> {
+    const [{ namespace }, workload] = [placeOf(pod), workloadKeyFromPodName(pod)];
     for (const tracked of this.#options.renewals.all()) {
       const { lock, latest } = tracked;
       const holder = lock.namespace === namespace ? (this.#liveTermOf(tracked)?.pod ?? null) : null;
-      if (latest !== null && holder !== null && workloadKeyOf(holder) === workload)
-        yield* storedHoldsFact(lock, latest.state, holder);
+      if (latest !== null && holder !== null && workloadKeyFromPodName(holder) === workload)
+        yield* holdsLockFactFromLockState(lock, latest.state, holder);
     }
   }
 
@@ -156,10 +176,10 @@ export class RivalWorkloadReporter extends Loop {
     this.#options.events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: twoWorkloadsReason,
+      reason: twoWorkloadsOneLockEventReason,
       action: 'Acquire',
-      note: `${rivals}. ${twoWorkloadsRemedy}`,
-      annotations: { [formerPodAnnotation]: formerPod },
+      note: `${rivals}. ${twoWorkloadsOneLockAdvice}`,
+      annotations: { [formerHolderPodAnnotation]: formerPod },
       id: createHash('sha256').update(`${uid} ${version} two workloads`).digest('hex').slice(0, 16),
     });
   }
@@ -170,13 +190,13 @@ export class RivalWorkloadReporter extends Loop {
  * holder's pod may not be known yet.
  */
 function mayBeRivals(formerPod: string, holderPod: string | null): boolean {
-  const former = workloadKeyOf(formerPod);
-  return former !== null && former !== workloadKeyOf(holderPod);
+  const former = workloadKeyFromPodName(formerPod);
+  return former !== null && former !== workloadKeyFromPodName(holderPod);
 }
 
 function holderPodOf({ lock, term }: TrackedLock): string | null {
   const holder = term?.record?.holder ?? null;
-  return term?.pod ?? (holder === null ? null : podOfHolder(describeLock(lock), holder));
+  return term?.pod ?? (holder === null ? null : guessPodFromHolderIdentity(describeLock(lock), holder));
 }
 
 function placeOf(pod: string): { readonly namespace: string; readonly name: string } {
@@ -185,5 +205,5 @@ function placeOf(pod: string): { readonly namespace: string; readonly name: stri
 }
 
 function runs(pod: Pod): boolean {
-  return listedPodOf(pod).state === 'runs';
+  return podWithWorkloadAndState(pod).state === 'runs';
 }

@@ -1,24 +1,24 @@
 /** Creates the webhook's HTTPS listener, and connects it to the judge. */
 import { lockExists } from '../../api-server/lock-exists.ts';
-import { FactWaits } from '../../enforcement/judge/fact-waits.ts';
-import { createHandler, type DecisionListener } from '../../enforcement/judge/handler.ts';
+import { LockUpdateWaiter } from '../../enforcement/judge/fact-waits.ts';
+import { createAdmissionRequestHandler, type DecisionListener } from '../../enforcement/judge/handler.ts';
 import { Judge } from '../../enforcement/judge/judge.ts';
 import type { LockRef } from '../../core/lock.ts';
-import { HolderProcesses } from '../../api-server/holder-processes.ts';
+import { HolderProcessChecker } from '../../api-server/holder-processes.ts';
 import { suspendedSettings } from '../../enforcement/judge/suspension.ts';
 import type { Log } from '../../reports/records/logger.ts';
 import { requestLimits } from '../webhook/limits.ts';
 import type { DecisionReporter } from '../../reports/records/decision-reporter.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import { failuresAsWarnings } from '../../stored/failures.ts';
-import type { BasicParts, ContextParts } from './context.ts';
-import { PublishedFacts } from './facts/published-facts.ts';
-import type { PolicyChecks } from './policies/policy-checks.ts';
-import type { TestedLocks } from './policies/tested-locks.ts';
+import { replicaFailuresAsWarnings } from '../../stored/failures.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
+import { LockFactsConfigMapReader } from './facts/published-facts.ts';
+import type { PolicyMistakeChecker } from './policies/policy-checks.ts';
+import type { LocksUnderPolicyTest } from './policies/tested-locks.ts';
 import { createHttpsListener, type WebhookListener } from './platform.ts';
 
-type Options = ContextParts<
-  BasicParts | 'controls' | 'failures' | 'identity' | 'memories' | 'metrics' | 'readiness',
+type Options = PickDependencies<
+  CommonDependencyKeys | 'controls' | 'failures' | 'identity' | 'memories' | 'metrics' | 'readiness',
   'namespace'
 >;
 
@@ -28,8 +28,8 @@ export function createWebhookServer(
   store: PolicyStore,
   reporter: Pick<DecisionReporter, 'report'>,
   createListener = createHttpsListener,
-  checks?: PolicyChecks,
-  tested?: TestedLocks,
+  checks?: PolicyMistakeChecker,
+  tested?: LocksUnderPolicyTest,
 ): WebhookListener {
   const { config, controls, client, identity, memories, metrics, readiness, clock, logger: log } = options;
   const settingsFor = (lock: LockRef) => {
@@ -38,13 +38,13 @@ export function createWebhookServer(
     const settings = effective?.settings ?? null;
     return settings !== null && controls.suspension !== null ? suspendedSettings(settings) : settings;
   };
-  const processes = new HolderProcesses(client, undefined, options.sleep);
-  const published = new PublishedFacts(options);
+  const processes = new HolderProcessChecker(client, undefined, options.sleep);
+  const published = new LockFactsConfigMapReader(options);
   const judge = new Judge({
     memories,
     monotonicNow: () => clock.monotonicMs(),
     settingsFor,
-    waits: new FactWaits({
+    waits: new LockUpdateWaiter({
       memories,
       clock,
       sleep: options.sleep,
@@ -62,8 +62,8 @@ export function createWebhookServer(
     metrics,
   });
   const app = {
-    judge: createHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
-      failuresAsWarnings(options.failures.current),
+    judge: createAdmissionRequestHandler(judge, reportAfterAnswer(reporter, log), checks?.reviewer, () =>
+      replicaFailuresAsWarnings(options.failures.current),
     ),
     settingsFor,
     ownNamespace: config.namespace,

@@ -5,27 +5,27 @@ import { splitBundle } from '../../certificates/bundle.ts';
 import { annotationLockKinds, specLockKinds } from '../../core/lock.ts';
 import { NotLeading, type Term } from '../../election/term.ts';
 import { messageOf } from '../../runtime/errors.ts';
-import { timeoutMsDefault } from '../../api-server/client.ts';
+import { defaultRequestTimeoutMs } from '../../api-server/client.ts';
 import { KubeError } from '../../api-server/errors.ts';
-import { KeptObject, type KeepResult } from '../../api-server/kept-object.ts';
+import { ObjectReconciler, type ObjectReconcileResult } from '../../api-server/kept-object.ts';
 import { Loop } from '../../runtime/loop.ts';
 import { untilAborted } from '../../runtime/ports.ts';
 import {
   configurationName,
-  configurationPlace,
+  webhookConfigurationPlace,
   desiredConfiguration,
 } from '../../enforcement/cel/webhook-configuration.ts';
 import { webhookDrift } from '../../enforcement/cel/webhook-drift.ts';
-import { writeLimitsOf, type LeaderTask } from '../../election/leader-task.ts';
+import { leaderOnlyWriteOptions, type LeaderTask } from '../../election/leader-task.ts';
 import { webhookAddress } from './address.ts';
-import { ObservedObject } from '../../api-server/observed-object.ts';
-import { webhookCallClasses, unnamedNonElectionLeases } from '../../policy/classes.ts';
-import { DerivedFromPolicies } from '../../policy/derived.ts';
+import { SingleObjectWatch } from '../../api-server/observed-object.ts';
+import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../policy/classes.ts';
+import { RateLimitedPolicyComputation } from '../../policy/derived.ts';
 import type { PolicyStore } from '../../policy/store.ts';
-import type { BasicParts, ContextParts } from './context.ts';
+import type { CommonDependencyKeys, PickDependencies } from './context.ts';
 
-interface Options extends ContextParts<
-  BasicParts | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'sync',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'identity' | 'isStandalone' | 'metrics' | 'readiness' | 'sync',
   'canaryFailsOpen' | 'enforcement' | 'fences' | 'inspectRenewals' | 'namespace' | 'port' | 'webhookUrl'
 > {
   readonly store: PolicyStore;
@@ -48,22 +48,22 @@ const missingReason = `the ValidatingWebhookConfiguration \`${configurationName}
 function callsOf({ store, config: { namespace, inspectRenewals } }: Options) {
   const renewals = inspectRenewals ? 'inspect' : 'skip';
   return {
-    leases: { renewals, ...webhookCallClasses(store, specLockKinds, namespace) },
-    records: { renewals, ...webhookCallClasses(store, annotationLockKinds, namespace) },
-    notLocks: unnamedNonElectionLeases(store),
+    leases: { renewals, ...groupNamespacesByWebhookSettings(store, specLockKinds, namespace) },
+    records: { renewals, ...groupNamespacesByWebhookSettings(store, annotationLockKinds, namespace) },
+    notLocks: nonElectionLeasesWithoutPolicy(store),
   } as const;
 }
 
 type Calls = ReturnType<typeof callsOf>;
 
-export class WebhookWriter implements LeaderTask {
+export class WebhookConfigurationWriter implements LeaderTask {
   readonly #options: Options;
-  readonly #calls: DerivedFromPolicies<Calls>;
-  readonly #observed: ObservedObject<WebhookConfiguration>;
+  readonly #calls: RateLimitedPolicyComputation<Calls>;
+  readonly #observed: SingleObjectWatch<WebhookConfiguration>;
   readonly #registered = Promise.withResolvers<undefined>();
   /** Resolves when the API server first has the configuration. */
   readonly registered = this.#registered.promise;
-  #kept: KeptObject<WebhookConfiguration>;
+  #kept: ObjectReconciler<WebhookConfiguration>;
   /** The loop that writes the configuration. Null unless this replica leads. */
   #loop: Loop | null = null;
   #running = Promise.resolve();
@@ -81,8 +81,8 @@ export class WebhookWriter implements LeaderTask {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#calls = new DerivedFromPolicies(options.store, options.clock, () => callsOf(options));
-    this.#observed = new ObservedObject(configurationPlace, {
+    this.#calls = new RateLimitedPolicyComputation(options.store, options.clock, () => callsOf(options));
+    this.#observed = new SingleObjectWatch(webhookConfigurationPlace, {
       ...options,
       what: `validatingwebhookconfiguration/${configurationName}`,
       onChange: () => this.#changed(),
@@ -91,7 +91,11 @@ export class WebhookWriter implements LeaderTask {
           options.logger.warn({ reason, retryInMs }, 'watch of the webhook configuration lost');
       },
     });
-    this.#kept = new KeptObject({ ...this.#options, place: configurationPlace, drift: webhookDrift });
+    this.#kept = new ObjectReconciler({
+      ...this.#options,
+      place: webhookConfigurationPlace,
+      drift: webhookDrift,
+    });
   }
 
   start(): void {
@@ -117,7 +121,7 @@ export class WebhookWriter implements LeaderTask {
    */
   async isDeleted(signal: AbortSignal): Promise<boolean> {
     if (!this.#observed.known || this.configuration !== null) return false;
-    return (await get(this.#options.client, configurationPlace, { signal })) === null;
+    return (await get(this.#options.client, webhookConfigurationPlace, { signal })) === null;
   }
 
   /** Rereads the configuration, and restores it if it differs. Call this when it may have changed or may not be in effect. */
@@ -127,7 +131,11 @@ export class WebhookWriter implements LeaderTask {
   }
 
   async run(term: Term): Promise<void> {
-    this.#kept = new KeptObject({ ...this.#options, place: configurationPlace, drift: webhookDrift });
+    this.#kept = new ObjectReconciler({
+      ...this.#options,
+      place: webhookConfigurationPlace,
+      drift: webhookDrift,
+    });
     this.#published = null;
     this.#isFresh = this.#options.isStandalone;
     this.#loop = new Loop({
@@ -164,7 +172,7 @@ export class WebhookWriter implements LeaderTask {
     };
     if (!(await this.#kept.remove(isCreatedHere, signal))) {
       if (!found.isOurs) return;
-      const writeTimeoutMs = (): number => timeoutMsDefault;
+      const writeTimeoutMs = (): number => defaultRequestTimeoutMs;
       await this.#kept.keep({ ...ours[0], webhooks: [] }, { signal, writeTimeoutMs, mayCreate: false });
     }
     this.#setRegistered(false);
@@ -198,7 +206,7 @@ export class WebhookWriter implements LeaderTask {
     // The first registration waits for a certificate. An existing one is updated without waiting, because calls already arrive.
     if (!certificates.isServing && !this.#hasEntries) return tickMs;
     const desired = this.#configurationFor(caBundle, this.#calls.read().value);
-    const result = await this.#kept.keep(desired, { ...writeLimitsOf(term), mayCreate: true });
+    const result = await this.#kept.keep(desired, { ...leaderOnlyWriteOptions(term), mayCreate: true });
     this.#report(result, caBundle);
     return result.kind === 'contested' ? result.waitMs : tickMs;
   }
@@ -223,7 +231,7 @@ export class WebhookWriter implements LeaderTask {
     return configuration;
   }
 
-  #report(result: KeepResult, caBundle: string): void {
+  #report(result: ObjectReconcileResult, caBundle: string): void {
     const { logger } = this.#options;
     const configuration = configurationName;
     if (result.kind === 'missing') {

@@ -11,21 +11,25 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import express from 'express';
 import type { Clock } from '../../runtime/clock.ts';
-import { canaryName } from '../../core/canary.ts';
-import type { WebhookMetrics, MalformedCause } from '../metrics/metrics.ts';
+import { canaryLeaseName } from '../../core/canary.ts';
+import type { WebhookMetrics, MalformedRequestCause } from '../metrics/metrics.ts';
 import type { Log } from '../../reports/records/logger.ts';
-import { BodyReader, type Body } from './body.ts';
-import type { ReviewHandler } from '../../enforcement/judge/handler.ts';
-import type { JudgePorts } from '../../enforcement/judge/judge.ts';
+import { BodyReader, type BufferedRequestBody } from './body.ts';
+import type { AdmissionRequestHandler } from '../../enforcement/judge/handler.ts';
+import type { JudgeDependencies } from '../../enforcement/judge/judge.ts';
 import type { RequestLimits } from './limits.ts';
 import { errorResponse, type AdmissionReviewResponse } from '../../enforcement/judge/response.ts';
-import { findUid, parseReview, type AdmissionRequest } from '../../enforcement/judge/review.ts';
-import { answerUnjudged } from './unjudged.ts';
+import {
+  findRequestUidInRawBody,
+  parseReview,
+  type AdmissionRequest,
+} from '../../enforcement/judge/review.ts';
+import { responseForUncheckedWrite } from './unjudged.ts';
 
-export interface AppOptions {
-  readonly judge: ReviewHandler;
+export interface AdmissionAppOptions {
+  readonly judge: AdmissionRequestHandler;
   /** A lock's settings, which say how to answer if the check of a write fails. */
-  readonly settingsFor: JudgePorts['settingsFor'];
+  readonly settingsFor: JudgeDependencies['settingsFor'];
   readonly ownNamespace: string;
   readonly limits: RequestLimits;
   readonly clock: Clock;
@@ -47,7 +51,7 @@ const bodyFailures = {
 };
 
 /** `POST /validate` takes admission.k8s.io/v1 reviews; anything else is answered 404 or 405. */
-export function createApp(options: AppOptions): RequestListener {
+export function createAdmissionApp(options: AdmissionAppOptions): RequestListener {
   const bodies = new BodyReader(options.limits);
   const app = express().disable('x-powered-by').disable('etag').set('query parser', false);
   app.post('/validate', (_request, response) => {
@@ -63,7 +67,11 @@ export function createApp(options: AppOptions): RequestListener {
   return app;
 }
 
-async function serve(options: AppOptions, bodies: BodyReader, response: ServerResponse): Promise<void> {
+async function serve(
+  options: AdmissionAppOptions,
+  bodies: BodyReader,
+  response: ServerResponse,
+): Promise<void> {
   const { metrics, clock, log } = options;
   const startMs = clock.monotonicMs();
   metrics.inFlight.inc();
@@ -85,16 +93,20 @@ async function serve(options: AppOptions, bodies: BodyReader, response: ServerRe
 }
 
 /** Returns the review in `body`. If there is none, rejects the request and returns null. */
-function readReview(options: AppOptions, body: Body, response: ServerResponse): AdmissionRequest | null {
+function readReview(
+  options: AdmissionAppOptions,
+  body: BufferedRequestBody,
+  response: ServerResponse,
+): AdmissionRequest | null {
   const { failure, bytes } = body;
   if (failure === 'gone') {
     options.metrics.malformed.inc({ cause: 'gone' });
   } else if (failure !== null) {
-    const uid = failure === 'overload' ? '' : findUid(bytes);
+    const uid = failure === 'overload' ? '' : findRequestUidInRawBody(bytes);
     reject(options, response, failure, { uid, ...bodyFailures[failure] });
   } else if (!isJson(response.req)) {
     const message = 'reviews are sent as application/json';
-    reject(options, response, 'contentType', { uid: findUid(bytes), status: 415, message });
+    reject(options, response, 'contentType', { uid: findRequestUidInRawBody(bytes), status: 415, message });
   } else {
     const parsed = parseReview(bytes);
     if (parsed.ok) return parsed.request;
@@ -110,13 +122,13 @@ function isJson({ headers }: IncomingMessage): boolean {
 
 /** Answers before the API server times out, even if the judge fails or hangs. Null if the caller has disconnected. */
 function judgeInTime(
-  options: AppOptions,
+  options: AdmissionAppOptions,
   review: AdmissionRequest,
   bytes: number,
   response: ServerResponse,
 ): AdmissionReviewResponse | Promise<AdmissionReviewResponse | null> {
   // Each canary attempt needs a new connection, because a reused one tests neither the Service nor the certificate.
-  if (review.dryRun && review.name === canaryName && review.namespace === options.ownNamespace)
+  if (review.dryRun && review.name === canaryLeaseName && review.namespace === options.ownNamespace)
     response.shouldKeepAlive = false;
   try {
     const answer = options.judge(review, bytes);
@@ -128,13 +140,17 @@ function judgeInTime(
 
 async function waitFor(
   answer: Promise<AdmissionReviewResponse>,
-  options: AppOptions,
+  options: AdmissionAppOptions,
   review: AdmissionRequest,
   response: ServerResponse,
 ): Promise<AdmissionReviewResponse | null> {
   const { settingsFor, limits, metrics, log } = options;
   const { promise: interrupted, resolve } = Promise.withResolvers<'late' | 'gone'>();
-  const timer = setTimeout(resolve, judgeTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs), 'late');
+  const timer = setTimeout(
+    resolve,
+    admissionDecisionTimeoutMs(response.req.url ?? '', limits.judgeTimeoutMs),
+    'late',
+  );
   response.once('close', () => resolve('gone'));
   try {
     const result = await Promise.race([answer, interrupted]);
@@ -145,7 +161,7 @@ async function waitFor(
     }
     metrics.unjudged.inc({ cause: 'late' });
     log.warn({ reviewUid: review.uid }, 'judgement took too long');
-    return answerUnjudged(review, 'it took too long', settingsFor);
+    return responseForUncheckedWrite(review, 'it took too long', settingsFor);
   } catch (error) {
     return answerFailed(options, review, error);
   } finally {
@@ -154,13 +170,13 @@ async function waitFor(
 }
 
 function answerFailed(
-  options: AppOptions,
+  options: AdmissionAppOptions,
   review: AdmissionRequest,
   error: unknown,
 ): AdmissionReviewResponse {
   options.metrics.unjudged.inc({ cause: 'failed' });
   options.log.error({ reviewUid: review.uid, err: error }, 'judgement failed');
-  return answerUnjudged(review, 'internal error', options.settingsFor);
+  return responseForUncheckedWrite(review, 'internal error', options.settingsFor);
 }
 
 /**
@@ -168,13 +184,18 @@ function answerFailed(
  * (`?timeout=2s`), rounded up to a second; a fifth of it is left for the response.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/admission/plugin/webhook/validating/dispatcher.go (callHook)
  */
-export function judgeTimeoutMs(url: string, maxMs: number): number {
+export function admissionDecisionTimeoutMs(url: string, maxMs: number): number {
   const match = /[?&]timeout=(?:(\d{1,3})m)?(?:(\d{1,5})s)?(?:&|$)/.exec(url);
   const givenMs = (Number(match?.[1] ?? 0) * 60 + Number(match?.[2] ?? 0)) * 1000;
   return givenMs > 0 ? Math.min(maxMs, givenMs * 0.8) : maxMs;
 }
 
-function reject(options: AppOptions, response: ServerResponse, cause: MalformedCause, why: Malformed): void {
+function reject(
+  options: AdmissionAppOptions,
+  response: ServerResponse,
+  cause: MalformedRequestCause,
+  why: Malformed,
+): void {
   const { uid, status, message } = why;
   const isBodyUnread = cause in bodyFailures;
   options.metrics.malformed.inc({ cause });

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { RequestLimits } from './limits.ts';
 
-export interface Body {
+export interface BufferedRequestBody {
   /** `overload`: the memory for all bodies is used up. `gone`: the sender disconnected. */
   readonly failure: 'size' | 'slow' | 'overload' | 'gone' | null;
   /** After a failure, the bytes that had arrived. */
@@ -24,15 +24,15 @@ export class BodyReader {
   }
 
   /** Reads a request's body, and never throws. The caller must `release` the body, also after a failure. */
-  read(request: IncomingMessage): Promise<Body> {
+  read(request: IncomingMessage): Promise<BufferedRequestBody> {
     const { bodyBytesMax, bodyTimeoutMs, bytesInFlightMax } = this.#limits;
     const declared = Number(request.headers['content-length'] ?? 0);
-    const { promise, resolve } = Promise.withResolvers<Body>();
+    const { promise, resolve } = Promise.withResolvers<BufferedRequestBody>();
     const chunks: Buffer[] = [];
     let length = 0;
     let reservedBytes = 0;
 
-    const settle = (failure: Body['failure'] = null): void => {
+    const settle = (failure: BufferedRequestBody['failure'] = null): void => {
       clearTimeout(timer);
       request.off('data', onData).off('end', settle).off('close', onClose);
       resolve({
@@ -68,7 +68,7 @@ export class BodyReader {
     return promise;
   }
 
-  release({ reservedBytes }: Body): void {
+  release({ reservedBytes }: BufferedRequestBody): void {
     this.#bytesInFlight -= reservedBytes;
   }
 }

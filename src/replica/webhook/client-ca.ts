@@ -57,7 +57,10 @@ export class ClientCaFile {
 const repeatMs = 60_000;
 
 /** Makes a function that logs why a caller was not authenticated. A rejected API server may see only a closed connection. */
-export function warnOfCallers(logger: Logger, clock: MonotonicClock): (reason: string) => void {
+export function createClientAuthFailureLogger(
+  logger: Logger,
+  clock: MonotonicClock,
+): (reason: string) => void {
   const loggedAt = new Map<string, number>();
   return (reason) => {
     const now = clock.monotonicMs();

@@ -13,8 +13,8 @@ import { createServer, type Server } from 'node:https';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
-import { LockwardenError, messageOf, systemCodeOf } from '../../runtime/errors.ts';
-import { limitConnections, peerOf } from './connection-limit.ts';
+import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
+import { limitConnections, remoteAddressAndPortOf } from './connection-limit.ts';
 import type { ConnectionLimits } from './limits.ts';
 import { listenOn } from './listen.ts';
 import type { WebhookMetrics } from '../metrics/metrics.ts';
@@ -109,7 +109,7 @@ export class HttpsListener {
   trustClients(caPem: string): void {
     this.#server.setSecureContext({ ...this.#tls, ca: caPem });
     this.#clientCaPem = caPem;
-    this.#peersOfOldCas = new Set([...this.#sockets].map(peerOf));
+    this.#peersOfOldCas = new Set([...this.#sockets].map(remoteAddressAndPortOf));
     this.#retireConnections();
   }
 
@@ -150,7 +150,7 @@ export class HttpsListener {
     this.#server.on('secureConnection', (socket) => {
       // A connection gets its certificate when it is accepted, and a reload may happen during the handshake.
       if (this.#phase !== 'serving' || socket.getX509Certificate()?.fingerprint256 !== this.#served) return;
-      if (this.#peersOfOldCas.delete(peerOf(socket))) return;
+      if (this.#peersOfOldCas.delete(remoteAddressAndPortOf(socket))) return;
       this.#current.set(socket, null);
       socket.once('close', () => this.#current.delete(socket));
     });
@@ -221,9 +221,10 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
   server.on('clientError', (error, socket: Duplex) => {
     // Failed handshakes also emit this event, and no response can be written to them.
     if (established.has(socket)) metrics.malformed.inc({ cause: 'http' });
-    if (!established.has(socket) || systemCodeOf(error) === 'ECONNRESET' || !socket.writable)
+    if (!established.has(socket) || systemErrorCodeOf(error) === 'ECONNRESET' || !socket.writable)
       socket.destroy();
-    else reject(socket, httpStatusFor(systemCodeOf(error)), 'this is not an HTTP request that can be read');
+    else
+      reject(socket, httpStatusFor(systemErrorCodeOf(error)), 'this is not an HTTP request that can be read');
   });
   server.on('connect', (_request, socket) => {
     metrics.malformed.inc({ cause: 'method' });
@@ -234,7 +235,7 @@ function handleProtocolErrors(server: Server, { metrics, errorBody, onUnauthenti
     metrics.handshakeFailures.inc();
     // Node sets `authorizationError` to a code, although its type says Error.
     const rejection: unknown = socket.authorizationError;
-    const code = systemCodeOf(error);
+    const code = systemErrorCodeOf(error);
     if (typeof rejection === 'string') onUnauthenticated?.(rejection);
     else if (code === 'ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE') onUnauthenticated?.(code);
   });

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { isIPv6, type AddressInfo, type Server } from 'node:net';
-import { LockwardenError, messageOf, systemCodeOf } from '../../runtime/errors.ts';
+import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
 
 /**
  * Starts `server` on `host`:`port` (0 for any free port) and resolves with the port. `flag` is named in error messages.
@@ -20,7 +20,7 @@ export async function listenOn(server: Server, port: number, host: string, flag:
 }
 
 function reasonFor(error: unknown, flag: string): string {
-  switch (systemCodeOf(error)) {
+  switch (systemErrorCodeOf(error)) {
     case 'EADDRINUSE':
       return `the port is taken; stop what listens there or choose another ${flag}`;
     case 'EACCES':

@@ -5,7 +5,7 @@ export type ReadinessCondition = 'certificate' | 'caches' | 'webhook' | 'serving
  * States that `/readyz` shows, but that never make the process unready. A broken path from the API server affects all replicas. If they
  * became unready, the Service would lose its endpoints, and an easily fixed bundle or policy would become an outage.
  */
-export type ReadinessDetail = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
+export type InformationalReadyzCheck = 'election' | 'webhook' | 'canary' | 'watch' | 'suspension';
 
 /** The state of one condition; `why` is a clause that follows its name (`not registered: ...`). */
 export interface ReadinessState {
@@ -14,8 +14,8 @@ export interface ReadinessState {
   readonly why: string;
 }
 
-export interface DetailState {
-  readonly name: ReadinessDetail;
+export interface InformationalReadyzResult {
+  readonly name: InformationalReadyzCheck;
   readonly fine: boolean;
   readonly why: string;
 }
@@ -23,7 +23,7 @@ export interface DetailState {
 /** lockwarden is ready when all conditions hold. Each is set by the component that is responsible for it. */
 export class Readiness {
   readonly #states = new Map<ReadinessCondition, ReadinessState>();
-  readonly #details = new Map<ReadinessDetail, DetailState>();
+  readonly #details = new Map<InformationalReadyzCheck, InformationalReadyzResult>();
 
   /** @param conditions the required conditions, all false at first */
   constructor(conditions: readonly ReadinessCondition[]) {
@@ -34,7 +34,7 @@ export class Readiness {
     if (this.#states.has(name)) this.#states.set(name, { name, ready, why });
   }
 
-  setDetail(name: ReadinessDetail, fine: boolean, why: string): void {
+  setDetail(name: InformationalReadyzCheck, fine: boolean, why: string): void {
     this.#details.set(name, { name, fine, why });
   }
 
@@ -48,7 +48,7 @@ export class Readiness {
   }
 
   /** All details, in the order in which they were first reported. */
-  details(): readonly DetailState[] {
+  details(): readonly InformationalReadyzResult[] {
     return [...this.#details.values()];
   }
 }

@@ -2,29 +2,30 @@
  * Answers a write that could not be judged, as the lock's policy says. By default it is allowed with a warning. Deletions by the system are
  * always allowed.
  */
-import { systemDeleters } from '../../core/identity.ts';
+import { controlPlaneDeleterUsers } from '../../core/identity.ts';
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { responsiblePolicyFor, type Settings } from '../../core/settings.ts';
 import { lockKindOf } from '../../core/locks/registry.ts';
 import { requestedNameOf } from '../../core/locks/write.ts';
 import {
   allowedResponse,
-  uncheckedResponse,
+  allowedWithoutCheckResponse,
   rejectedResponse,
   type AdmissionReviewResponse,
 } from '../../enforcement/judge/response.ts';
 import type { AdmissionRequest } from '../../enforcement/judge/review.ts';
 
 /** The answer to a write that could not be checked. `why` is the cause of the failure, as a lower-case clause. Never throws. */
-export function answerUnjudged(
+export function responseForUncheckedWrite(
   request: AdmissionRequest,
   why: string,
   settingsFor: (lock: LockRef) => Settings | null,
 ): AdmissionReviewResponse {
   const kind = lockKindOf(request.kind);
-  if (kind === null) return uncheckedResponse(request.uid, why);
+  if (kind === null) return allowedWithoutCheckResponse(request.uid, why);
   const lock: LockRef = { kind, namespace: request.namespace, name: requestedNameOf(request) };
-  const isHousekeeping = request.operation === 'DELETE' && systemDeleters.includes(request.userInfo.username);
+  const isHousekeeping =
+    request.operation === 'DELETE' && controlPlaneDeleterUsers.includes(request.userInfo.username);
   const settings = isHousekeeping ? null : settingsOf(lock, settingsFor);
   switch (settings?.enforcement.CouldNotJudge) {
     case 'Deny': {
@@ -36,7 +37,7 @@ export function answerUnjudged(
       return allowedResponse(request.uid, { auditAnnotations: { reason: 'CouldNotJudge' } });
     case 'Warn':
     case undefined:
-      return uncheckedResponse(request.uid, why);
+      return allowedWithoutCheckResponse(request.uid, why);
   }
 }
 

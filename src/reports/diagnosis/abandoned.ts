@@ -9,48 +9,48 @@ import type { Resource } from '../../api-server/paths.ts';
 import { daemonSets, deployments, statefulSets } from '../../api-server/resources.ts';
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { workloadOf, type Workload } from '../../core/pod-names.ts';
-import { recordOf } from '../../core/stamps.ts';
-import type { FactOf, Loss } from './evidence.ts';
-import { roundingMs } from './timing.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
+import type { DiagnosisFactOfKind, LockLoss } from './evidence.ts';
+import { kubernetesTimestampResolutionMs } from './timing.ts';
 
-export type AbandonmentFact = FactOf<'holds'> | FactOf<'gone'>;
+export type AbandonedLockFact = DiagnosisFactOfKind<'holds'> | DiagnosisFactOfKind<'gone'>;
 
 /** LIMIT: Kubernetes calls a rollout failed after ten minutes without progress. */
 const rolloutMs = 600_000;
 
 /** The API resource of each kind of workload. StatefulSets and DaemonSets fit the type of a Deployment, because all fields are optional. */
-export const workloadResources: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
+export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
   Deployment: deployments,
   StatefulSet: statefulSets,
   Generated: daemonSets,
 };
 
-export function workloadKindOf(resource: string): Workload['kind'] | null {
+export function workloadKindOfResource(resource: string): Workload['kind'] | null {
   const kinds = ['Deployment', 'StatefulSet', 'Generated'] as const;
-  return kinds.find((kind) => workloadResources[kind].plural === resource) ?? null;
+  return kinds.find((kind) => apiResourceByWorkloadKind[kind].plural === resource) ?? null;
 }
 
-export function workloadKey(namespace: string, { kind, name }: Workload): string {
+export function namespacedWorkloadKey(namespace: string, { kind, name }: Workload): string {
   return `${kind}/${namespace}/${name}`;
 }
 
 /** The key of the workload that a pod's name points to; null if it points to none. `pod` is `NAMESPACE/NAME`. */
-export function workloadKeyOf(pod: string | null): string | null {
+export function workloadKeyFromPodName(pod: string | null): string | null {
   const [namespace = '', name = ''] = pod?.split('/') ?? [];
   const workload = workloadOf(name);
-  return workload && workloadKey(namespace, workload);
+  return workload && namespacedWorkloadKey(namespace, workload);
 }
 
 /** Whether the names of two pods show different Deployments. Other names may be those of static pods, which differ with their nodes. */
-export function areOtherWorkloads(a: string | null, b: string | null): boolean {
-  const keys = [a, b].map(workloadKeyOf);
+export function arePodsOfDifferentDeployments(a: string | null, b: string | null): boolean {
+  const keys = [a, b].map(workloadKeyFromPodName);
   // A log or an identity may not tell the namespace of a pod.
   const [ofA, ofB] = keys.map((key) => key?.split('/')[2]);
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
 }
 
 /** Whether the names of two pods show different ReplicaSets. The pods of other workloads have no revision in their names. */
-export function areOtherRevisions(a: string, b: string): boolean {
+export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
   const randomLength = 5;
   return (
@@ -59,42 +59,42 @@ export function areOtherRevisions(a: string, b: string): boolean {
 }
 
 /** The fact that `pod` holds a live lock; empty if the pod's name shows no workload. */
-export function holdsFactOf(
+export function workloadHoldsLockFact(
   pod: string | null,
-  known: Pick<FactOf<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
-): readonly FactOf<'holds'>[] {
-  const workload = workloadKeyOf(pod);
+  known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
+): readonly DiagnosisFactOfKind<'holds'>[] {
+  const workload = workloadKeyFromPodName(pod);
   return pod === null || workload === null ? [] : [{ kind: 'holds', workload, holderPod: pod, ...known }];
 }
 
-export function storedHoldsFact(
+export function holdsLockFactFromLockState(
   lock: LockRef,
   state: LockState,
   pod: string | null,
-): readonly FactOf<'holds'>[] {
-  const earlierPods = recordOf(state)?.transitions === 0 ? [] : null;
-  return holdsFactOf(pod, { lock: describeLock(lock), atMs: state.createdAt ?? 0, earlierPods });
+): readonly DiagnosisFactOfKind<'holds'>[] {
+  const earlierPods = lockRecordOf(state)?.transitions === 0 ? [] : null;
+  return workloadHoldsLockFact(pod, { lock: describeLock(lock), atMs: state.createdAt ?? 0, earlierPods });
 }
 
 /**
  * Whether the workload now uses another lock instead of the lost one. A lock that was in use at the same time does not count, because
  * shards hold one lock each.
  */
-export function replacesLostLock(
-  holding: FactOf<'holds'>,
-  { lock, pod, atMs, vacantMs }: Pick<Loss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
+export function hasWorkloadMovedToOtherLock(
+  holding: DiagnosisFactOfKind<'holds'>,
+  { lock, pod, atMs, vacantMs }: Pick<LockLoss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
 ): boolean {
   const { workload, holderPod, earlierPods, seenMs = Infinity } = holding;
   // The other lock may have been given up since, as when a renaming is undone.
   if (seenMs < (vacantMs ?? atMs)) return false;
-  if (pod === null || holding.lock === lock || workload !== workloadKeyOf(pod)) return false;
-  const laterMs = holding.atMs + roundingMs - atMs;
+  if (pod === null || holding.lock === lock || workload !== workloadKeyFromPodName(pod)) return false;
+  const laterMs = holding.atMs + kubernetesTimestampResolutionMs - atMs;
   if (!workload.startsWith('Deployment/')) return laterMs >= 0 && laterMs < rolloutMs;
-  if (!areOtherRevisions(holderPod, pod)) return false;
-  return earlierPods?.every((each) => areOtherRevisions(each, pod)) ?? laterMs > -rolloutMs;
+  if (!arePodsOfDifferentReplicaSets(holderPod, pod)) return false;
+  return earlierPods?.every((each) => arePodsOfDifferentReplicaSets(each, pod)) ?? laterMs > -rolloutMs;
 }
 
-export function describeAbandonment(fact: AbandonmentFact): string {
+export function describeWhyLockIsAbandoned(fact: AbandonedLockFact): string {
   const name = fact.workload.slice(fact.workload.indexOf('/') + 1);
   if (fact.kind === 'holds') return `the workload ${name} now holds ${fact.lock} instead`;
   return `the workload ${name} ${fact.isScaledDown ? 'is scaled to zero' : 'is gone'}`;

@@ -2,34 +2,43 @@
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
-import { commandToEndLockout, protectsLastHolder } from '../../enforcement/judge/lockout.ts';
-import { shellWord } from '../../text/print/shell.ts';
-import { listed } from '../../text/print/words.ts';
-import { mayHaveReleased, type LossCircumstances } from './circumstances.ts';
-import { hasOutlivedTerm, type LossCause, type Loss } from './evidence.ts';
-import { isTimeout, laterFailure, clearestFailure, clearestFaultSign } from './failed-requests.ts';
-import { wasKilled } from './pod-facts.ts';
-import { webhookOrPolicyIn, noConnectionPattern } from './failure.ts';
-import { isPartialName, lockInWords } from './lock-names.ts';
-import { slowAnswerMs } from './meanwhile.ts';
+import { commandToEndLockout, ruleProtectsOnlyLastHolder } from '../../enforcement/judge/lockout.ts';
+import { quoteForShell } from '../../text/print/shell.ts';
+import { joinAsEnglishList } from '../../text/print/words.ts';
+import { mayDeletedPodHaveReleasedLock, type LockLossCircumstances } from './circumstances.ts';
+import { hasGivenUpOnlyAfterTakeover, type LockLossCause, type LockLoss } from './evidence.ts';
+import {
+  isUnansweredRequest,
+  laterRequestExplainingTimeout,
+  mostInformativeFailedRequest,
+  logLineShowingControlPlaneFault,
+} from './failed-requests.ts';
+import { wasContainerKilledBySignal } from './pod-facts.ts';
+import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './failure.ts';
+import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
+import { slowEtcdReadThresholdMs } from './meanwhile.ts';
 
 /** A hint for Leases of Apache Camel. The evidence has no labels, so they are recognised by Camel's default name. */
-function ifCamel({ lock }: Loss): string {
+function ifCamel({ lock }: LockLoss): string {
   return /^lease\/[^/]+\/leaders-/.test(lock)
     ? ' Camel does this on purpose if the holder is not ready.'
     : '';
 }
 
-export const ownIdentityAdvice =
+export const uniqueIdentityAdvice =
   'Give each process an identity of its own, such as its pod’s name and a random suffix. With one identity, all of them lead.';
 
-export const adviceByCause: Readonly<Record<LossCause, (around: LossCircumstances) => string>> = {
+export const adviceByLockLossCause: Readonly<
+  Record<LockLossCause, (around: LockLossCircumstances) => string>
+> = {
   Released: () => 'Nothing: this was an orderly handover.',
   PodDeleted: (around) =>
     (around.mayBeUninstalled
       ? 'Nothing, if the workload was uninstalled: that may remove the pod’s permissions before it can release the lock. '
       : '') +
-    (mayHaveReleased(around) ? 'Nothing, if the pod released its lock; that was not seen. ' : '') +
+    (mayDeletedPodHaveReleasedLock(around)
+      ? 'Nothing, if the pod released its lock; that was not seen. '
+      : '') +
     'If you can change the program, release the lock at shutdown (client-go: ReleaseOnCancel; controller-runtime: LeaderElectionReleaseOnCancel), so that the next leader need not wait.',
   OutOfMemory: (around) =>
     `Raise the memory limit${around.end?.memoryLimit == null ? '' : ` of ${around.end.memoryLimit}`}, or find what uses the memory.`,
@@ -48,7 +57,7 @@ export const adviceByCause: Readonly<Record<LossCause, (around: LossCircumstance
     `Check the node ${nodeSilence?.node ?? ''}, and spread the candidates over several nodes.`,
   ControlPlaneUnavailable: checkControlPlane,
   Throttled: (around) =>
-    clearestFailure(around)?.error === 'limiter'
+    mostInformativeFailedRequest(around)?.error === 'limiter'
       ? 'Give the election a client of its own, or raise the QPS of the one that it shares.'
       : 'Give the elections of workloads a priority level of their own: manifests/examples/election-level.yaml is an example. Do not use the level `leader-election`: slow writes there cost the control plane its leaders.',
   Forbidden: (around) =>
@@ -56,9 +65,9 @@ export const adviceByCause: Readonly<Record<LossCause, (around: LossCircumstance
       ? `${grant(around)} The lock was taken afterwards, so this may have been done.`
       : grant(around),
   BlockedByAdmission: (around) => {
-    if (clearestFailure(around)?.message.includes('exceeded quota') === true)
+    if (mostInformativeFailedRequest(around)?.message.includes('exceeded quota') === true)
       return 'Raise the ResourceQuota that the error names, or delete objects that count against it, so that the lock can be created.';
-    const admitter = blockingAdmissionOf(around);
+    const admitter = nameOfBlockingWebhookOrPolicy(around);
     if (admitter === null)
       return 'Find the slow webhook: `lockwarden locks` lists those that intercept this lock. Exclude Leases from it.';
     return admitter.includes('lockwarden')
@@ -72,12 +81,12 @@ export const adviceByCause: Readonly<Record<LossCause, (around: LossCircumstance
   ProbeFailed: () =>
     'The probe killed the leader. Find out why it failed (`kubectl describe pod`), and give it a longer timeout or more attempts if the program was only busy. A probe that depends on the API server fails in every outage.',
   BadCertificate: (around) =>
-    /expired|not yet valid/.test(clearestFailure(around)?.message ?? '')
+    /expired|not yet valid/.test(mostInformativeFailedRequest(around)?.message ?? '')
       ? 'A certificate has expired, or the clock of this node is wrong. Check the clock, and renew the certificates of the control plane.'
       : 'The client does not trust the API server. Check the CA that it uses, and that the certificate covers the address that it calls.',
   NamespaceMissing: (around) =>
     /empty namespace|leader election namespace|not running in-cluster/.test(
-      clearestFailure(around)?.message ?? '',
+      mostInformativeFailedRequest(around)?.message ?? '',
     )
       ? 'The program does not know the namespace of its lock. Give it one in its flags, or in the variable that it reads, often POD_NAMESPACE from the field metadata.namespace.'
       : 'The namespace of the lock is missing or being deleted. Create it, or configure the program to keep its lock in its own namespace.',
@@ -85,29 +94,33 @@ export const adviceByCause: Readonly<Record<LossCause, (around: LossCircumstance
     'This client does not create its lock. Create it, and check that your deployment tool does not leave it out or prune it.',
   LockDeleted: () =>
     'Find what deletes the lock, such as a cleanup job or a deployment tool that prunes. A policy with `deletion: Deny` rejects the deletion of a live lock.',
-  SharedIdentity: () => ownIdentityAdvice,
-  BrokenRecord: ({ loss }) => brokenRecordAdvice(loss.lock),
-  InvalidLock: (around) => correctSetting(clearestFailure(around)?.message ?? ''),
+  SharedIdentity: () => uniqueIdentityAdvice,
+  BrokenRecord: ({ loss }) => unparsableLeaderAnnotationAdvice(loss.lock),
+  InvalidLock: (around) => correctSetting(mostInformativeFailedRequest(around)?.message ?? ''),
   Unknown: missing,
 };
 
 /** The webhook or policy that any of the evidence names. */
-export function blockingAdmissionOf(around: LossCircumstances): string | null {
-  const witnesses = [clearestFailure(around), laterFailure(around), clearestFaultSign(around)];
-  return witnesses.flatMap((each) => webhookOrPolicyIn(each?.message ?? '') ?? [])[0] ?? null;
+export function nameOfBlockingWebhookOrPolicy(around: LockLossCircumstances): string | null {
+  const witnesses = [
+    mostInformativeFailedRequest(around),
+    laterRequestExplainingTimeout(around),
+    logLineShowingControlPlaneFault(around),
+  ];
+  return witnesses.flatMap((each) => webhookOrPolicyNamedInError(each?.message ?? '') ?? [])[0] ?? null;
 }
 
-function endLockout(admitter: string, around: LossCircumstances): string {
+function endLockout(admitter: string, around: LockLossCircumstances): string {
   const { lock, next } = around.loss;
   const why = `\`lockwarden review\` and \`lockwarden status\` show why ${admitter} rejected.`;
   if (next !== null) return why;
-  const words = (clearestFailure(around)?.message ?? '').split(/\W+/);
-  const isReleasable = !isPartialName(lock) && words.some(protectsLastHolder);
+  const words = (mostInformativeFailedRequest(around)?.message ?? '').split(/\W+/);
+  const isReleasable = !isLockNameIncomplete(lock) && words.some(ruleProtectsOnlyLastHolder);
   return `${why} Only if no other pod leads, let this candidate in: ${commandToEndLockout({ lock, isReleasable })}`;
 }
 
-function grant(around: LossCircumstances): string {
-  const { error, message = '' } = clearestFailure(around) ?? {};
+function grant(around: LockLossCircumstances): string {
+  const { error, message = '' } = mostInformativeFailedRequest(around) ?? {};
   if (around.signs.some(({ about }) => about === 'expiredClient'))
     return 'The client certificate has expired, or a clock is wrong. Renew it, and restart the program.';
   if (error === 'unauthorized')
@@ -119,9 +132,9 @@ function grant(around: LossCircumstances): string {
   const [, verb = '', resource] =
     new RegExp(String.raw`cannot (\w+) (?:resource ")?(${lockKindPatterns.resource})`).exec(message) ?? [];
   const verbs = [...new Set(['get', 'create', 'update', verb || 'get'])].join(', ');
-  if (resource === undefined) return `Grant the candidates ${verbs} on ${lockInWords(lock)}.`;
+  if (resource === undefined) return `Grant the candidates ${verbs} on ${describePartlyNamedLock(lock)}.`;
   const namespace = lock.split('/')[1] ?? '';
-  return `Grant the candidates ${verbs} on ${resource} in ${isPartialName(namespace) ? 'the namespace of the lock' : `the namespace ${namespace}`}.`;
+  return `Grant the candidates ${verbs} on ${resource} in ${isLockNameIncomplete(namespace) ? 'the namespace of the lock' : `the namespace ${namespace}`}.`;
 }
 
 function correctSetting(message: string): string {
@@ -136,49 +149,49 @@ function correctSetting(message: string): string {
   return 'Correct the setting that the error names. No pod with that setting can lead.';
 }
 
-function previousLog({ loss, end }: LossCircumstances): string {
+function previousLog({ loss, end }: LockLossCircumstances): string {
   const [namespace, name] = loss.pod?.split('/') ?? [];
   if (name === undefined || end === null) return '';
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
 /** Whether silence in an audit log is the only sign of an outage. */
-export function mayBeAuditLogGap({
+export function isOutageOnlyAuditLogSilence({
   outage,
   failures,
   othersFailed,
   signs,
   loss,
-}: LossCircumstances): boolean {
+}: LockLossCircumstances): boolean {
   const hasWitness = failures.length + othersFailed.length + signs.length > 0 || loss.gaveUpMs !== null;
   return outage?.isAudited === true && !hasWitness;
 }
 
-function checkControlPlane(around: LossCircumstances): string {
+function checkControlPlane(around: LockLossCircumstances): string {
   const { outage, loss, meanwhile } = around;
-  if (clearestFailure(around)?.message.includes('database space exceeded') === true)
+  if (mostInformativeFailedRequest(around)?.message.includes('database space exceeded') === true)
     return 'etcd is full. Compact and defragment it, and then disarm its alarm.';
   if (loss.ending === 'blocked')
     return 'Check the API server and etcd at that time, and the address that the candidate calls.';
-  if (mayBeAuditLogGap(around))
+  if (isOutageOnlyAuditLogSilence(around))
     return 'Either the API server was away, or a piece of the audit log is missing. If the log is complete, check the API server and etcd at that time.';
   const isEtcd =
-    clearestFaultSign(around)?.about === 'etcd' ||
-    (meanwhile?.server != null && meanwhile.answerMs >= slowAnswerMs);
+    logLineShowingControlPlaneFault(around)?.about === 'etcd' ||
+    (meanwhile?.server != null && meanwhile.answerMs >= slowEtcdReadThresholdMs);
   return outage === null && isEtcd
     ? 'etcd was slow: check its disk, its CPU and its network.'
     : 'Check the API server and etcd at that time.';
 }
 
 /** The advice to remove a leader annotation that cannot be parsed. Without it, the lock is free for the next candidate. */
-export function brokenRecordAdvice(lock: string): string {
+export function unparsableLeaderAnnotationAdvice(lock: string): string {
   const [kind = '', namespace = '', name = ''] = lock.split('/');
   const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
   const [where, which] = [
-    isPartialName(namespace) ? 'NAMESPACE' : namespace,
-    isPartialName(name) ? 'NAME' : name,
+    isLockNameIncomplete(namespace) ? 'NAMESPACE' : namespace,
+    isLockNameIncomplete(name) ? 'NAME' : name,
   ];
-  const command = `kubectl -n ${shellWord(where)} annotate ${shellWord(`${object}/${which}`)} ${leaderAnnotation}-`;
+  const command = `kubectl -n ${quoteForShell(where)} annotate ${quoteForShell(`${object}/${which}`)} ${leaderAnnotation}-`;
   const other =
     object === kind
       ? ''
@@ -187,19 +200,19 @@ export function brokenRecordAdvice(lock: string): string {
 }
 
 /** The advice for a loss of unknown cause: which further evidence would reveal the cause. */
-function missing(around: LossCircumstances): string {
+function missing(around: LockLossCircumstances): string {
   const { loss, end } = around;
   if (loss.owner !== undefined) return waitForOwner(loss.owner);
   if (loss.ending === 'waiting')
     return 'Nobody seems to renew this lock. `lockwarden locks` shows whether it has expired; if so, update the candidate’s client.';
-  if (clearestFailure(around) !== null) return behindFailures(around);
-  if (hasOutlivedTerm(loss))
+  if (mostInformativeFailedRequest(around) !== null) return behindFailures(around);
+  if (hasGivenUpOnlyAfterTakeover(loss))
     return `The holder gave up only after another had taken the lock, so two may have led at once. It was frozen, or the lock was taken early. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
   if (loss.gaveUpMs !== null)
     return `No error is known to belong to this loss: a request may have hung, the process may have been paused, or another candidate had the lock. ${wouldTell(around, 'lockwarden’s log', auditLog)}`;
   if (loss.ending === 'silent')
     return `It may have released the lock. ${wouldTell(around, holderLog, 'lockwarden’s log')}`;
-  if (end !== null && !wasKilled(end) && loss.isLastRenewal)
+  if (end !== null && !wasContainerKilledBySignal(end) && loss.isLastRenewal)
     return `A leader exits like this when it misses its renew deadline. Its log would tell why${previousLog(around)}.`;
   if (around.isKilledNearDeletion)
     return 'Its pod was deleted within seconds of that end, and the clocks cannot tell which came first. The end of the holder’s log shows whether it crashed.';
@@ -213,28 +226,28 @@ const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
 
 /** A sentence that names the sources that would reveal the cause, apart from the logs that were read already. */
-function wouldTell({ isAudited, loss }: LossCircumstances, ...sources: readonly string[]): string {
+function wouldTell({ isAudited, loss }: LockLossCircumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));
-  return `${listed(unread, 'or').replace(/^the/, 'The')} would tell.`;
+  return `${joinAsEnglishList(unread, 'or').replace(/^the/, 'The')} would tell.`;
 }
 
 function waitForOwner(owner: string): string {
-  const pod = owner === '' ? 'POD' : shellWord(owner);
+  const pod = owner === '' ? 'POD' : quoteForShell(owner);
   return `A healthy standby waits like this too, so look at the owner: \`kubectl get pod ${pod}\`. If it was evicted or has ended, it keeps the lock until you run \`kubectl delete pod ${pod}\`.`;
 }
 
-function behindFailures(around: LossCircumstances): string {
-  const { error, message = '' } = clearestFailure(around) ?? {};
+function behindFailures(around: LockLossCircumstances): string {
+  const { error, message = '' } = mostInformativeFailedRequest(around) ?? {};
   if (error === 'conflict')
     return 'Another client wrote the lock, or a write that had timed out was stored. Look for a second process with the same identity; the audit log (diagnose --audit-log) names the writer.';
   if (error === 'other')
     return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
-  if (noConnectionPattern.test(message))
+  if (connectFailureMessagePattern.test(message))
     return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
   // Admission never sees a read, nor a request that the client did not send.
   const hasWritten = around.failures.some(
-    (each) => !each.isRead && isTimeout(each) && !each.message.includes('rate limiter'),
+    (each) => !each.isRead && isUnansweredRequest(each) && !each.message.includes('rate limiter'),
   );
   const suspects = hasWritten
     ? 'The network, a slow webhook and a busy API server all'

@@ -3,37 +3,47 @@
  * terms ended. This adds what only an audit log shows: the requests that failed, and when the API server worked. Never throws.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
-import { seconds } from '../../core/message.ts';
+import { formatDurationInSeconds } from '../../core/message.ts';
 import { printable } from '../../text/print/text.ts';
 import {
   isKubectlOrLockwarden,
   isSameClient,
-  type AuditedClient,
-  type WriteEvent,
+  type ClientInAuditLog,
+  type LockWriteEvent,
 } from '../history/event.ts';
-import { lastTermOf, noHistory, type TermHistory } from '../history/history.ts';
-import { hasExpiredAt, lateAfterMs, type LockTerm } from '../history/term.ts';
-import { setNewest } from '../records/lru.ts';
-import { holdsFactOf } from './abandoned.ts';
+import {
+  mostRecentlyRenewedTerm,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../history/history.ts';
+import { hasLeaseOfTermExpiredAt, lateRenewalThresholdMs, type LeadershipTerm } from '../history/term.ts';
+import { setInLruMap } from '../records/lru.ts';
+import { workloadHoldsLockFact } from './abandoned.ts';
 import { ApiServerAvailability } from './contact.ts';
 import { mayBeElectionLock } from './elections.ts';
 import {
-  lossOf,
-  noEvidence,
-  textMax,
+  lockLossWithDefaults,
+  emptyDiagnosisEvidence,
+  evidenceTextMaxLength,
   type DiagnosisEvidence,
-  type Fact,
-  type FactOf,
-  type Loss,
+  type DiagnosisFact,
+  type DiagnosisFactOfKind,
+  type LockLoss,
 } from './evidence.ts';
-import { errorKindOf, isPermanentError, type ErrorKind } from './failure.ts';
-import { usualGraceMs } from './pod-facts.ts';
-import { clientNameOf, clientPodOf, lossOfTerm, lossIn, vacancyOf } from './term-losses.ts';
+import { classifyLockRequestError, isPermanentError, type LockRequestErrorKind } from './failure.ts';
+import { defaultTerminationGracePeriodMs } from './pod-facts.ts';
+import {
+  displayNameOfAuditedClient,
+  podNameOfAuditedClient,
+  lockLossFromEndedTerm,
+  lockLossFromTermChange,
+  lockLossIfStillLeaderless,
+} from './term-losses.ts';
 import { usualDeadlineMs, usualLeaseMs } from './timing.ts';
 
-type Failure = FactOf<'failed'>;
+type Failure = DiagnosisFactOfKind<'failed'>;
 
-export interface RequestTimes {
+export interface AuditedRequestTimes {
   readonly arrivedMs: number;
   readonly doneMs: number;
   /** Where the API server spent the time. It logs this only for slow requests. */
@@ -44,12 +54,12 @@ export interface RequestTimes {
 interface WrittenLock {
   readonly lock: LockRef;
   readonly key: string;
-  readonly history: TermHistory;
+  readonly history: LockLeadershipHistory;
 }
 
-export interface AuditedFailure extends RequestTimes {
+export interface FailedLockRequestInAuditLog extends AuditedRequestTimes {
   readonly lock: LockRef;
-  readonly client: AuditedClient;
+  readonly client: ClientInAuditLog;
   readonly status: number;
   readonly message: string;
   readonly isRead: boolean;
@@ -58,7 +68,7 @@ export interface AuditedFailure extends RequestTimes {
 }
 
 /** Consecutive writes of one client to a lock, for which the audit log has no request bodies. */
-export interface WriterPeriod {
+export interface ConsecutiveLockWritesByClient {
   readonly lock: string;
   readonly writer: string;
   readonly fromMs: number;
@@ -67,9 +77,9 @@ export interface WriterPeriod {
 }
 
 interface Followed {
-  history: TermHistory;
+  history: LockLeadershipHistory;
   /** The latest writes that the audit log shows without their request bodies. */
-  blind: WriterPeriod | null;
+  blind: ConsecutiveLockWritesByClient | null;
   /** When the lock was created; 0 if the log does not show that. */
   createdMs: number;
   /** Whether the last write deleted the lock after it had been released. */
@@ -97,13 +107,13 @@ const podsMax = 8;
 /** LIMIT: usual clients renew five times in a lease, and the slowest of them every 26 s. */
 const [renewalsPerLease, retryMaxMs] = [5, 30_000];
 
-export class AuditedLocks {
-  readonly writers: WriterPeriod[] = [];
-  readonly #evidence = noEvidence();
+export class AuditLogEvidenceCollector {
+  readonly writers: ConsecutiveLockWritesByClient[] = [];
+  readonly #evidence = emptyDiagnosisEvidence();
   readonly #followed = new Map<string, Followed>();
   /** The pods that have written a lock. The deletions of all others are of no interest. */
   readonly #pods = new Map<string, true>();
-  readonly #goneWorkloads = new Map<string, FactOf<'gone'>>();
+  readonly #goneWorkloads = new Map<string, DiagnosisFactOfKind<'gone'>>();
   readonly #contact = new ApiServerAvailability({ isAudited: true, periodsMax: 100_000 });
   readonly #ownNamespace: string;
   /** When a webhook last rejected a request, or failed. It may stop all writes while the API server works. */
@@ -133,32 +143,36 @@ export class AuditedLocks {
   }
 
   /** Notes that the API server has stored a write to any lock or heartbeat. Call this before `wrote`. */
-  stored(times: RequestTimes): void {
+  stored(times: AuditedRequestTimes): void {
     this.#timed(times);
     // A write that took seconds does not show that a leader could have renewed.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
   }
 
-  wrote({ lock, key, history }: WrittenLock, write: WriteEvent): void {
+  wrote({ lock, key, history }: WrittenLock, write: LockWriteEvent): void {
     if (!this.#followed.has(key) && !mayBeElectionLock(lock, this.#ownNamespace)) return;
     const followed = this.#open(key);
-    const [before, term] = [lastTermOf(followed.history), lastTermOf(history)];
+    const [before, term] = [mostRecentlyRenewedTerm(followed.history), mostRecentlyRenewedTerm(history)];
     const { did, client, atMs } = write;
-    const pod = clientPodOf(client);
+    const pod = podNameOfAuditedClient(client);
     followed.history = history;
     followed.isCleanedUp = did === 'deleted' && before?.release != null;
-    if (pod !== null) setNewest(this.#pods, pod, true, locksMax);
+    if (pod !== null) setInLruMap(this.#pods, pod, true, locksMax);
     if (write.isCreation === true) followed.createdMs = atMs;
     if (did === 'wrote' || (did === 'deleted' && term?.record === null))
       this.#noteWriter(key, followed, write);
     for (const change of history.changes)
-      this.#addLoss(withFailures(lossIn(key, change), change.from, followed.failures, change.atMs));
+      this.#addLoss(
+        withFailures(lockLossFromTermChange(key, change), change.from, followed.failures, change.atMs),
+      );
 
     // A release or an edit does not show that anybody can lead.
     if (term !== null && (term.release !== null || term.renewedMs !== atMs)) return;
     if (!hasLease(before) && followed.failures.some((each) => each.pod === pod)) {
       const blocked = blockedLoss(key, followed.failures);
-      this.#addLoss(blocked && lossOf({ ...blocked, next: { holder: write.record?.holder ?? null, atMs } }));
+      this.#addLoss(
+        blocked && lockLossWithDefaults({ ...blocked, next: { holder: write.record?.holder ?? null, atMs } }),
+      );
     }
     for (const failure of followed.failures.splice(0)) this.#add('facts', failure);
     if (term === null || client === null) return;
@@ -167,7 +181,7 @@ export class AuditedLocks {
       followed.pods = [...followed.pods.filter((each) => each !== pod), pod].slice(-podsMax);
   }
 
-  failed(request: AuditedFailure): void {
+  failed(request: FailedLockRequestInAuditLog): void {
     const { lock, client, doneMs: atMs, status, sentHolder, isRead } = request;
     this.#timed(request);
     const { error, spent } = errorOf(request);
@@ -177,24 +191,30 @@ export class AuditedLocks {
     const key = describeLock(lock);
     const { failures, users, history } = this.#open(key);
     users.add(client.user);
-    const [term, pod] = [lastTermOf(history), clientPodOf(client)];
+    const [term, pod] = [mostRecentlyRenewedTerm(history), podNameOfAuditedClient(client)];
     const isHolder =
       isSameClient(term?.client ?? null, client) &&
       (sentHolder === '' || sentHolder === term?.record?.holder || pod !== null);
     const how = { isHolder, isRead, isAfterRead: false, isAudited: true, error };
-    const message = printable(`${status} ${request.message}${spent}`.trim(), textMax);
+    const message = printable(`${status} ${request.message}${spent}`.trim(), evidenceTextMaxLength);
     const failure: Failure = { kind: 'failed', atMs, lock: key, pod, process: null, ...how, message };
     failures[Math.min(failures.length, failuresMax)] = failure;
   }
 
   podDeleted(pod: string, reason: string, fromMs: number): void {
     if (this.#pods.has(pod))
-      this.#add('facts', { kind: 'deleted', pod, reason, fromMs, toMs: fromMs + usualGraceMs });
+      this.#add('facts', {
+        kind: 'deleted',
+        pod,
+        reason,
+        fromMs,
+        toMs: fromMs + defaultTerminationGracePeriodMs,
+      });
   }
 
   workloadChanged(workload: string, isDeleted: boolean, atMs: number): void {
     const fact = { kind: 'gone', workload, atMs, isScaledDown: false } as const;
-    if (isDeleted) setNewest(this.#goneWorkloads, workload, fact, locksMax);
+    if (isDeleted) setInLruMap(this.#goneWorkloads, workload, fact, locksMax);
     else this.#goneWorkloads.delete(workload);
   }
 
@@ -216,7 +236,7 @@ export class AuditedLocks {
 
   #open(key: string): Followed {
     const followed = this.#followed.get(key) ?? {
-      history: noHistory,
+      history: emptyLeadershipHistory,
       blind: null,
       createdMs: 0,
       isCleanedUp: false,
@@ -224,7 +244,7 @@ export class AuditedLocks {
       users: new Set(),
       failures: [],
     };
-    setNewest(this.#followed, key, followed, locksMax);
+    setInLruMap(this.#followed, key, followed, locksMax);
     return followed;
   }
 
@@ -234,12 +254,12 @@ export class AuditedLocks {
     else this.isCut = true;
   }
 
-  #addLoss(loss: Loss | null): void {
+  #addLoss(loss: LockLoss | null): void {
     if (loss !== null) this.#add('losses', loss);
   }
 
-  #noteWriter(lock: string, followed: Followed, { client, atMs }: WriteEvent): void {
-    const writer = clientNameOf(client);
+  #noteWriter(lock: string, followed: Followed, { client, atMs }: LockWriteEvent): void {
+    const writer = displayNameOfAuditedClient(client);
     if (followed.blind?.writer !== writer) {
       followed.blind = { lock, writer, fromMs: atMs, toMs: atMs, writes: 0 };
       if (this.writers.length < foundMax) this.writers.push(followed.blind);
@@ -249,10 +269,10 @@ export class AuditedLocks {
     followed.blind.writes += 1;
   }
 
-  #timed({ spentMs: { etcd }, doneMs }: RequestTimes): void {
+  #timed({ spentMs: { etcd }, doneMs }: AuditedRequestTimes): void {
     if (etcd < slowMs || doneMs - this.#slowEtcdMs < slowMs) return;
     this.#slowEtcdMs = doneMs;
-    const message = `etcd took ${seconds(etcd)} for one request`;
+    const message = `etcd took ${formatDurationInSeconds(etcd)} for one request`;
     this.#add('facts', { kind: 'sign', atMs: doneMs, about: 'etcd', pod: null, message });
   }
 
@@ -262,11 +282,11 @@ export class AuditedLocks {
     if (atMs - lastMs >= holeMinMs && this.#admissionMs < lastMs) {
       const silent = new Set<string>();
       for (const { history } of this.#followed.values()) {
-        const term = lastTermOf(history);
+        const term = mostRecentlyRenewedTerm(history);
         if (term?.release !== null || term.renewals === 0) continue;
-        const lateMs = term.renewedMs + lateAfterMs(term);
+        const lateMs = term.renewedMs + lateRenewalThresholdMs(term);
         if (lateMs > lastMs && lateMs < atMs)
-          silent.add(term.pod ?? term.record?.holder ?? clientNameOf(term.client));
+          silent.add(term.pod ?? term.record?.holder ?? displayNameOfAuditedClient(term.client));
       }
       if (silent.size >= silentLeadersMin) this.#contact.failed(atMs);
     }
@@ -275,28 +295,40 @@ export class AuditedLocks {
 }
 
 /** Whether the term has a lease that can expire. A lock record without a duration has none. */
-function hasLease(term: LockTerm | null): boolean {
+function hasLease(term: LeadershipTerm | null): boolean {
   return term !== null && term.leaseMs !== Infinity;
 }
 
-function holdingAtEnd(lock: string, { history, pods, createdMs }: Followed, endMs: number): readonly Fact[] {
-  const term = lastTermOf(history);
-  if (term?.release !== null || !hasLease(term) || hasExpiredAt(term, endMs)) return [];
-  return holdsFactOf(pods.at(-1) ?? null, { lock, atMs: createdMs, earlierPods: pods.slice(0, -1) });
+function holdingAtEnd(
+  lock: string,
+  { history, pods, createdMs }: Followed,
+  endMs: number,
+): readonly DiagnosisFact[] {
+  const term = mostRecentlyRenewedTerm(history);
+  if (term?.release !== null || !hasLease(term) || hasLeaseOfTermExpiredAt(term, endMs)) return [];
+  return workloadHoldsLockFact(pods.at(-1) ?? null, {
+    lock,
+    atMs: createdMs,
+    earlierPods: pods.slice(0, -1),
+  });
 }
 
-function lossAtEnd(key: string, { history, failures, isCleanedUp }: Followed, endMs: number): Loss | null {
-  const term = lastTermOf(history);
+function lossAtEnd(
+  key: string,
+  { history, failures, isCleanedUp }: Followed,
+  endMs: number,
+): LockLoss | null {
+  const term = mostRecentlyRenewedTerm(history);
   if (term === null || !hasLease(term)) return blockedLoss(key, failures);
   // A lock that is deleted and not created again was cleaned up. If the log has no request bodies, every known release is a deletion.
   if (term.release !== null && (term.release.by === 'deleter' || term.record === null)) return null;
   if (isCleanedUp && failures.length === 0) return null;
   const isHidden = history.contest?.rivals.some((each) => mayHaveTaken(each, term, endMs)) === true;
-  const vacancy = isHidden ? null : vacancyOf(key, term, endMs);
+  const vacancy = isHidden ? null : lockLossIfStillLeaderless(key, term, endMs);
   const failingMs = (failures.findLast(({ isHolder }) => isHolder)?.atMs ?? 0) - term.renewedMs;
   const isFailing = failingMs >= (usualDeadlineMs / usualLeaseMs) * term.leaseMs;
   return withFailures(
-    vacancy ?? (isFailing ? lossOfTerm(key, term, 'failing') : null),
+    vacancy ?? (isFailing ? lockLossFromEndedTerm(key, term, 'failing') : null),
     term,
     failures,
     endMs,
@@ -309,11 +341,11 @@ function lossAtEnd(key: string, { history, failures, isCleanedUp }: Followed, en
  * have not shown how often the holder renews, its first failure does.
  */
 function withFailures(
-  loss: Loss | null,
-  term: LockTerm,
+  loss: LockLoss | null,
+  term: LeadershipTerm,
   all: readonly Failure[],
   untilMs: number,
-): Loss | null {
+): LockLoss | null {
   const failedMs = all.filter((each) => each.isHolder && each.atMs > term.renewedMs).map(({ atMs }) => atMs);
   const [fromMs] = failedMs;
   if (loss === null || term.record !== null || fromMs === undefined) return loss;
@@ -330,12 +362,12 @@ function withFailures(
  * Whether another client's later write, logged without its body, may have been a takeover. Once that client's lease is over too, the ending
  * `silent` is true anyway, but `expired` is not.
  */
-function mayHaveTaken(rival: LockTerm, term: LockTerm, endMs: number): boolean {
-  return rival.renewedMs > term.renewedMs && (term.record !== null || !hasExpiredAt(rival, endMs));
+function mayHaveTaken(rival: LeadershipTerm, term: LeadershipTerm, endMs: number): boolean {
+  return rival.renewedMs > term.renewedMs && (term.record !== null || !hasLeaseOfTermExpiredAt(rival, endMs));
 }
 
 /** The loss for a lock that nobody was seen to hold, if a candidate was rejected more than once, or failed for a minute. */
-function blockedLoss(lock: string, failures: readonly Failure[]): Loss | null {
+function blockedLoss(lock: string, failures: readonly Failure[]): LockLoss | null {
   const lasting = failures.filter(({ error }) => isPermanentError(error));
   const recent = failures.slice(-4).map(({ atMs }) => atMs);
   const isLong =
@@ -345,7 +377,7 @@ function blockedLoss(lock: string, failures: readonly Failure[]): Loss | null {
   const [first] = lasting.length >= 2 ? lasting : isLong ? failures : [];
   if (first === undefined) return null;
   const failing = { fromMs: first.atMs, toMs: recent.at(-1) ?? first.atMs };
-  return lossOf({
+  return lockLossWithDefaults({
     lock,
     ending: 'blocked',
     atMs: first.atMs,
@@ -365,13 +397,14 @@ const errorsBySpent = [
  * The kind of error of a failed request; null if it is part of a normal election. For a timeout, the audit log tells where the request
  * hung, which the client never learns.
  */
-function errorOf({ status, message, spentMs }: AuditedFailure): {
-  readonly error: ErrorKind | null;
+function errorOf({ status, message, spentMs }: FailedLockRequestInAuditLog): {
+  readonly error: LockRequestErrorKind | null;
   readonly spent: string;
 } {
   const slow = status === 504 ? errorsBySpent.find(([where]) => spentMs[where] >= slowMs) : undefined;
-  if (slow !== undefined) return { error: slow[1], spent: ` (${slow[2]} ${seconds(spentMs[slow[0]])})` };
-  const error = errorKindOf(message, status);
+  if (slow !== undefined)
+    return { error: slow[1], spent: ` (${slow[2]} ${formatDurationInSeconds(spentMs[slow[0]])})` };
+  const error = classifyLockRequestError(message, status);
   const isNormal = error === 'conflict' || error === 'noLock' || (error === 'other' && status < 500);
   return { error: isNormal ? null : error, spent: '' };
 }

@@ -2,11 +2,16 @@
  * Finds the terms that were ended by a write that bypassed lockwarden. A replica that has not checked a deletion takes it for a cleanup,
  * and reports no loss. Pure.
  */
-import type { LossCircumstances } from './circumstances.ts';
-import { causesOf } from './classify.ts';
-import { lossOf, type Fact, type FactOf, type Loss } from './evidence.ts';
+import type { LockLossCircumstances } from './circumstances.ts';
+import { causesOfLockLoss } from './classify.ts';
+import {
+  lockLossWithDefaults,
+  type DiagnosisFact,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+} from './evidence.ts';
 
-type Bypass = FactOf<'bypass'>;
+type Bypass = DiagnosisFactOfKind<'bypass'>;
 
 /**
  * The bypassing writes that end a term. The holder's next renewal undoes any other one, unless somebody takes the lock, and a replica
@@ -17,8 +22,11 @@ const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'
 const sameTermMs = 60_000;
 
 /** One loss for each term that a bypass has ended, unless it is an incident in `known`. */
-export function bypassedLosses(facts: readonly Fact[], known: readonly LossCircumstances[]): readonly Loss[] {
-  const incidents = known.filter((around) => around.bypass !== null && causesOf(around).length > 0);
+export function lockLossesFromWebhookBypasses(
+  facts: readonly DiagnosisFact[],
+  known: readonly LockLossCircumstances[],
+): readonly LockLoss[] {
+  const incidents = known.filter((around) => around.bypass !== null && causesOfLockLoss(around).length > 0);
   const explained = new Set(incidents.map(({ bypass }) => bypass));
   return termsOf(facts.filter((fact) => fact.kind === 'bypass'))
     .filter((steps) => !steps.some((step) => explained.has(step)))
@@ -40,7 +48,7 @@ function termsOf(bypasses: readonly Bypass[]): readonly (readonly Bypass[])[] {
   return terms;
 }
 
-function lossIn(steps: readonly Bypass[]): readonly Loss[] {
+function lossIn(steps: readonly Bypass[]): readonly LockLoss[] {
   const ends = steps.filter(({ change }) => endsOfTerms.includes(change));
   const [first] = ends;
   const taking = ends.findLast(({ newHolder }) => newHolder !== null);
@@ -48,5 +56,5 @@ function lossIn(steps: readonly Bypass[]): readonly Loss[] {
   const { lock, holder, atMs } = first;
   const next = taking === undefined ? null : { holder: taking.newHolder, atMs: taking.atMs };
   const ending = first.change === 'takeover' ? 'taken' : 'replaced';
-  return [lossOf({ lock, holder, ending, atMs, next })];
+  return [lockLossWithDefaults({ lock, holder, ending, atMs, next })];
 }

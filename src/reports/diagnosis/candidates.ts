@@ -1,28 +1,34 @@
 /** Finds the candidates of each lock: from its terms, from failed requests, from the logs of waiting pods, and from their workloads. Pure. */
 import type { Pod } from '../../api-server/objects.ts';
 import { parseLockRef } from '../../core/lock.ts';
-import { hasNodeName } from '../../core/pod-names.ts';
-import { withCandidate, type Candidate } from '../history/candidates.ts';
-import { replacesLostLock, workloadKeyOf } from './abandoned.ts';
-import type { Acquisition, DiagnosisEvidence, Fact, FactOf, Loss } from './evidence.ts';
-import { isOfSecondPod } from './failure.ts';
-import { withPodsCorrected } from './known-pods.ts';
-import { withLocksNamed } from './lock-names.ts';
-import { mergedLosses } from './merge.ts';
-import { podKey, usualGraceMs } from './pod-facts.ts';
+import { identityContainsNodeName } from '../../core/pod-names.ts';
+import { withCandidateAddedOrUpdated, type ElectionCandidatePod } from '../history/candidates.ts';
+import { hasWorkloadMovedToOtherLock, workloadKeyFromPodName } from './abandoned.ts';
+import type {
+  LockAcquisition,
+  DiagnosisEvidence,
+  DiagnosisFact,
+  DiagnosisFactOfKind,
+  LockLoss,
+} from './evidence.ts';
+import { wasRejectedForDuplicateIdentity } from './failure.ts';
+import { evidenceWithPodNamesCorrected } from './known-pods.ts';
+import { evidenceWithLockNamesCompleted } from './lock-names.ts';
+import { mergeDuplicateLockLosses } from './merge.ts';
+import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
 
 /** A pod in a list from the cluster. One that has finished, or is being deleted, is `gone`. */
-export interface ListedPod extends Pick<Candidate, 'pod' | 'workload'> {
+export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
   readonly state: 'runs' | 'gone';
   /** Empty if it is not known. */
   readonly node: string;
 }
 
-export function listedPodOf(pod: Pod): ListedPod {
+export function podWithWorkloadAndState(pod: Pod): PodWithWorkloadAndState {
   const hasEnded =
     pod.metadata?.deletionTimestamp != null || ['Succeeded', 'Failed'].includes(pod.status?.phase ?? '');
   return {
-    pod: podKey(pod),
+    pod: namespacedPodName(pod),
     workload: ownerKeyOf(pod),
     state: hasEnded ? 'gone' : 'runs',
     node: pod.spec?.nodeName ?? '',
@@ -30,7 +36,9 @@ export function listedPodOf(pod: Pod): ListedPod {
 }
 
 /** The workload that makes a pod; null for a single pod. */
-export function ownerOf({ metadata }: Pod): { readonly kind: string; readonly name: string } | null {
+export function workloadOwningPod({
+  metadata,
+}: Pod): { readonly kind: string; readonly name: string } | null {
   const { labels = {}, ownerReferences = [] } = metadata ?? {};
   const { kind = 'Node', name = '' } = ownerReferences.find(({ controller }) => controller === true) ?? {};
   // The owner of static pods is their node, and they have nothing else in common.
@@ -44,42 +52,53 @@ export function ownerOf({ metadata }: Pod): { readonly kind: string; readonly na
 
 /** The key of the workload that owns a pod. It equals `workloadKeyOf` wherever the pod's name shows its owner. */
 function ownerKeyOf(pod: Pod): string {
-  const owner = ownerOf(pod);
-  if (owner === null) return `Pod/${podKey(pod)}`;
+  const owner = workloadOwningPod(pod);
+  if (owner === null) return `Pod/${namespacedPodName(pod)}`;
   const { kind, name } = owner;
-  const byName = kind === 'ReplicaSet' ? workloadKeyOf(podKey(pod)) : null;
+  const byName = kind === 'ReplicaSet' ? workloadKeyFromPodName(namespacedPodName(pod)) : null;
   return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
 }
 
 /** Whether a candidate that is not gone has waited for the lock, or failed to get it, since `sinceMs`. */
-export function isWanted(candidates: readonly Candidate[], sinceMs: number): boolean {
+export function isLockWantedByCandidate(
+  candidates: readonly ElectionCandidatePod[],
+  sinceMs: number,
+): boolean {
   return candidates.some(
     ({ did, atMs, state }) => (did === 'failed' || did === 'waited') && atMs > sinceMs && state !== 'gone',
   );
 }
 
 /** The candidate that a fact shows, as far as the fact alone tells. A conflict and a rejected second pod are parts of a working election. */
-export function candidateOf(fact: Fact): readonly Candidate[] {
+export function candidateShownByFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
   if (fact.kind === 'stands')
     return [{ ...signOf(fact.pod ?? '', 'waited', fact.atMs), waitsFor: fact.waitsFor }];
-  const hasFailed = fact.kind === 'failed' && fact.error !== 'conflict' && !isOfSecondPod(fact);
+  const hasFailed =
+    fact.kind === 'failed' && fact.error !== 'conflict' && !wasRejectedForDuplicateIdentity(fact);
   return hasFailed ? [signOf(fact.pod ?? '', 'failed', fact.atMs)] : [];
 }
 
-function signOf(pod: string, did: Candidate['did'], atMs: number): Candidate {
-  return { pod, workload: workloadKeyOf(pod) ?? `Pod/${pod}`, did, atMs, state: 'unknown', waitsFor: null };
+function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): ElectionCandidatePod {
+  return {
+    pod,
+    workload: workloadKeyFromPodName(pod) ?? `Pod/${pod}`,
+    did,
+    atMs,
+    state: 'unknown',
+    waitsFor: null,
+  };
 }
 
 /** The candidates of each lock. `isListed` tells whether `pods` has all pods of a namespace. By default, one pod of it implies that. */
-export function candidatesIn(
+export function findCandidatesByLock(
   found: DiagnosisEvidence,
-  pods: readonly ListedPod[] = [],
+  pods: readonly PodWithWorkloadAndState[] = [],
   isListed?: (namespace: string) => boolean,
-): ReadonlyMap<string, readonly Candidate[]> {
-  const evidence = withPodsCorrected(withLocksNamed(found));
+): ReadonlyMap<string, readonly ElectionCandidatePod[]> {
+  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
   const namespaces = new Set(pods.map(({ pod }) => namespaceOf(pod)));
   const census = new Census(evidence.facts, pods, isListed ?? ((each) => namespaces.has(each)));
-  const losses = Map.groupBy(mergedLosses(evidence), ({ lock }) => lock);
+  const losses = Map.groupBy(mergeDuplicateLockLosses(evidence), ({ lock }) => lock);
   const taken = Map.groupBy(evidence.acquisitions, ({ lock }) => lock);
   const facts = Map.groupBy(
     evidence.facts.filter((fact) => 'lock' in fact),
@@ -101,20 +120,20 @@ export function candidatesIn(
 
 interface LockEvidence {
   readonly lock: string;
-  readonly losses: readonly Loss[];
-  readonly taken: readonly Acquisition[];
-  readonly facts: readonly Fact[];
+  readonly losses: readonly LockLoss[];
+  readonly taken: readonly LockAcquisition[];
+  readonly facts: readonly DiagnosisFact[];
 }
 
 /** LIMIT: a DaemonSet may have thousands of pods, and a lock for each of them. */
 const replicasMax = 200;
 
-function candidatesOf(evidence: LockEvidence, census: Census): readonly Candidate[] {
+function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
   const { lock } = evidence;
   const signs = signsIn(evidence)
     .filter(({ pod }) => pod !== '')
     .map((each) => census.placed(each))
-    .reduce<readonly Candidate[]>(withCandidate, []);
+    .reduce<readonly ElectionCandidatePod[]>(withCandidateAddedOrUpdated, []);
   const { moved = [], stayed = [] } = Object.groupBy(signs, (each) =>
     census.hasMovedOn(lock, each) ? 'moved' : 'stayed',
   );
@@ -128,14 +147,16 @@ function candidatesOf(evidence: LockEvidence, census: Census): readonly Candidat
     ...outsiderOf(evidence, stayed, census),
     ...replicas,
   ];
-  const isOfNode = signs.some(({ pod }) => hasNodeName(parseLockRef(lock).name, census.nodeOf(pod)));
+  const isOfNode = signs.some(({ pod }) =>
+    identityContainsNodeName(parseLockRef(lock).name, census.nodeOf(pod)),
+  );
   return isOfNode || isMutex(evidence, census) ? all.map((each) => ({ ...each, mayShare: true })) : all;
 }
 
-function signsIn(evidence: LockEvidence): readonly Candidate[] {
+function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
   const { losses, taken, facts } = evidence;
   const past = [
-    ...facts.flatMap(candidateOf),
+    ...facts.flatMap(candidateShownByFact),
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
@@ -144,7 +165,7 @@ function signsIn(evidence: LockEvidence): readonly Candidate[] {
     }),
   ];
   const holding = facts.find(
-    (fact): fact is FactOf<'holds'> => fact.kind === 'holds' && fact.seenMs === undefined,
+    (fact): fact is DiagnosisFactOfKind<'holds'> => fact.kind === 'holds' && fact.seenMs === undefined,
   );
   const holder = holding?.holderPod ?? liveTermOf(evidence)?.pod ?? null;
   if (holder === null) return past;
@@ -153,7 +174,7 @@ function signsIn(evidence: LockEvidence): readonly Candidate[] {
 }
 
 /** The term in the stored lock, if its holder renews it. */
-function liveTermOf({ taken, losses }: LockEvidence): Acquisition | null {
+function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
   const stored = taken.find(({ untilMs }) => untilMs !== undefined);
   const isOver = losses.some(
     ({ next, vacantMs }) => next === null && (vacantMs ?? 0) > (stored?.untilMs ?? 0),
@@ -167,9 +188,9 @@ function liveTermOf({ taken, losses }: LockEvidence): Acquisition | null {
  */
 function outsiderOf(
   evidence: LockEvidence,
-  signs: readonly Candidate[],
+  signs: readonly ElectionCandidatePod[],
   census: Census,
-): readonly Candidate[] {
+): readonly ElectionCandidatePod[] {
   const { holder = null, untilMs = 0 } = liveTermOf(evidence) ?? {};
   const own = signs.find(({ isHolder }) => isHolder === true);
   if (holder === null || (own !== undefined && own.state !== 'gone')) return [];
@@ -177,8 +198,8 @@ function outsiderOf(
     ({ did, state, workload }) => did === 'waited' && state === 'runs' && workload !== own?.workload,
   );
   // The pod that a new one replaces may renew for its grace period.
-  const startedMs = untilMs - usualGraceMs;
-  const isOutlasted = ({ pod }: ListedPod): boolean =>
+  const startedMs = untilMs - defaultTerminationGracePeriodMs;
+  const isOutlasted = ({ pod }: PodWithWorkloadAndState): boolean =>
     waiting.some((each) => each.pod === pod) && census.ranBetween(pod, startedMs, startedMs);
   if (!waiting.some(({ workload }) => census.podsOf(workload).every(isOutlasted))) return [];
   const workload = `Process/${parseLockRef(evidence.lock).namespace}/${holder}`;
@@ -197,7 +218,8 @@ function isMutex({ losses, taken, facts }: LockEvidence, census: Census): boolea
       ? { pod, atMs: releasedMs ?? 0 }
       : [],
   );
-  if (releases.some(({ pod, atMs }) => census.ranBetween(pod, atMs, atMs + usualGraceMs))) return true;
+  if (releases.some(({ pod, atMs }) => census.ranBetween(pod, atMs, atMs + defaultTerminationGracePeriodMs)))
+    return true;
   return releases.length > 0 && !releases.some(({ pod }) => census.knowsEndOf(pod));
 }
 
@@ -207,19 +229,23 @@ function namespaceOf(pod: string): string {
 
 /** Looks up whether pods and workloads still exist, and when they ran. */
 class Census {
-  readonly #pods: ReadonlyMap<string, ListedPod>;
-  readonly #byWorkload: ReadonlyMap<string, readonly ListedPod[]>;
+  readonly #pods: ReadonlyMap<string, PodWithWorkloadAndState>;
+  readonly #byWorkload: ReadonlyMap<string, readonly PodWithWorkloadAndState[]>;
   /** The workloads of listed pods, by what their names show. Kubernetes cuts long names, and operators name pods as they like. */
   readonly #owners: ReadonlyMap<string | null, string>;
   /** The facts about each pod and each workload. */
-  readonly #facts: ReadonlyMap<string, readonly Fact[]>;
+  readonly #facts: ReadonlyMap<string, readonly DiagnosisFact[]>;
   readonly #isListed: (namespace: string) => boolean;
 
-  constructor(facts: readonly Fact[], pods: readonly ListedPod[], isListed: (namespace: string) => boolean) {
+  constructor(
+    facts: readonly DiagnosisFact[],
+    pods: readonly PodWithWorkloadAndState[],
+    isListed: (namespace: string) => boolean,
+  ) {
     this.#pods = new Map(pods.map((each) => [each.pod, each]));
     this.#byWorkload = Map.groupBy(pods, ({ workload }) => workload);
     const owned = pods.filter(({ workload }) => !workload.startsWith('Pod/'));
-    this.#owners = new Map(owned.map(({ pod, workload }) => [workloadKeyOf(pod), workload]));
+    this.#owners = new Map(owned.map(({ pod, workload }) => [workloadKeyFromPodName(pod), workload]));
     this.#facts = Map.groupBy(facts, (fact) =>
       'workload' in fact ? fact.workload : fact.kind === 'running' || fact.kind === 'deleted' ? fact.pod : '',
     );
@@ -227,7 +253,7 @@ class Census {
   }
 
   /** Adds the pod's owner and state. */
-  placed(sign: Candidate): Candidate {
+  placed(sign: ElectionCandidatePod): ElectionCandidatePod {
     const listed = this.#pods.get(sign.pod);
     if (listed !== undefined) return { ...sign, workload: listed.workload, state: listed.state };
     const isRemoved = this.#about(sign.workload).some(({ kind }) => kind === 'gone');
@@ -239,7 +265,7 @@ class Census {
     };
   }
 
-  podsOf(workload: string): readonly ListedPod[] {
+  podsOf(workload: string): readonly PodWithWorkloadAndState[] {
     return this.#byWorkload.get(workload) ?? [];
   }
 
@@ -261,17 +287,17 @@ class Census {
    * Whether the candidate's workload has got another lock since, as when its lock was renamed. False for a pod that still runs and tries to
    * get this lock.
    */
-  hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: Candidate): boolean {
+  hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: ElectionCandidatePod): boolean {
     if (isHolder === true || (state !== 'gone' && did !== 'held')) return false;
-    return this.#about(workloadKeyOf(pod) ?? pod).some(
+    return this.#about(workloadKeyFromPodName(pod) ?? pod).some(
       (fact) =>
         fact.kind === 'holds' &&
         fact.lock !== lock &&
-        (fact.atMs > atMs || replacesLostLock(fact, { lock, pod, atMs, vacantMs: null })),
+        (fact.atMs > atMs || hasWorkloadMovedToOtherLock(fact, { lock, pod, atMs, vacantMs: null })),
     );
   }
 
-  #about(subject: string): readonly Fact[] {
+  #about(subject: string): readonly DiagnosisFact[] {
     return this.#facts.get(subject) ?? [];
   }
 }

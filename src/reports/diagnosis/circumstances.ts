@@ -1,25 +1,34 @@
 /** Picks the facts that bear on one loss, by lock, pod and time. Pure. */
-import { joinedPeriods } from '../records/coverage.ts';
-import { areOtherWorkloads, replacesLostLock, workloadKeyOf, type AbandonmentFact } from './abandoned.ts';
-import { candidateOf, isWanted } from './candidates.ts';
-import type { Fact, FactOf, Loss } from './evidence.ts';
-import { isOfSecondPod } from './failure.ts';
-import { isHeldUp } from './meanwhile.ts';
-import { podOfHolder, usualGraceMs, wasKilled } from './pod-facts.ts';
+import { mergeOverlappingPeriods } from '../records/coverage.ts';
 import {
-  isUndated,
-  roundingMs,
+  arePodsOfDifferentDeployments,
+  hasWorkloadMovedToOtherLock,
+  workloadKeyFromPodName,
+  type AbandonedLockFact,
+} from './abandoned.ts';
+import { candidateShownByFact, isLockWantedByCandidate } from './candidates.ts';
+import type { DiagnosisFact, DiagnosisFactOfKind, LockLoss } from './evidence.ts';
+import { wasRejectedForDuplicateIdentity } from './failure.ts';
+import { wasRequestDelayedInApiServer } from './meanwhile.ts';
+import {
+  guessPodFromHolderIdentity,
+  defaultTerminationGracePeriodMs,
+  wasContainerKilledBySignal,
+} from './pod-facts.ts';
+import {
+  isPlaceholderLogTimestamp,
+  kubernetesTimestampResolutionMs,
   TimeSortedList,
-  sameFaultWindowMs,
+  simultaneousFailuresWindowMs,
   usualDeadlineMs,
   usualLeaseMs,
 } from './timing.ts';
 
-type Failure = FactOf<'failed'>;
+type Failure = DiagnosisFactOfKind<'failed'>;
 
 /** One loss of a lock, with the facts from which its cause is found. */
-export interface LossCircumstances {
-  readonly loss: Loss;
+export interface LockLossCircumstances {
+  readonly loss: LockLoss;
   /** The lease duration, or client-go's default if it is not known. */
   readonly leaseMs: number;
   /** By this time a healthy holder would have renewed again; null if the last renewal is not known. */
@@ -31,13 +40,13 @@ export interface LossCircumstances {
   /** The requests for this lock that failed then or soon after, of any candidate. Their errors may say more than a timeout. */
   readonly aftermath: readonly Failure[];
   /** The lines that show a fault of etcd, a webhook or the API server at that time. */
-  readonly signs: readonly FactOf<'sign'>[];
+  readonly signs: readonly DiagnosisFactOfKind<'sign'>[];
   /** A replica's observations while the renewal was late. */
-  readonly meanwhile: FactOf<'meanwhile'> | null;
+  readonly meanwhile: DiagnosisFactOfKind<'meanwhile'> | null;
   /** The write that ended the term, if it bypassed lockwarden. */
-  readonly bypass: FactOf<'bypass'> | null;
+  readonly bypass: DiagnosisFactOfKind<'bypass'> | null;
   /** The kubelet's kill of a container of the holder for a failed probe, before the next holder came. */
-  readonly probeKill: FactOf<'probeKill'> | null;
+  readonly probeKill: DiagnosisFactOfKind<'probeKill'> | null;
   /** Whether the holder's process still wrote as the leader a whole lease after another one had begun to lead. */
   readonly hasLedOn: boolean;
   /** The last request for this lock that failed, of any candidate. */
@@ -45,25 +54,25 @@ export interface LossCircumstances {
   /** The requests that were rejected while the lock was free, if a candidate has taken it since. Oldest first. */
   readonly rejections: readonly Failure[];
   /** The first termination of a container of the holder since it was known to hold the lock. */
-  readonly end: FactOf<'ended'> | null;
+  readonly end: DiagnosisFactOfKind<'ended'> | null;
   /** A deletion of the holder's pod that came before renewals stopped. */
-  readonly deletion: FactOf<'deleted'> | null;
+  readonly deletion: DiagnosisFactOfKind<'deleted'> | null;
   /** Whether `end` is a kill so close to the pod's deletion that either may have come first. */
   readonly isKilledNearDeletion: boolean;
   /** Until when the processes that held the lock are known to have run. */
   readonly ranUntilMs: number | null;
   /** The longest silence of the holder's node that began with the loss. */
-  readonly nodeSilence: FactOf<'node'> | null;
+  readonly nodeSilence: DiagnosisFactOfKind<'node'> | null;
   /** Whether the holder's node has reported since the last renewal, so that the pod's status is current. Null if the node has no Lease. */
   readonly hasNodeReported: boolean | null;
   /** An outage that began before the next renewal was due. */
-  readonly outage: FactOf<'outage'> | null;
+  readonly outage: DiagnosisFactOfKind<'outage'> | null;
   /** Set if the API server served others while the lease expired. */
-  readonly served: FactOf<'served'> | null;
+  readonly served: DiagnosisFactOfKind<'served'> | null;
   /** Whether an audit log of that time was read. */
   readonly isAudited: boolean;
   /** Set if the lock is vacant, its workload no longer needs it, and no candidate wants it. */
-  readonly abandonment: AbandonmentFact | null;
+  readonly abandonment: AbandonedLockFact | null;
   /** Whether the lock is vacant while a candidate fails to get it. */
   readonly isBlocked: boolean;
   /** Whether the holder's workload is gone, or another one has taken the lock. */
@@ -89,22 +98,24 @@ const nearMax = 100;
 /** LIMIT: a replica looks at a pod a dozen times for one loss, and a cluster has a few replicas. */
 const neighboursMax = 40;
 
-const timeOf = (fact: Fact): number =>
+const timeOf = (fact: DiagnosisFact): number =>
   'atMs' in fact ? fact.atMs : fact.kind === 'served' || fact.kind === 'outage' ? fact.fromMs : fact.toMs;
-const noFacts = new TimeSortedList<Fact>([], timeOf);
+const noFacts = new TimeSortedList<DiagnosisFact>([], timeOf);
 
 /** The facts of a diagnosis, indexed so that many losses can be looked up. */
-export class FactIndex {
+export class DiagnosisFactIndex {
   /** The facts by `KIND`, and by `KIND SUBJECT`, where the subject is a lock, a pod or a workload. */
-  readonly #timelines = new Map<string, TimeSortedList<Fact>>();
+  readonly #timelines = new Map<string, TimeSortedList<DiagnosisFact>>();
 
-  constructor(facts: readonly Fact[]) {
+  constructor(facts: readonly DiagnosisFact[]) {
     const served = [false, true].flatMap((isAudited) =>
-      joinedPeriods(ofKind(facts, 'served').filter((each) => each.isAudited === isAudited)).map((period) => ({
-        kind: 'served' as const,
-        isAudited,
-        ...period,
-      })),
+      mergeOverlappingPeriods(ofKind(facts, 'served').filter((each) => each.isAudited === isAudited)).map(
+        (period) => ({
+          kind: 'served' as const,
+          isAudited,
+          ...period,
+        }),
+      ),
     );
     // An outage is reported with each of its incidents, so duplicates are removed.
     const outages = new Map(
@@ -115,22 +126,22 @@ export class FactIndex {
       ...served,
       ...outages.values(),
     ];
-    const subjectOf = (fact: Fact): string =>
+    const subjectOf = (fact: DiagnosisFact): string =>
       'workload' in fact ? fact.workload : 'lock' in fact ? fact.lock : 'pod' in fact ? (fact.pod ?? '') : '';
     for (const keyOf of [
-      ({ kind }: Fact): string => kind,
-      (fact: Fact): string => `${fact.kind} ${subjectOf(fact)}`,
+      ({ kind }: DiagnosisFact): string => kind,
+      (fact: DiagnosisFact): string => `${fact.kind} ${subjectOf(fact)}`,
     ])
       for (const [key, each] of Map.groupBy(all, keyOf))
         this.#timelines.set(key, new TimeSortedList(each, timeOf));
   }
 
-  circumstancesOf(loss: Loss): LossCircumstances {
+  circumstancesOf(loss: LockLoss): LockLossCircumstances {
     const leaseMs = loss.leaseMs ?? usualLeaseMs;
     const everyMs = loss.everyMs ?? leaseMs / 5;
     // The jitter must not reach the renew deadline, at which a leader exits by itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
-    const ofPod = <Kind extends Fact['kind']>(kind: Kind): readonly FactOf<Kind>[] =>
+    const ofPod = <Kind extends DiagnosisFact['kind']>(kind: Kind): readonly DiagnosisFactOfKind<Kind>[] =>
       loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
     const end = endOf(loss, leaseMs, ofPod('ended'));
     const dueMs = loss.isLastRenewal
@@ -141,8 +152,9 @@ export class FactIndex {
     const failures = ofLock.between(fromMs, toMs).filter((each) => isOfHolder(each, loss));
     const stoppedMs = dueMs ?? failures[0]?.atMs ?? loss.gaveUpMs;
     const lastFailure =
-      ofLock.near(Infinity, nearMax).findLast((each) => each.error !== 'conflict' && !isOfSecondPod(each)) ??
-      null;
+      ofLock
+        .near(Infinity, nearMax)
+        .findLast((each) => each.error !== 'conflict' && !wasRejectedForDuplicateIdentity(each)) ?? null;
     const ranUntilMs = ranUntil(loss, ofPod('ended'), ofPod('running'));
     return {
       loss,
@@ -168,37 +180,43 @@ export class FactIndex {
     };
   }
 
-  #mayBeUninstalled({ lock, pod, next, atMs }: Loss): boolean {
-    const gone = this.#of('gone', workloadKeyOf(pod) ?? '').all.at(-1);
-    if (gone?.isScaledDown === false && gone.atMs + usualGraceMs + afterGraceMs >= atMs) return true;
-    return next?.holder != null && areOtherWorkloads(podOfHolder(lock, next.holder), pod);
+  #mayBeUninstalled({ lock, pod, next, atMs }: LockLoss): boolean {
+    const gone = this.#of('gone', workloadKeyFromPodName(pod) ?? '').all.at(-1);
+    if (gone?.isScaledDown === false && gone.atMs + defaultTerminationGracePeriodMs + afterGraceMs >= atMs)
+      return true;
+    return (
+      next?.holder != null &&
+      arePodsOfDifferentDeployments(guessPodFromHolderIdentity(lock, next.holder), pod)
+    );
   }
 
   /** Who still wants a lock that has no leader. */
   #demandFor(
-    loss: Loss,
+    loss: LockLoss,
     leaseMs: number,
     ranUntilMs: number | null,
-  ): Pick<LossCircumstances, 'abandonment' | 'isBlocked'> {
+  ): Pick<LockLossCircumstances, 'abandonment' | 'isBlocked'> {
     if (loss.next !== null || loss.vacantMs === null) return { abandonment: null, isBlocked: false };
     const candidates = [this.#of('failed', loss.lock), this.#of('stands', loss.lock)].flatMap((facts) =>
-      facts.near(Infinity, nearMax).flatMap(candidateOf),
+      facts.near(Infinity, nearMax).flatMap(candidateShownByFact),
     );
     const sinceMs = Math.max(loss.atMs, loss.vacantMs - backOffMs);
-    const workload = workloadKeyOf(loss.pod) ?? '';
+    const workload = workloadKeyFromPodName(loss.pod) ?? '';
     const gone = this.#of('gone', workload).all.at(-1);
     // The holder's own pods still run, and fail, for a while as they are removed, so they count only after that. Pods of another workload
     // always count.
     const endedMs = Math.max(
-      loss.atMs + leaseMs + usualGraceMs,
-      (gone?.atMs ?? 0) + usualGraceMs + afterGraceMs,
+      loss.atMs + leaseMs + defaultTerminationGracePeriodMs,
+      (gone?.atMs ?? 0) + defaultTerminationGracePeriodMs + afterGraceMs,
     );
-    const staying = candidates.filter(({ pod, atMs }) => atMs > endedMs || areOtherWorkloads(pod, loss.pod));
+    const staying = candidates.filter(
+      ({ pod, atMs }) => atMs > endedMs || arePodsOfDifferentDeployments(pod, loss.pod),
+    );
     const holdings = (ranUntilMs ?? 0) > endedMs ? [] : this.#of('holds', workload).near(Infinity, nearMax);
-    const abandonment = holdings.findLast((each) => replacesLostLock(each, loss)) ?? gone ?? null;
+    const abandonment = holdings.findLast((each) => hasWorkloadMovedToOtherLock(each, loss)) ?? gone ?? null;
     return {
-      abandonment: isWanted(staying, sinceMs) ? null : abandonment,
-      isBlocked: isWanted(
+      abandonment: isLockWantedByCandidate(staying, sinceMs) ? null : abandonment,
+      isBlocked: isLockWantedByCandidate(
         staying.filter(({ did }) => did === 'failed'),
         sinceMs,
       ),
@@ -208,52 +226,65 @@ export class FactIndex {
   #isAuditedAt(ms: number): boolean {
     return this.#of('served')
       .near(ms, nearMax)
-      .some((each) => each.isAudited && each.fromMs <= ms + roundingMs && each.toMs >= ms - roundingMs);
+      .some(
+        (each) =>
+          each.isAudited &&
+          each.fromMs <= ms + kubernetesTimestampResolutionMs &&
+          each.toMs >= ms - kubernetesTimestampResolutionMs,
+      );
   }
 
-  #of<Kind extends Fact['kind']>(kind: Kind, subject?: string): TimeSortedList<FactOf<Kind>> {
+  #of<Kind extends DiagnosisFact['kind']>(
+    kind: Kind,
+    subject?: string,
+  ): TimeSortedList<DiagnosisFactOfKind<Kind>> {
     const timeline = this.#timelines.get(subject === undefined ? kind : `${kind} ${subject}`);
-    return (timeline ?? noFacts) as unknown as TimeSortedList<FactOf<Kind>>;
+    return (timeline ?? noFacts) as unknown as TimeSortedList<DiagnosisFactOfKind<Kind>>;
   }
 
   #surroundingsOf(
-    loss: Loss,
+    loss: LockLoss,
     fromMs: number,
     toMs: number,
-  ): Pick<LossCircumstances, 'othersFailed' | 'aftermath' | 'signs' | 'meanwhile'> {
+  ): Pick<LockLossCircumstances, 'othersFailed' | 'aftermath' | 'signs' | 'meanwhile'> {
     if (fromMs >= toMs) return { othersFailed: [], aftermath: [], signs: [], meanwhile: null };
     const untilMs = Math.min(toMs + aftermathMs, Math.max(toMs, loss.next?.atMs ?? Infinity));
     // Logs without times all begin at the same made-up time.
     const isOther = (each: Failure): boolean =>
-      !isOfHolder(each, loss) && !isOfSecondPod(each) && (!isUndated(toMs) || each.process === loss.process);
+      !isOfHolder(each, loss) &&
+      !wasRejectedForDuplicateIdentity(each) &&
+      (!isPlaceholderLogTimestamp(toMs) || each.process === loss.process);
     // A pod may run an etcd of its own.
-    const isOfCluster = ({ pod }: FactOf<'sign'>): boolean =>
+    const isOfCluster = ({ pod }: DiagnosisFactOfKind<'sign'>): boolean =>
       pod === null || pod === loss.pod || pod.startsWith('kube-system/');
     const seen = this.#of('meanwhile', loss.lock).between(fromMs, fromMs + (loss.leaseMs ?? usualLeaseMs));
     return {
       othersFailed: this.#of('failed')
-        .between(fromMs, toMs + sameFaultWindowMs, 10 * nearMax)
+        .between(fromMs, toMs + simultaneousFailuresWindowMs, 10 * nearMax)
         .filter(isOther),
       aftermath: this.#of('failed', loss.lock)
         .between(fromMs, untilMs, 10 * nearMax)
-        .filter((each) => !isOfSecondPod(each)),
+        .filter((each) => !wasRejectedForDuplicateIdentity(each)),
       signs: this.#of('sign')
         .between(
-          Math.min(fromMs - sameFaultWindowMs, toMs - usualDeadlineMs - sameFaultWindowMs),
-          toMs + sameFaultWindowMs,
+          Math.min(
+            fromMs - simultaneousFailuresWindowMs,
+            toMs - usualDeadlineMs - simultaneousFailuresWindowMs,
+          ),
+          toMs + simultaneousFailuresWindowMs,
           10 * nearMax,
         )
         .filter(isOfCluster),
       // Each replica asks one API server. One fast answer shows that the control plane as a whole was not slow.
       meanwhile:
-        seen.find(({ server }) => server !== null && isHeldUp(server)) ??
+        seen.find(({ server }) => server !== null && wasRequestDelayedInApiServer(server)) ??
         seen.find(({ server }) => server !== null) ??
         seen.toSorted((a, b) => a.answerMs - b.answerMs)[0] ??
         null,
     };
   }
 
-  #outageOf(loss: Loss, fromMs: number, stoppedMs: number): LossCircumstances['outage'] {
+  #outageOf(loss: LockLoss, fromMs: number, stoppedMs: number): LockLossCircumstances['outage'] {
     const near = this.#of('outage').near(stoppedMs, nearMax);
     // A successor may have come before the next renewal was due.
     const endedMs = Math.min(stoppedMs, loss.next?.atMs ?? Infinity);
@@ -266,7 +297,7 @@ export class FactIndex {
    * Whether a supposed outage was none. If a write was stored during it, only the observer was cut off. If an audit log misses writes, a
    * piece of the log is missing.
    */
-  #isRefuted(outage: FactOf<'outage'>, { next, ending }: Loss): boolean {
+  #isRefuted(outage: DiagnosisFactOfKind<'outage'>, { next, ending }: LockLoss): boolean {
     const isInside = (ms: number): boolean => ms > outage.fromMs + 3_000 && ms < outage.toMs - 3_000;
     // A client dates a takeover when it sends it, and a starting API server makes it wait.
     const isEarly = next !== null && isInside(next.atMs) && isInside(next.atMs + usualLeaseMs);
@@ -279,7 +310,7 @@ export class FactIndex {
   }
 
   /** The fact that the API server worked throughout a period. Null if there is a gap in which a holder might have been unable to renew. */
-  #servedDuring(fromMs: number, toMs: number): LossCircumstances['served'] {
+  #servedDuring(fromMs: number, toMs: number): LockLossCircumstances['served'] {
     const periods = this.#of('served')
       .near(fromMs, nearMax)
       .filter((each) => each.toMs >= fromMs && each.fromMs <= toMs + afterLeaseMs);
@@ -292,38 +323,57 @@ export class FactIndex {
   }
 }
 
-function ofKind<Kind extends Fact['kind']>(facts: readonly Fact[], kind: Kind): FactOf<Kind>[] {
-  return facts.filter((fact): fact is FactOf<Kind> => fact.kind === kind);
+function ofKind<Kind extends DiagnosisFact['kind']>(
+  facts: readonly DiagnosisFact[],
+  kind: Kind,
+): DiagnosisFactOfKind<Kind>[] {
+  return facts.filter((fact): fact is DiagnosisFactOfKind<Kind> => fact.kind === kind);
 }
 
 /**
  * The time at which the leader was killed, if its renewal interval is unknown and it may not have missed a renewal by then; otherwise 0.
  * Some programs, such as Camel, renew only after two thirds of the lease.
  */
-function killedInTimeMs({ atMs, everyMs }: Loss, leaseMs: number, end: LossCircumstances['end']): number {
-  const isKilled = end !== null && end.isOnly && wasKilled(end);
+function killedInTimeMs(
+  { atMs, everyMs }: LockLoss,
+  leaseMs: number,
+  end: LockLossCircumstances['end'],
+): number {
+  const isKilled = end !== null && end.isOnly && wasContainerKilledBySignal(end);
   // The node dates the kill, and the API server dates the deletion that caused it. So the deletion may seem to come a second later.
-  return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs ? end.atMs + roundingMs : 0;
+  return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs
+    ? end.atMs + kubernetesTimestampResolutionMs
+    : 0;
 }
 
 /** The period in which a failed request may have cost the lock. */
-function troubleOf(loss: Loss, leaseMs: number, end: LossCircumstances['end']): readonly [number, number] {
+function troubleOf(
+  loss: LockLoss,
+  leaseMs: number,
+  end: LockLossCircumstances['end'],
+): readonly [number, number] {
   const { ending, atMs, gaveUpMs, failing, next } = loss;
   if (ending === 'blocked') return [atMs - 1, failing?.toMs ?? next?.atMs ?? Infinity];
   if (!loss.isLastRenewal) {
     const beganMs = (failing?.fromMs ?? Infinity) - 1;
     if (gaveUpMs === null) return failing === null ? [atMs, atMs] : [beganMs, failing.toMs];
-    return [Math.max(loss.heldMs ?? 0, Math.min(beganMs, gaveUpMs - leaseMs)), gaveUpMs + roundingMs];
+    return [
+      Math.max(loss.heldMs ?? 0, Math.min(beganMs, gaveUpMs - leaseMs)),
+      gaveUpMs + kubernetesTimestampResolutionMs,
+    ];
   }
-  const endMs = end === null ? null : end.atMs + roundingMs;
+  const endMs = end === null ? null : end.atMs + kubernetesTimestampResolutionMs;
   // The API server logs a request that hung only after the client has given it up.
-  const limits = [gaveUpMs && gaveUpMs + roundingMs, next?.atMs, loss.releasedMs, endMs].filter(
-    (each) => each != null,
-  );
+  const limits = [
+    gaveUpMs && gaveUpMs + kubernetesTimestampResolutionMs,
+    next?.atMs,
+    loss.releasedMs,
+    endMs,
+  ].filter((each) => each != null);
   return [atMs, Math.min(Math.max(atMs + leaseMs, failing?.toMs ?? 0), ...limits)];
 }
 
-function isOfHolder(failure: Failure, { lock, pod, process, ending }: Loss): boolean {
+function isOfHolder(failure: Failure, { lock, pod, process, ending }: LockLoss): boolean {
   const isOtherPod = process !== null && pod !== null && failure.pod !== null && failure.pod !== pod;
   // A log file that does not name its pod may be one of several files of the same process.
   const isOtherLog =
@@ -331,22 +381,29 @@ function isOfHolder(failure: Failure, { lock, pod, process, ending }: Loss): boo
   return failure.lock === lock && !isOtherPod && !isOtherLog && (failure.isHolder || ending === 'blocked');
 }
 
-function rejectionsOf(loss: Loss, leaseMs: number, failures: TimeSortedList<Failure>): readonly Failure[] {
+function rejectionsOf(
+  loss: LockLoss,
+  leaseMs: number,
+  failures: TimeSortedList<Failure>,
+): readonly Failure[] {
   const openMs = loss.releasedMs ?? (loss.isLastRenewal ? loss.atMs + leaseMs : null);
   if (openMs === null || loss.next === null) return [];
   return failures
     .between(openMs, loss.next.atMs)
-    .filter((each) => (each.error === 'forbidden' || each.error === 'admission') && !isOfSecondPod(each));
+    .filter(
+      (each) =>
+        (each.error === 'forbidden' || each.error === 'admission') && !wasRejectedForDuplicateIdentity(each),
+    );
 }
 
 /** Whether the holder of a deleted pod may have released its lock unseen. A write well before the deletion was a renewal. */
-export function mayHaveReleased({ loss, deletion }: LossCircumstances): boolean {
+export function mayDeletedPodHaveReleasedLock({ loss, deletion }: LockLossCircumstances): boolean {
   if (loss.ending !== 'silent') return loss.ending === 'replaced';
-  return deletion !== null && loss.atMs + roundingMs >= deletion.fromMs;
+  return deletion !== null && loss.atMs + kubernetesTimestampResolutionMs >= deletion.fromMs;
 }
 
 function hasLedOn(
-  { ending, process, next }: Loss,
+  { ending, process, next }: LockLoss,
   leaseMs: number,
   failures: TimeSortedList<Failure>,
 ): boolean {
@@ -356,56 +413,63 @@ function hasLedOn(
 }
 
 function probeKillOf(
-  loss: Loss,
+  loss: LockLoss,
   leaseMs: number,
-  end: LossCircumstances['end'],
-  kills: readonly FactOf<'probeKill'>[],
-): LossCircumstances['probeKill'] {
+  end: LockLossCircumstances['end'],
+  kills: readonly DiagnosisFactOfKind<'probeKill'>[],
+): LockLossCircumstances['probeKill'] {
   const aliveMs = loss.isLastRenewal
     ? loss.atMs
     : (loss.releasedMs ?? loss.gaveUpMs ?? end?.atMs ?? loss.atMs - leaseMs);
   // A process may go on renewing for its grace period.
   const sinceMs = Math.max(
-    aliveMs - usualGraceMs - afterGraceMs,
+    aliveMs - defaultTerminationGracePeriodMs - afterGraceMs,
     loss.isLastRenewal ? 0 : (loss.heldMs ?? 0),
   );
   const limits = [loss.releasedMs, loss.gaveUpMs, end?.atMs, loss.next?.atMs].filter((each) => each != null);
-  const untilMs = Math.min(aliveMs + 4 * leaseMs, ...limits) + roundingMs;
-  const isOfContainer = ({ message }: FactOf<'probeKill'>): boolean =>
+  const untilMs = Math.min(aliveMs + 4 * leaseMs, ...limits) + kubernetesTimestampResolutionMs;
+  const isOfContainer = ({ message }: DiagnosisFactOfKind<'probeKill'>): boolean =>
     end === null || message.includes(` ${end.container} `);
   return (
     kills.findLast((each) => each.atMs >= sinceMs && each.atMs <= untilMs && isOfContainer(each)) ?? null
   );
 }
 
-function endOf(loss: Loss, leaseMs: number, ends: readonly FactOf<'ended'>[]): LossCircumstances['end'] {
+function endOf(
+  loss: LockLoss,
+  leaseMs: number,
+  ends: readonly DiagnosisFactOfKind<'ended'>[],
+): LockLossCircumstances['end'] {
   const { atMs, heldMs, gaveUpMs, next } = loss;
   const sinceMs = loss.isLastRenewal ? atMs : (gaveUpMs ?? heldMs ?? atMs - backOffMs - 2 * leaseMs);
   const untilMs = Math.max(next?.atMs ?? atMs + 2 * leaseMs, (gaveUpMs ?? 0) + leaseMs);
-  const isOfLoss = (each: FactOf<'ended'>): boolean =>
-    each.atMs + roundingMs > sinceMs && each.atMs <= untilMs;
+  const isOfLoss = (each: DiagnosisFactOfKind<'ended'>): boolean =>
+    each.atMs + kubernetesTimestampResolutionMs > sinceMs && each.atMs <= untilMs;
   return ends.filter(isOfLoss).sort((a, b) => a.atMs - b.atMs)[0] ?? null;
 }
 
 function deletionOf(
-  loss: Loss,
+  loss: LockLoss,
   stoppedMs: number | null,
-  deletions: readonly FactOf<'deleted'>[],
-): LossCircumstances['deletion'] {
+  deletions: readonly DiagnosisFactOfKind<'deleted'>[],
+): LockLossCircumstances['deletion'] {
   const beforeMs = stoppedMs ?? loss.releasedMs ?? loss.next?.atMs ?? loss.atMs;
   const aliveMs = loss.isLastRenewal ? loss.atMs : (stoppedMs ?? loss.heldMs ?? loss.atMs);
   return deletions.find(({ fromMs, toMs }) => fromMs <= beforeMs && toMs + afterGraceMs >= aliveMs) ?? null;
 }
 
-function isKilledNear(end: LossCircumstances['end'], deletions: readonly FactOf<'deleted'>[]): boolean {
-  if (end === null || !wasKilled(end)) return false;
+function isKilledNear(
+  end: LockLossCircumstances['end'],
+  deletions: readonly DiagnosisFactOfKind<'deleted'>[],
+): boolean {
+  if (end === null || !wasContainerKilledBySignal(end)) return false;
   return deletions.some(({ fromMs }) => Math.abs(fromMs - end.atMs) <= nodeSkewMs);
 }
 
 function ranUntil(
-  { atMs, isClockOff }: Loss,
-  ends: readonly FactOf<'ended'>[],
-  runs: readonly FactOf<'running'>[],
+  { atMs, isClockOff }: LockLoss,
+  ends: readonly DiagnosisFactOfKind<'ended'>[],
+  runs: readonly DiagnosisFactOfKind<'running'>[],
 ): number | null {
   // On a node whose clock is behind, the restart that ended the term seems to lie before it.
   const sinceMs = atMs - (isClockOff ? backOffMs : nodeSkewMs);
@@ -414,11 +478,11 @@ function ranUntil(
 }
 
 function nodeOf(
-  { atMs }: Loss,
+  { atMs }: LockLoss,
   dueMs: number | null,
-  reports: readonly FactOf<'node'>[],
-): Pick<LossCircumstances, 'nodeSilence' | 'hasNodeReported'> {
-  const sinceMs = (dueMs ?? atMs) + roundingMs;
+  reports: readonly DiagnosisFactOfKind<'node'>[],
+): Pick<LockLossCircumstances, 'nodeSilence' | 'hasNodeReported'> {
+  const sinceMs = (dueMs ?? atMs) + kubernetesTimestampResolutionMs;
   const silences = reports.filter(({ fromMs, toMs }) => fromMs <= sinceMs && toMs > atMs);
   return {
     nodeSilence: silences.sort((a, b) => a.toMs - b.toMs).at(-1) ?? null,
@@ -427,11 +491,11 @@ function nodeOf(
 }
 
 function bypassOf(
-  loss: Loss,
+  loss: LockLoss,
   leaseMs: number,
-  all: TimeSortedList<FactOf<'bypass'>>,
-): FactOf<'bypass'> | null {
-  const untilMs = Math.min(loss.atMs + leaseMs, loss.next?.atMs ?? Infinity) + sameFaultWindowMs;
-  const inTerm = all.between(loss.atMs - sameFaultWindowMs, untilMs);
+  all: TimeSortedList<DiagnosisFactOfKind<'bypass'>>,
+): DiagnosisFactOfKind<'bypass'> | null {
+  const untilMs = Math.min(loss.atMs + leaseMs, loss.next?.atMs ?? Infinity) + simultaneousFailuresWindowMs;
+  const inTerm = all.between(loss.atMs - simultaneousFailuresWindowMs, untilMs);
   return inTerm.find(({ holder }) => holder === (loss.holder ?? holder)) ?? null;
 }

@@ -1,5 +1,5 @@
 /** Records when the API server was seen to work and when it was not, as periods. */
-import type { FactOf } from './evidence.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
 
 interface Period {
   fromMs: number;
@@ -73,7 +73,7 @@ export class ApiServerAvailability {
   }
 
   /** The outages and the working periods of the API server that overlap the given period. Working periods are cut to it. */
-  facts(fromMs = 0, toMs = Infinity): readonly FactOf<'served' | 'outage'>[] {
+  facts(fromMs = 0, toMs = Infinity): readonly DiagnosisFactOfKind<'served' | 'outage'>[] {
     const overlaps = (each: Period): boolean => each.toMs >= fromMs && each.fromMs <= toMs;
     const isAudited = this.#isAudited;
     const served = this.#served.filter(overlaps).map((each) => ({

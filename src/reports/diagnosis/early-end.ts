@@ -2,18 +2,26 @@
  * Finds the stored writes that ended a live lease. It does not ask whether the rules would have rejected, so a mistake in the rules cannot
  * hide a write from it. Pure.
  */
-import { isDeletionOfLease, knownEnding, type KnownLeaseEnding } from '../../core/ending.ts';
+import {
+  isDeletionOfLease,
+  mergeEndedLeaseWithSharedFact,
+  type EndedLeaseWithSharedFacts,
+} from '../../core/ending.ts';
 import type { LockMemory } from '../../core/lock-memory.ts';
 import type { LockState } from '../../core/lock.ts';
-import { isByAnotherManager, recordOf } from '../../core/stamps.ts';
-import type { StoredLock } from '../../core/stored.ts';
-import { transitionOf } from '../../core/transition.ts';
-import type { BypassChange } from '../records/bypass.ts';
-import { strangerKindOf } from '../history/event.ts';
-import { leaseAt, stampOf, type WatchEventArrival } from './watched-write.ts';
+import { isByAnotherFieldManager, lockRecordOf } from '../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../core/stored.ts';
+import { lockWriteKindOf } from '../../core/transition.ts';
+import type { LeaseEndingWriteKind } from '../records/bypass.ts';
+import { classifyNonHolderFieldManager } from '../history/event.ts';
+import {
+  remainingLeaseAtWrite,
+  managedFieldsTimeOfWrite,
+  type WatchEventArrivalTime,
+} from './watched-write.ts';
 
 export interface EarlyLeaseEnd {
-  readonly change: BypassChange;
+  readonly change: LeaseEndingWriteKind;
   /** The holder whose lease was live. */
   readonly holder: string;
   /** How much longer that lease would have lasted. */
@@ -25,43 +33,51 @@ export interface EarlyLeaseEnd {
 }
 
 /** One watch event: the lock before and after it. Null means that there is no object. */
-export interface StoredChange {
-  readonly before: StoredLock | null;
+export interface LockBeforeAndAfterWrite {
+  readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
   /** The last lease and who ended it early, if `before` no longer shows that lease. */
-  readonly ending: KnownLeaseEnding | null;
+  readonly ending: EndedLeaseWithSharedFacts | null;
 }
 
 /** The early end of a lease that this replica's watch has shown. The facts that replicas share may tell who caused it. */
-export function shownEnding(
+export function earlyLeaseEndSeenByWatch(
   { ending, known: { deleted } }: LockMemory,
-  { at }: WatchEventArrival,
-): KnownLeaseEnding | null {
+  { at }: WatchEventArrivalTime,
+): EndedLeaseWithSharedFacts | null {
   return (
     ending &&
-    knownEnding(ending, deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null, at)
+    mergeEndedLeaseWithSharedFact(
+      ending,
+      deleted && isDeletionOfLease(deleted, ending.promise.state) ? deleted : null,
+      at,
+    )
   );
 }
 
-export function earlyLeaseEndOf(stored: StoredChange, arrival: WatchEventArrival): EarlyLeaseEnd | null {
+export function detectEarlyLeaseEnd(
+  stored: LockBeforeAndAfterWrite,
+  arrival: WatchEventArrivalTime,
+): EarlyLeaseEnd | null {
   const { before, after, ending } = stored;
   const change = ending === null ? changeOf(stored) : secondStepOf(stored, ending);
   const promise = ending?.promise ?? before;
   if (change === null || promise?.holder == null) return null;
-  const stamp = stampOf(before?.state ?? null, after);
-  const { isLive, leftMs } = leaseAt(promise, after, stamp, arrival);
+  const stamp = managedFieldsTimeOfWrite(before?.state ?? null, after);
+  const { isLive, leftMs } = remainingLeaseAtWrite(promise, after, stamp, arrival);
   if (!isLive) return null;
-  const isForeign = change === 'takeover' || ending?.by === 'other' || isByStranger(promise.state, after);
+  const isForeign =
+    change === 'takeover' || ending?.by === 'other' || isWriteByForeignFieldManager(promise.state, after);
   const atMs = Math.floor(Math.max(0, Math.min(stamp ?? Infinity, arrival.serverMs)));
   return { change, holder: promise.holder, leftMs, atMs, isForeign };
 }
 
 /** How the write has ended the lease in `before`. Null if it leaves that lease intact, or if there is none. */
-function changeOf({ before, after }: StoredChange): BypassChange | null {
+function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
   // With a finalizer, the deletion was checked when it began, perhaps by a replica that has gone since.
   if (before === null || (after === null && before.state.terminating)) return null;
-  if (recordOf(after) === null) return 'delete';
-  const transition = transitionOf({ operation: 'UPDATE', before: before.state, after });
+  if (lockRecordOf(after) === null) return 'delete';
+  const transition = lockWriteKindOf({ operation: 'UPDATE', before: before.state, after });
   switch (transition) {
     case 'takeover':
     case 'release':
@@ -79,21 +95,21 @@ function changeOf({ before, after }: StoredChange): BypassChange | null {
  * publishes that attribution as soon as it has seen this very write.
  */
 function secondStepOf(
-  { before, after }: StoredChange,
-  { promise, by }: KnownLeaseEnding,
-): BypassChange | null {
-  const record = recordOf(after);
+  { before, after }: LockBeforeAndAfterWrite,
+  { promise, by }: EndedLeaseWithSharedFacts,
+): LeaseEndingWriteKind | null {
+  const record = lockRecordOf(after);
   if (record === null || record.holder === promise.holder || by === 'holder') return null;
-  if (recordOf(before?.state ?? null) === null) return 'create';
+  if (lockRecordOf(before?.state ?? null) === null) return 'create';
   return by === 'other' && record.holder !== null ? 'takeover' : null;
 }
 
 /**
  * Whether a field manager other than the holder's made the write. lockwarden's own early releases do not count, because they are handovers.
  */
-export function isByStranger(promised: LockState, after: LockState | null): boolean {
+export function isWriteByForeignFieldManager(promised: LockState, after: LockState | null): boolean {
   const isOwnRelease = after?.stamps.entries.some(
-    ({ manager, ownsHolder }) => ownsHolder && strangerKindOf(manager) === 'lockwarden',
+    ({ manager, ownsHolder }) => ownsHolder && classifyNonHolderFieldManager(manager) === 'lockwarden',
   );
-  return isOwnRelease !== true && isByAnotherManager(promised, after);
+  return isOwnRelease !== true && isByAnotherFieldManager(promised, after);
 }

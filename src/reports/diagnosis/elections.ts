@@ -1,18 +1,18 @@
 /** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
-import { renewalStampedAt, recordOf } from '../../core/stamps.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
 import { isKubectlOrLockwarden } from '../history/event.ts';
-import { toleranceMs } from '../history/term.ts';
-import { truncatedIdentity, lossOf, type DiagnosisEvidence } from './evidence.ts';
-import { podOfHolder } from './pod-facts.ts';
-import { roundingMs } from './timing.ts';
+import { leaseExpiryToleranceMs } from '../history/term.ts';
+import { truncatedIdentity, lockLossWithDefaults, type DiagnosisEvidence } from './evidence.ts';
+import { guessPodFromHolderIdentity } from './pod-facts.ts';
+import { kubernetesTimestampResolutionMs } from './timing.ts';
 
 /**
  * The Leases by which nodes and API servers show that they are alive.
  * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
  */
-export function isHeartbeat({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
+export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
   return (
     namespace === nodeLeaseNamespace || (namespace === 'kube-system' && /^(kube-)?apiserver-/.test(name))
   );
@@ -23,25 +23,25 @@ export function isHeartbeat({ namespace, name }: Pick<LockRef, 'namespace' | 'na
  * which reports itself.
  */
 export function mayBeElectionLock(lock: LockRef, ownNamespace: string): boolean {
-  if (isHeartbeat(lock)) return false;
+  if (isNodeOrApiServerLease(lock)) return false;
   return isExcludedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
 /** Adds the evidence in a stored lock: when its holder took it, and a loss if it is free or has expired at `nowMs`. */
-export function addStoredLockEvidence(
+export function addEvidenceFromLockObject(
   evidence: DiagnosisEvidence,
   ref: LockRef,
   state: LockState,
   nowMs: number,
 ): void {
-  const record = recordOf(state);
-  const stamp = renewalStampedAt(state);
+  const record = lockRecordOf(state);
+  const stamp = serverTimeOfLastRenewal(state);
   if (record === null || stamp === null) return;
   const { leaseDurationMs: leaseMs, transitions } = record;
   const holder = truncatedIdentity(record.holder);
   const lock = describeLock(ref);
   const [acquiredMs, renewedMs] = [record.acquireTime?.at ?? null, record.renewTime?.at ?? null];
-  const isClockOff = renewedMs !== null && Math.abs(renewedMs - stamp) > 2 * roundingMs;
+  const isClockOff = renewedMs !== null && Math.abs(renewedMs - stamp) > 2 * kubernetesTimestampResolutionMs;
   const atMs = isClockOff ? stamp : (renewedMs ?? stamp);
   if (holder === null) {
     const byOutsider = state.stamps.entries.some(
@@ -49,13 +49,14 @@ export function addStoredLockEvidence(
     );
     const ending = byOutsider ? 'freed' : 'released';
     if (acquiredMs !== null)
-      evidence.losses.push(lossOf({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
+      evidence.losses.push(lockLossWithDefaults({ lock, ending, atMs, releasedMs: atMs, vacantMs: nowMs }));
     return;
   }
   if (leaseMs === null) return;
   // Some clients write both acquireTime and renewTime anew with each renewal.
-  const isElection = acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= roundingMs;
-  const pod = podOfHolder(lock, holder);
+  const isElection =
+    acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= kubernetesTimestampResolutionMs;
+  const pod = guessPodFromHolderIdentity(lock, holder);
   if (isElection && !isClockOff) {
     evidence.acquisitions.push({
       lock,
@@ -67,9 +68,12 @@ export function addStoredLockEvidence(
       isLogged: false,
     });
     const replaced = { lock, atMs: acquiredMs, leaseMs, isElection, next: { holder, atMs: acquiredMs } };
-    if ((transitions ?? 0) > 0) evidence.losses.push(lossOf({ ...replaced, ending: 'replaced' }));
+    if ((transitions ?? 0) > 0)
+      evidence.losses.push(lockLossWithDefaults({ ...replaced, ending: 'replaced' }));
   }
-  if (nowMs - atMs <= leaseMs + toleranceMs) return;
+  if (nowMs - atMs <= leaseMs + leaseExpiryToleranceMs) return;
   const known = { lock, holder, leaseMs, atMs, heldMs: atMs, isElection, isClockOff };
-  evidence.losses.push(lossOf({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }));
+  evidence.losses.push(
+    lockLossWithDefaults({ ...known, ending: 'expired', isLastRenewal: true, vacantMs: nowMs }),
+  );
 }

@@ -2,14 +2,23 @@
 import type { CoreEvent } from '../../api-server/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
-import { bypassAnnotation, parseBypass } from '../records/bypass.ts';
-import { evidenceAnnotation, sharedIdentityReason } from '../records/shared-identity.ts';
-import { lossOf, lossSchema, textMax, type DiagnosisEvidence } from './evidence.ts';
-import { addObservedLoss, incidentAnnotation, parseObservedLoss } from './incident-record.ts';
-import { plausibleMs, podOfHolder, usualGraceMs } from './pod-facts.ts';
+import { webhookBypassEventAnnotation, parseWebhookBypass } from '../records/bypass.ts';
+import { sharedIdentityEvidenceAnnotation, sharedIdentityEventReason } from '../records/shared-identity.ts';
+import {
+  lockLossWithDefaults,
+  lockLossSchema,
+  evidenceTextMaxLength,
+  type DiagnosisEvidence,
+} from './evidence.ts';
+import { addLockLossToEvidence, lockLossEventAnnotation, parseLockLossWithFacts } from './incident-record.ts';
+import {
+  parseOptionalTimestampMs,
+  guessPodFromHolderIdentity,
+  defaultTerminationGracePeriodMs,
+} from './pod-facts.ts';
 
 /** Adds the evidence in one Event. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
-export function addEvent(
+export function addEvidenceFromKubernetesEvent(
   evidence: DiagnosisEvidence,
   event: CoreEvent,
   isGone: (uid: string) => boolean = () => false,
@@ -18,48 +27,60 @@ export function addEvent(
   // A user who may write Events in one namespace must not be able to make up incidents in another.
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
-  const observed = parseObservedLoss(parseJson(event.metadata?.annotations?.[incidentAnnotation] ?? ''));
-  if (observed?.loss.lock === lock) addObservedLoss(evidence, observed);
-  const bypass = parseBypass(parseJson(event.metadata?.annotations?.[bypassAnnotation] ?? ''));
+  const observed = parseLockLossWithFacts(
+    parseJson(event.metadata?.annotations?.[lockLossEventAnnotation] ?? ''),
+  );
+  if (observed?.loss.lock === lock) addLockLossToEvidence(evidence, observed);
+  const bypass = parseWebhookBypass(
+    parseJson(event.metadata?.annotations?.[webhookBypassEventAnnotation] ?? ''),
+  );
   if (bypass?.lock === lock) evidence.facts.push({ kind: 'bypass', ...bypass });
 
   const { reason, message = '' } = event;
-  const atMs = plausibleMs(event.lastTimestamp) ?? plausibleMs(event.eventTime);
+  const atMs = parseOptionalTimestampMs(event.lastTimestamp) ?? parseOptionalTimestampMs(event.eventTime);
   if (atMs === null) return;
   // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
   if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
-    const holder = printable(message.slice(0, -' became leader'.length), textMax);
-    const pod = podOfHolder(lock, holder);
+    const holder = printable(message.slice(0, -' became leader'.length), evidenceTextMaxLength);
+    const pod = guessPodFromHolderIdentity(lock, holder);
     evidence.acquisitions.push({ lock, atMs, holder, pod, isElection: true, isLogged: false });
   }
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
 }
 
 /** Adds the shared identity that an Event reports, at the last time that a replica saw it. */
-export function addSharedIdentity({ losses }: DiagnosisEvidence, event: CoreEvent): void {
+export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event: CoreEvent): void {
   const { kind = '', namespace = '', name = '' } = event.involvedObject ?? {};
-  const sharing = printable(event.metadata?.annotations?.[evidenceAnnotation] ?? '', textMax);
-  const atMs = plausibleMs(event.series?.lastObservedTime) ?? plausibleMs(event.eventTime);
-  if (event.reason !== sharedIdentityReason || sharing === '' || atMs === null) return;
+  const sharing = printable(
+    event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '',
+    evidenceTextMaxLength,
+  );
+  const atMs =
+    parseOptionalTimestampMs(event.series?.lastObservedTime) ?? parseOptionalTimestampMs(event.eventTime);
+  if (event.reason !== sharedIdentityEventReason || sharing === '' || atMs === null) return;
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
-  if (lossSchema.shape.lock.safeParse(lock).success)
-    losses.push(lossOf({ lock, ending: 'shared', atMs, sharing, isElection: true }));
+  if (lockLossSchema.shape.lock.safeParse(lock).success)
+    losses.push(lockLossWithDefaults({ lock, ending: 'shared', atMs, sharing, isElection: true }));
 }
 
 /** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer) */
 function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, isGone: boolean): void {
-  const [reason, message] = [event.reason, printable(event.message ?? '', textMax)];
+  const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
   const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
   if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
     // One Event counts all repetitions, and dates only the first and the last.
-    const times = [atMs, plausibleMs(event.firstTimestamp), plausibleMs(event.series?.lastObservedTime)];
+    const times = [
+      atMs,
+      parseOptionalTimestampMs(event.firstTimestamp),
+      parseOptionalTimestampMs(event.series?.lastObservedTime),
+    ];
     for (const each of new Set(times))
       if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
   }
   // The kubelet also says this when it restarts a container in a pod that stays.
   const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
-  const period = { fromMs: atMs - 1_000, toMs: atMs + usualGraceMs };
+  const period = { fromMs: atMs - 1_000, toMs: atMs + defaultTerminationGracePeriodMs };
   if (isDeleted || reason === 'Evicted')
     facts.push({ kind: 'deleted', pod, reason: isDeleted ? '' : reason, ...period });
 }

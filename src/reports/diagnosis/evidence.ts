@@ -9,10 +9,10 @@ import { z } from 'zod';
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import type { Lockout } from '../../enforcement/judge/lockout.ts';
 import { printable } from '../../text/print/text.ts';
-import { bypassSchema } from '../records/bypass.ts';
-import { isUndated, roundingMs } from './timing.ts';
+import { webhookBypassSchema } from '../records/bypass.ts';
+import { isPlaceholderLogTimestamp, kubernetesTimestampResolutionMs } from './timing.ts';
 
-export const lossCauses = [
+export const lockLossCauses = [
   'Released',
   'PodDeleted',
   'OutOfMemory',
@@ -36,12 +36,12 @@ export const lossCauses = [
   'Unknown',
 ] as const;
 
-export type LossCause = (typeof lossCauses)[number];
+export type LockLossCause = (typeof lockLossCauses)[number];
 
 /** LIMIT: room for a namespace and a name, or for an error of the API server. */
-export const textMax = 400;
+export const evidenceTextMaxLength = 400;
 
-const text = z.string().transform((each) => printable(each, textMax));
+const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
 /** LIMIT: up to the year 9999, so that every time can be printed. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
@@ -49,7 +49,7 @@ const period = { fromMs: ms, toMs: ms };
 /** Identifies the process whose log gave the evidence. Older replicas do not write this key, nor the others that have a default. */
 const process = text.nullable().default(null);
 
-export const lossSchema = z.object({
+export const lockLossSchema = z.object({
   lock: z
     .string()
     .regex(new RegExp(`^(${lockKindPatterns.singular})/[^/]+/[^/]+$`))
@@ -144,10 +144,12 @@ export const lossSchema = z.object({
   vacantMs: ms.nullable(),
 });
 
-export type Loss = Readonly<z.infer<typeof lossSchema>>;
+export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
 
 /** Makes a loss from the known keys, with defaults for the rest. Identities are truncated here, because a tenant chooses them. */
-export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<Loss>): Loss {
+export function lockLossWithDefaults(
+  known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
+): LockLoss {
   const { holder = null, next = null } = known;
   return {
     pod: null,
@@ -175,15 +177,19 @@ export function lossOf(known: Pick<Loss, 'lock' | 'ending' | 'atMs'> & Partial<L
  * Whether the holder gave up only after its successor came. A running leader gives up before its lease expires, so this one was frozen, or
  * lost the lock early.
  */
-export function hasOutlivedTerm({ gaveUpMs, next }: Loss): boolean {
-  return gaveUpMs !== null && !isUndated(gaveUpMs) && gaveUpMs > (next?.atMs ?? Infinity) + roundingMs;
+export function hasGivenUpOnlyAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
+  return (
+    gaveUpMs !== null &&
+    !isPlaceholderLogTimestamp(gaveUpMs) &&
+    gaveUpMs > (next?.atMs ?? Infinity) + kubernetesTimestampResolutionMs
+  );
 }
 
 export function truncatedIdentity(holder: string | null): string | null {
-  return holder && printable(holder, textMax);
+  return holder && printable(holder, evidenceTextMaxLength);
 }
 
-export const factSchema = z.discriminatedUnion('kind', [
+export const diagnosisFactSchema = z.discriminatedUnion('kind', [
   /** A request for a lock failed. failure.ts explains `error`. `isAfterRead`: a write, right after a read that succeeded. */
   z.object({
     kind: z.literal('failed'),
@@ -233,7 +239,7 @@ export const factSchema = z.discriminatedUnion('kind', [
     message: text,
   }),
   /** A write ended a live lease, and no replica had allowed it. Only commands add this: older ones could not read it in an incident. */
-  bypassSchema.extend({ kind: z.literal('bypass') }),
+  webhookBypassSchema.extend({ kind: z.literal('bypass') }),
   /** The kubelet began to kill a container, because its probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
   /** A replica's observations while the renewal of `lock` was late. meanwhile.ts explains the keys. */
@@ -282,16 +288,18 @@ export const factSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
 ]);
 
-export type Fact = Readonly<z.infer<typeof factSchema>>;
-export type FactOf<Kind extends Fact['kind']> = Extract<Fact, { kind: Kind }>;
+export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
+export type DiagnosisFactOfKind<Kind extends DiagnosisFact['kind']> = Extract<DiagnosisFact, { kind: Kind }>;
 
 /** Whether a fact is about a candidate's attempt to get or keep a lock. */
-export function isAttempt(fact: Fact): fact is FactOf<'failed' | 'stands'> {
+export function isFailedRequestOrWaitingFact(
+  fact: DiagnosisFact,
+): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
   return fact.kind === 'failed' || fact.kind === 'stands';
 }
 
 /** Somebody took a lock. */
-export interface Acquisition {
+export interface LockAcquisition {
   readonly lock: string;
   readonly atMs: number;
   readonly holder: string | null;
@@ -306,7 +314,7 @@ export interface Acquisition {
 }
 
 /** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. `PodIndex` explains the keys of the result. */
-export type PodFinder = (
+export type HolderPodFinder = (
   lock: string,
   holder: string,
   heldMs: number,
@@ -318,7 +326,10 @@ export type PodFinder = (
 } | null;
 
 /** A lockout (lockwarden rejects candidates while nobody leads), as one replica or one candidate's log has seen it. */
-export interface SeenLockout extends Pick<Lockout, 'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'> {
+export interface ObservedCandidateLockout extends Pick<
+  Lockout,
+  'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
+> {
   readonly sinceMs: number;
   /** The last renewal before the lockout, if that is known. */
   readonly renewedAtMs?: number | undefined;
@@ -330,14 +341,14 @@ export interface SeenLockout extends Pick<Lockout, 'lock' | 'reason' | 'isReleas
 
 /** The findings of all sources, in any order and with duplicates. */
 export interface DiagnosisEvidence {
-  readonly losses: Loss[];
-  readonly facts: Fact[];
-  readonly acquisitions: Acquisition[];
-  lockouts?: SeenLockout[];
+  readonly losses: LockLoss[];
+  readonly facts: DiagnosisFact[];
+  readonly acquisitions: LockAcquisition[];
+  lockouts?: ObservedCandidateLockout[];
   /** Finds the pod of a holder. Absent unless a cluster was read. */
-  findPod?: PodFinder;
+  findPod?: HolderPodFinder;
 }
 
-export function noEvidence(): DiagnosisEvidence {
+export function emptyDiagnosisEvidence(): DiagnosisEvidence {
   return { losses: [], facts: [], acquisitions: [] };
 }

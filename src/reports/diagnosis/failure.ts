@@ -1,6 +1,6 @@
 /** Tells from the message and the status of a failed request what kind of failure it was. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
-import type { FactOf } from './evidence.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
 
 /**
  * `unavailable`: the API server said that it or etcd is away. `refused`: nothing listened at its address. `noAnswer`: a timeout or a broken
@@ -8,26 +8,26 @@ import type { FactOf } from './evidence.ts';
  * `certificate`: the client does not trust the API server. `brokenRecord`: it cannot parse the lock.
  * `invalid`: the API server or the client rejects the lock's name or settings. `conflict`: somebody else wrote the lock first. `other`: it is not understood.
  */
-export type ErrorKind = FactOf<'failed'>['error'];
+export type LockRequestErrorKind = DiagnosisFactOfKind<'failed'>['error'];
 
 const admitter =
   /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
 /** The reasons with which lockwarden rejects a candidate that comes too early. They show a healthy lock, not a blocked one. */
-export const protectingReasons: readonly string[] = [
+export const holderProtectingRejectionReasons: readonly string[] = [
   'PrematureTakeover',
   'PrematureRecreation',
   'ForeignRelease',
   'ForeignRenewal',
 ];
-const protectsHolder = new RegExp(protectingReasons.join('|'));
+const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
 
 /** Matches the errors that show that no connection to the API server was made. */
-export const noConnectionPattern =
+export const connectFailureMessagePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
 /** The first match wins. The errors of a webhook and of etcd quote their own connection errors, so they come first. */
-const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
+const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
   // This is no throttling. client-go reports it for a request whose time an earlier, hanging one has used up.
@@ -92,10 +92,10 @@ const patterns: readonly (readonly [ErrorKind | null, RegExp])[] = [
     'noAnswer',
     /Exceeded retry deadline|Connection (?:broken|aborted)|RemoteDisconnected|Max retries exceeded|No more API server nodes/,
   ],
-  ['noAnswer', noConnectionPattern],
+  ['noAnswer', connectFailureMessagePattern],
 ];
 
-const byStatus: Readonly<Partial<Record<number, ErrorKind>>> = {
+const byStatus: Readonly<Partial<Record<number, LockRequestErrorKind>>> = {
   401: 'unauthorized',
   403: 'forbidden',
   409: 'conflict',
@@ -108,7 +108,10 @@ const byStatus: Readonly<Partial<Record<number, ErrorKind>>> = {
  * The kind of failure in an error message; null if lockwarden has rightly protected the holder. Clients that log no message often log the
  * HTTP status.
  */
-export function errorKindOf(message: string, status = statusIn(message)): ErrorKind | null {
+export function classifyLockRequestError(
+  message: string,
+  status = statusIn(message),
+): LockRequestErrorKind | null {
   const match = patterns.find(([, pattern]) => pattern.test(message));
   return match === undefined ? (byStatus[status] ?? 'other') : match[0];
 }
@@ -120,7 +123,7 @@ function statusIn(message: string): number {
 }
 
 /** Whether a request that fails like this goes on failing until somebody repairs it. */
-export function isPermanentError(kind: ErrorKind | null): boolean {
+export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   return (
     kind !== null &&
     ['forbidden', 'admission', 'certificate', 'noNamespace', 'noLock', 'brokenRecord', 'invalid'].includes(
@@ -130,18 +133,18 @@ export function isPermanentError(kind: ErrorKind | null): boolean {
 }
 
 /** Whether lockwarden has rejected a pod because another one leads under its identity. SOURCE: core/second-pod.ts */
-export function isOfSecondPod({ message }: FactOf<'failed'>): boolean {
+export function wasRejectedForDuplicateIdentity({ message }: DiagnosisFactOfKind<'failed'>): boolean {
   return message.includes('two pods go by one identity');
 }
 
 /** Whether the same request may succeed a little later. An API server in trouble also fails to look up tokens and to call webhooks. */
-export function isTransientFailure({ error, message }: FactOf<'failed'>): boolean {
+export function isTransientFailure({ error, message }: DiagnosisFactOfKind<'failed'>): boolean {
   if (error === 'admission') return message.includes('failed calling webhook');
   return !isPermanentError(error) && error !== 'other' && error !== 'conflict';
 }
 
 /** `the webhook NAME` or `the admission policy NAME`; null if the message names neither. */
-export function webhookOrPolicyIn(message: string): string | null {
+export function webhookOrPolicyNamedInError(message: string): string | null {
   const [, webhook, policy] = admitter.exec(message) ?? [];
   if (webhook !== undefined) return `the webhook ${webhook}`;
   return policy === undefined ? null : `the admission policy ${policy}`;

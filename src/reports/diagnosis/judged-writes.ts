@@ -1,13 +1,19 @@
 /** Reads evidence from the records of writes that lockwarden has judged. All versions log these, also those that log no incidents. */
-import { resolvePod } from '../../core/holder-pod.ts';
+import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serviceAccountOf } from '../../core/identity.ts';
-import { hasPodName, workloadOf } from '../../core/pod-names.ts';
+import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
 import { printable } from '../../text/print/text.ts';
-import { rejectsSecondPod } from '../records/shared-identity.ts';
-import { toleranceMs } from '../history/term.ts';
-import { lossOf, textMax, type DiagnosisEvidence, type FactOf, type Loss } from './evidence.ts';
-import { protectingReasons } from './failure.ts';
-import { podOfHolder } from './pod-facts.ts';
+import { isSecondPodWithIdentityViolation } from '../records/shared-identity.ts';
+import { leaseExpiryToleranceMs } from '../history/term.ts';
+import {
+  lockLossWithDefaults,
+  evidenceTextMaxLength,
+  type DiagnosisEvidence,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+} from './evidence.ts';
+import { holderProtectingRejectionReasons } from './failure.ts';
+import { guessPodFromHolderIdentity } from './pod-facts.ts';
 
 /** The keys that name the lock and its holder in a record of lockwarden's log. docs/review.md describes them. */
 interface Judged {
@@ -17,7 +23,7 @@ interface Judged {
   readonly holder: string | null;
 }
 
-export interface RejectedWrite extends Judged {
+export interface LoggedViolatingWrite extends Judged {
   readonly enforcement: string;
   readonly wouldBeHolder: string | null;
   /** The name of the requester's pod. */
@@ -41,21 +47,26 @@ interface Change extends Judged {
   readonly leaseDurationMs: number | null;
 }
 
-export function lockOfRecord({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
+export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 'holder'>): string {
   return `${lockKind.toLowerCase()}/${namespace}/${name}`;
 }
 
 /** The failed requests for a rejection that may keep a lock from being renewed or taken: one at its first time, and one at its last. */
-export function rejectionFacts(record: RejectedWrite): readonly FactOf<'failed'>[] {
+export function failedRequestsFromRejection(
+  record: LoggedViolatingWrite,
+): readonly DiagnosisFactOfKind<'failed'>[] {
   const { holder, wouldBeHolder, reason } = record;
-  const message = printable(`admission webhook "lockwarden" denied the request: ${reason}`, textMax);
+  const message = printable(
+    `admission webhook "lockwarden" denied the request: ${reason}`,
+    evidenceTextMaxLength,
+  );
   if (
     record.enforcement !== 'Deny' ||
     record.dryRun ||
     wouldBeHolder === null ||
     isStepOfTheft(record) ||
-    rejectsSecondPod(record) ||
-    protectingReasons.includes(reason)
+    isSecondPodWithIdentityViolation(record) ||
+    holderProtectingRejectionReasons.includes(reason)
   )
     return [];
   const how = {
@@ -69,7 +80,7 @@ export function rejectionFacts(record: RejectedWrite): readonly FactOf<'failed'>
   return [...new Set([record.firstSeen, record.lastSeen])].map((time) => ({
     kind: 'failed',
     atMs: Date.parse(time),
-    lock: lockOfRecord(record),
+    lock: lockNameInLogRecord(record),
     pod: null,
     error: 'admission',
     ...how,
@@ -80,38 +91,49 @@ export function rejectionFacts(record: RejectedWrite): readonly FactOf<'failed'>
  * Whether a rejected write came from a thief that shortens the lease or strips its times. It leaves the holder in place, so it looks like a
  * renewal.
  */
-function isStepOfTheft(record: RejectedWrite): boolean {
+function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   const { holder, wouldBeHolder, reason, pod = null } = record;
   if (holder === null || holder !== wouldBeHolder) return false;
   if (reason === 'ForeignRelease') return true;
-  return pod !== null && resolvePod(record, holder)?.certainty === 'likely' && !hasPodName(holder, pod);
+  return (
+    pod !== null &&
+    resolveHolderPod(record, holder)?.certainty === 'likely' &&
+    !identityContainsPodName(holder, pod)
+  );
 }
 
 /** Who has ended another's term, if the record is of a foreign release or deletion that lockwarden did not reject. */
-export function foreignEndIn({
+export function foreignReleaserOrDeleterKind({
   reason,
   enforcement,
   dryRun,
-}: Pick<RejectedWrite, 'reason' | 'enforcement' | 'dryRun'>): 'stranger' | 'deleter' | null {
+}: Pick<LoggedViolatingWrite, 'reason' | 'enforcement' | 'dryRun'>): 'stranger' | 'deleter' | null {
   if (enforcement === 'Deny' || dryRun) return null;
   return reason === 'ForeignRelease' ? 'stranger' : reason === 'LiveLockDeleted' ? 'deleter' : null;
 }
 
-export function addViolation({ facts, losses }: DiagnosisEvidence, record: RejectedWrite): void {
-  facts.push(...rejectionFacts(record));
-  const releaser = foreignEndIn(record);
+export function addEvidenceFromViolation(
+  { facts, losses }: DiagnosisEvidence,
+  record: LoggedViolatingWrite,
+): void {
+  facts.push(...failedRequestsFromRejection(record));
+  const releaser = foreignReleaserOrDeleterKind(record);
   if (releaser === null) return;
   const atMs = Date.parse(record.firstSeen);
-  const known = { lock: lockOfRecord(record), holder: record.holder, atMs, releasedMs: atMs };
-  losses.push(lossOf({ ...known, ending: 'freed', releaser }));
+  const known = { lock: lockNameInLogRecord(record), holder: record.holder, atMs, releasedMs: atMs };
+  losses.push(lockLossWithDefaults({ ...known, ending: 'freed', releaser }));
 }
 
 /** LIMIT: a timestamp in managedFields and the API server's time are each known only to a second. */
 const exactMs = 2_500;
 
-export function addChange(evidence: DiagnosisEvidence, change: Change, changedMs: number): void {
+export function addEvidenceFromHolderChange(
+  evidence: DiagnosisEvidence,
+  change: Change,
+  changedMs: number,
+): void {
   const { holder, newHolder, elapsedMinMs: min, elapsedMaxMs: max, leaseDurationMs: leaseMs } = change;
-  const lock = lockOfRecord(change);
+  const lock = lockNameInLogRecord(change);
   if (change.transition === 'acquire' || change.transition === 'create-held') {
     const taken = { lock, atMs: changedMs, holder: newHolder, pod: null };
     evidence.acquisitions.push({ ...taken, isElection: false, isLogged: false });
@@ -126,14 +148,14 @@ export function addChange(evidence: DiagnosisEvidence, change: Change, changedMs
       ? { releasedMs: changedMs, releaser: releaserOf(change), releaserPod: change.pod }
       : { isElection: true, next: { holder: newHolder, atMs: changedMs } };
   evidence.losses.push(
-    lossOf({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
+    lockLossWithDefaults({ lock, ending, holder, leaseMs, atMs, isLastRenewal, ...end, ...ownPodOf(change) }),
   );
 }
 
 /** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, which need not be the lock's. */
-function ownPodOf({ holder, pod, requester }: Change): Partial<Loss> {
+function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
   const account = serviceAccountOf({ username: requester, groups: [], pod: null });
-  if (account === null || pod === null || !hasPodName(holder ?? '', pod)) return {};
+  if (account === null || pod === null || !identityContainsPodName(holder ?? '', pod)) return {};
   return { pod: `${account.namespace}/${pod}`, isPodKnown: true };
 }
 
@@ -141,26 +163,28 @@ function ownPodOf({ holder, pod, requester }: Change): Partial<Loss> {
  * Who released the lock, if not the holder. Another pod of the holder's workload is a stranger, even if the replica never saw the holder's
  * pod write.
  */
-function releaserOf(change: Change): Loss['releaser'] {
+function releaserOf(change: Change): LockLoss['releaser'] {
   const { holder, pod, releaseReason, requester } = change;
   if (releaseReason !== null || requester.endsWith(':lockwarden')) return 'lockwarden';
-  const named = resolvePod(change, holder ?? '');
-  if (pod === null || named?.certainty !== 'likely' || hasPodName(holder ?? '', pod)) return null;
+  const named = resolveHolderPod(change, holder ?? '');
+  if (pod === null || named?.certainty !== 'likely' || identityContainsPodName(holder ?? '', pod))
+    return null;
   return workloadOf(pod)?.name === workloadOf(named.name)?.name ? 'stranger' : null;
 }
 
-function endingOf(change: Change, isLastRenewal: boolean): Loss['ending'] | null {
+function endingOf(change: Change, isLastRenewal: boolean): LockLoss['ending'] | null {
   const { holder, pod, elapsedMaxMs, leaseDurationMs } = change;
   switch (change.transition) {
     case 'release':
       return releaserOf(change) === null ? 'released' : 'freed';
     case 'delete':
-      return podOfHolder(lockOfRecord(change), holder ?? '') === `${change.namespace}/${pod ?? ''}`
+      return guessPodFromHolderIdentity(lockNameInLogRecord(change), holder ?? '') ===
+        `${change.namespace}/${pod ?? ''}`
         ? 'released'
         : null;
     case 'takeover':
       if (change.evidence === 'recorded') return 'replaced';
-      if ((elapsedMaxMs ?? Infinity) < (leaseDurationMs ?? 0) - toleranceMs) return 'taken';
+      if ((elapsedMaxMs ?? Infinity) < (leaseDurationMs ?? 0) - leaseExpiryToleranceMs) return 'taken';
       return isLastRenewal ? 'expired' : 'replaced';
     default:
       return null;

@@ -3,25 +3,31 @@
  * other evidence shows that pod, or nothing else could have such a name. Pure.
  */
 import { parseLockRef } from '../../core/lock.ts';
-import { podNamesIn } from '../../core/holder-pod.ts';
-import { workloadOf, hasPodName } from '../../core/pod-names.ts';
+import { possiblePodNamesInIdentity } from '../../core/holder-pod.ts';
+import { workloadOf, identityContainsPodName } from '../../core/pod-names.ts';
 import { addOnNamespace, isAddOnLock } from '../../policy/add-ons.ts';
-import { isAttempt, type DiagnosisEvidence, type FactOf, type Loss, type PodFinder } from './evidence.ts';
-import { isPartialName } from './lock-names.ts';
-import { podOfHolder } from './pod-facts.ts';
+import {
+  isFailedRequestOrWaitingFact,
+  type DiagnosisEvidence,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+  type HolderPodFinder,
+} from './evidence.ts';
+import { isLockNameIncomplete } from './lock-names.ts';
+import { guessPodFromHolderIdentity } from './pod-facts.ts';
 
-type Mention = Pick<Loss, 'lock' | 'pod' | 'atMs'> &
-  Partial<Pick<Loss, 'holder' | 'heldMs' | 'isPodKnown'>> &
-  Pick<FactOf<'stands'>, 'process'>;
+type Mention = Pick<LockLoss, 'lock' | 'pod' | 'atMs'> &
+  Partial<Pick<LockLoss, 'holder' | 'heldMs' | 'isPodKnown'>> &
+  Pick<DiagnosisFactOfKind<'stands'>, 'process'>;
 
-export class KnownPods {
+export class GuessedPodNameVerifier {
   /** The pods that are known to have existed, by their names without the namespace. */
   readonly #byName: ReadonlyMap<string, readonly string[]>;
-  readonly #find: PodFinder | undefined;
+  readonly #find: HolderPodFinder | undefined;
 
   constructor({ facts, losses, acquisitions, findPod }: DiagnosisEvidence) {
     const ofFacts = facts.flatMap((fact) =>
-      'pod' in fact && (!isAttempt(fact) || !isFromFile(fact)) ? (fact.pod ?? []) : [],
+      'pod' in fact && (!isFailedRequestOrWaitingFact(fact) || !isFromFile(fact)) ? (fact.pod ?? []) : [],
     );
     const ofTerms = [...losses, ...acquisitions].flatMap((each) =>
       isGuess(each) || isFromFile(each) ? [] : (each.pod ?? []),
@@ -38,27 +44,29 @@ export class KnownPods {
   }
 
   /** Adds the pod if no source has named one. */
-  completed(loss: Loss): Loss {
+  completed(loss: LockLoss): LockLoss {
     return loss.pod === null ? { ...loss, pod: this.ofHolder(loss) } : loss;
   }
 
   ofHolder({ lock, holder = null, heldMs, atMs }: Omit<Mention, 'pod'>): string | null {
     if (holder === null) return null;
-    const found = isPartialName(lock) ? undefined : this.#find?.(lock, holder, heldMs ?? atMs);
-    const guess = podOfHolder(lock, holder);
+    const found = isLockNameIncomplete(lock) ? undefined : this.#find?.(lock, holder, heldMs ?? atMs);
+    const guess = guessPodFromHolderIdentity(lock, holder);
     if (found?.told !== 'judged' && guess !== null && this.#has(guess)) return guess;
     const key = found && `${found.namespace}/${found.name}`;
     if (found?.told === 'judged' || found?.state === 'runs') return key ?? null;
-    const [elsewhere] = podNamesIn(holder).flatMap((name) => this.#elsewhere(lock, name) ?? []);
+    const [elsewhere] = possiblePodNamesInIdentity(holder).flatMap(
+      (name) => this.#elsewhere(lock, name) ?? [],
+    );
     if (elsewhere !== undefined || key !== undefined) return elsewhere ?? key ?? null;
-    return guess !== null && !guess.startsWith(`${addOnNamespace}/`) && isPodName(nameOf(guess), lock)
+    return guess !== null && !guess.startsWith(`${addOnNamespace}/`) && looksLikePodName(nameOf(guess), lock)
       ? guess
       : null;
   }
 
   /** The pod of a saved log. Such a file names its pod without a namespace, so the lock's namespace was assumed and is checked here. */
   #ofFile({ lock, atMs }: Mention, pod: string): string {
-    if (this.#has(pod) || isPartialName(lock)) return pod;
+    if (this.#has(pod) || isLockNameIncomplete(lock)) return pod;
     const name = nameOf(pod);
     const found = this.#find?.(lock, name, atMs);
     if (found?.name === name) return `${found.namespace}/${name}`;
@@ -81,27 +89,34 @@ export class KnownPods {
 }
 
 /** Whether a host name is a pod's by its form. `worker-1` may be a node, unless the lock is named after `worker`. */
-export function isPodName(name: string, lock: string): boolean {
+export function looksLikePodName(name: string, lock: string): boolean {
   const workload = workloadOf(name);
-  return workload !== null && (workload.kind === 'Deployment' || hasPodName(lock, workload.name));
+  return (
+    workload !== null && (workload.kind === 'Deployment' || identityContainsPodName(lock, workload.name))
+  );
 }
 
 /**
  * Gives the pods that saved logs name their real namespaces. The facts get them too, because their pods are compared with those of losses.
  */
-export function withPodsCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
-  const pods = new KnownPods(evidence);
+export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
+  const pods = new GuessedPodNameVerifier(evidence);
   return {
     ...evidence,
     losses: evidence.losses.map((loss) => pods.corrected(loss)),
     acquisitions: evidence.acquisitions.map((each) => pods.corrected(each)),
-    facts: evidence.facts.map((fact) => (isAttempt(fact) ? pods.corrected(fact) : fact)),
+    facts: evidence.facts.map((fact) => (isFailedRequestOrWaitingFact(fact) ? pods.corrected(fact) : fact)),
   };
 }
 
 /** Whether the pod was only guessed from the holder's identity. Replicas of earlier releases did not mark such guesses. */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
-  return isPodKnown !== true && process === null && holder !== null && pod === podOfHolder(lock, holder);
+  return (
+    isPodKnown !== true &&
+    process === null &&
+    holder !== null &&
+    pod === guessPodFromHolderIdentity(lock, holder)
+  );
 }
 
 /** Whether the evidence comes from a saved log. In a log that was read from the cluster, `process` equals `pod`. */

@@ -1,16 +1,16 @@
 /** A log may name its lock only in part, or not at all. Such a name has `?` for each missing part, until other evidence supplies it. Pure. */
-import { isAttempt, type DiagnosisEvidence } from './evidence.ts';
+import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from './evidence.ts';
 
 export type PartialLockName = Readonly<Record<'kind' | 'namespace' | 'name', string>>;
 
 const missing = '?';
-export const unnamedLock: PartialLockName = { kind: missing, namespace: missing, name: missing };
+export const unknownLockName: PartialLockName = { kind: missing, namespace: missing, name: missing };
 
-export function lockText({ kind, namespace, name }: PartialLockName): string {
+export function formatPartialLockName({ kind, namespace, name }: PartialLockName): string {
   return `${kind}/${namespace}/${name}`;
 }
 
-export function isPartialName(lock: string): boolean {
+export function isLockNameIncomplete(lock: string): boolean {
   return lock.includes(missing);
 }
 
@@ -23,10 +23,10 @@ export function mayBeSameLock(a: string, b: string): boolean {
 }
 
 /** The lock as messages name it, also if its name is partly unknown. */
-export function lockInWords(lock: string): string {
+export function describePartlyNamedLock(lock: string): string {
   const name = lock.split('/')[2] ?? missing;
   if (name === missing) return 'a lock that the log does not name';
-  return isPartialName(lock) ? `the lock ${name}` : lock;
+  return isLockNameIncomplete(lock) ? `the lock ${name}` : lock;
 }
 
 interface Mention {
@@ -35,12 +35,16 @@ interface Mention {
 }
 
 /** Completes each partial name from the one lock that has that name, or that the same pod has held. */
-export function withLocksNamed(evidence: DiagnosisEvidence): DiagnosisEvidence {
+export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const { losses, facts, acquisitions } = evidence;
-  const mentions: readonly Mention[] = [...losses, ...acquisitions, ...facts.filter(isAttempt)];
+  const mentions: readonly Mention[] = [
+    ...losses,
+    ...acquisitions,
+    ...facts.filter(isFailedRequestOrWaitingFact),
+  ];
   const whole = [
     ...new Map(
-      mentions.filter(({ lock }) => !isPartialName(lock)).map((each) => [keyOf(each), each]),
+      mentions.filter(({ lock }) => !isLockNameIncomplete(lock)).map((each) => [keyOf(each), each]),
     ).values(),
   ];
   const byName = Map.groupBy(whole, ({ lock }) => lastPart(lock));
@@ -61,7 +65,7 @@ export function withLocksNamed(evidence: DiagnosisEvidence): DiagnosisEvidence {
     };
   };
   const renamed = <Item extends Mention>(item: Item): Item => {
-    if (!isPartialName(item.lock)) return item;
+    if (!isLockNameIncomplete(item.lock)) return item;
     const mention = completed.get(keyOf(item)) ?? complete(item);
     completed.set(keyOf(item), mention);
     return { ...item, ...mention };
@@ -69,7 +73,7 @@ export function withLocksNamed(evidence: DiagnosisEvidence): DiagnosisEvidence {
   return {
     ...evidence,
     losses: losses.map(renamed),
-    facts: facts.map((fact) => (isAttempt(fact) ? renamed(fact) : fact)),
+    facts: facts.map((fact) => (isFailedRequestOrWaitingFact(fact) ? renamed(fact) : fact)),
     acquisitions: acquisitions.map(renamed),
   };
 }

@@ -2,28 +2,31 @@
  * Turns lockouts (lockwarden rejects candidates while nobody leads) into incidents. Replicas and the logs of candidates report them. Pure.
  */
 import {
-  lockoutTimeoutMs,
-  lockoutOrigin,
+  lockoutReportExpiryMs,
+  describeLockoutOrigin,
   lockoutRemedy,
   type Lockout,
 } from '../../enforcement/judge/lockout.ts';
 import { printable } from '../../text/print/text.ts';
-import { textMax, type DiagnosisEvidence, type SeenLockout } from './evidence.ts';
-import type { Incident, OtherFailures } from './incident.ts';
+import { evidenceTextMaxLength, type DiagnosisEvidence, type ObservedCandidateLockout } from './evidence.ts';
+import type { LockLossIncident, FailedRequestsOutsideIncidents } from './incident.ts';
 import { mayBeSameLock } from './lock-names.ts';
 
-export function seenByReplica(lockout: Lockout, endedAtMs: number | null): SeenLockout {
+export function lockoutFromReplicaReport(
+  lockout: Lockout,
+  endedAtMs: number | null,
+): ObservedCandidateLockout {
   const { lock, reason, requester, refusedAtMs, sinceMs = refusedAtMs, isReleasable = false } = lockout;
   const times = { renewedAtMs: lockout.renewedAtMs, sinceMs, refusedAtMs, endedAtMs };
   return { lock, reason, isReleasable, candidate: requester, ...times };
 }
 
 /** One incident for each lockout that `known` lacks. `renewedMsOf` tells from a cluster when a lock last had a holder at work. */
-export function lockoutIncidents(
+export function incidentsForLockedOutCandidates(
   { lockouts = [], acquisitions }: DiagnosisEvidence,
-  known: readonly Incident[],
+  known: readonly LockLossIncident[],
   renewedMsOf: (lock: string) => number | null,
-): readonly Incident[] {
+): readonly LockLossIncident[] {
   return [...Map.groupBy(lockouts, ({ lock }) => lock)].flatMap(([lock, accounts]) => {
     const taken = acquisitions.filter((each) => mayBeSameLock(each.lock, lock)).map(({ atMs }) => atMs);
     return merged(accounts)
@@ -34,11 +37,11 @@ export function lockoutIncidents(
 }
 
 /** Joins the reports of one lockout. The reason of the latest rejection decides which remedy is advised. */
-function merged(accounts: readonly SeenLockout[]): readonly SeenLockout[] {
-  const all: SeenLockout[] = [];
+function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
+  const all: ObservedCandidateLockout[] = [];
   for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
     const last = all.at(-1);
-    if (last === undefined || each.sinceMs > (last.endedAtMs ?? last.refusedAtMs + lockoutTimeoutMs)) {
+    if (last === undefined || each.sinceMs > (last.endedAtMs ?? last.refusedAtMs + lockoutReportExpiryMs)) {
       all.push(each);
       continue;
     }
@@ -57,7 +60,11 @@ function merged(accounts: readonly SeenLockout[]): readonly SeenLockout[] {
 }
 
 /** Ends a lockout when the lock is next taken or renewed. A candidate that has not won logs nothing when the lockout ends. */
-function withEnd(lockout: SeenLockout, takenMs: readonly number[], renewedMs: number | null): SeenLockout {
+function withEnd(
+  lockout: ObservedCandidateLockout,
+  takenMs: readonly number[],
+  renewedMs: number | null,
+): ObservedCandidateLockout {
   const { refusedAtMs, endedAtMs } = lockout;
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
@@ -66,17 +73,21 @@ function withEnd(lockout: SeenLockout, takenMs: readonly number[], renewedMs: nu
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 
-function tellsOf(incident: Incident, { lock, sinceMs, refusedAtMs }: SeenLockout): boolean {
+function tellsOf(
+  incident: LockLossIncident,
+  { lock, sinceMs, refusedAtMs }: ObservedCandidateLockout,
+): boolean {
   const { cause, group, time, ledAgain, failedUntil } = incident;
   const untilMs = Date.parse(ledAgain ?? failedUntil ?? '') || Infinity;
   const isAtOnce = Date.parse(time) <= refusedAtMs && untilMs >= sinceMs;
   return cause === 'BlockedByAdmission' && incident.lock === lock && group.includes('lockwarden') && isAtOnce;
 }
 
-function incidentOf(lockout: SeenLockout): Incident {
+function incidentOf(lockout: ObservedCandidateLockout): LockLossIncident {
   const { lock, reason, candidate, refusedAtMs, endedAtMs } = lockout;
   const sinceMs = Math.min(lockout.sinceMs, lockout.renewedAtMs ?? Infinity);
-  const who = candidate === null ? 'a candidate' : `the candidate ${printable(candidate, textMax)}`;
+  const who =
+    candidate === null ? 'a candidate' : `the candidate ${printable(candidate, evidenceTextMaxLength)}`;
   const remedy = lockoutRemedy(lockout);
   return {
     lock,
@@ -91,7 +102,7 @@ function incidentOf(lockout: SeenLockout): Incident {
     ongoing: endedAtMs === null,
     group: lock,
     evidence: [
-      `lockwarden rejected ${who} (${printable(reason, textMax)}), while no holder renewed the lock${lockoutOrigin(reason)}.`,
+      `lockwarden rejected ${who} (${printable(reason, evidenceTextMaxLength)}), while no holder renewed the lock${describeLockoutOrigin(reason)}.`,
     ],
     advice:
       endedAtMs === null
@@ -101,6 +112,9 @@ function incidentOf(lockout: SeenLockout): Incident {
   };
 }
 
-export function isOfLockout({ lock, message }: OtherFailures, lockouts: readonly Incident[]): boolean {
+export function areFailuresExplainedByLockout(
+  { lock, message }: FailedRequestsOutsideIncidents,
+  lockouts: readonly LockLossIncident[],
+): boolean {
   return message.includes('lockwarden') && lockouts.some((each) => each.lock === lock);
 }

@@ -4,12 +4,12 @@
  * A replica never reads the tables under /debug/api_priority_and_fairness. The API server writes them under the lock that every request
  * needs, so a reader that is cut off stalls it. Logs of 3e52074d have a summary of them in `server`, which is still understood.
  */
-import type { Period } from '../records/coverage.ts';
-import type { FactOf } from './evidence.ts';
+import type { TimePeriod } from '../records/coverage.ts';
+import type { DiagnosisFactOfKind } from './evidence.ts';
 
-type Meanwhile = FactOf<'meanwhile'>;
+type Meanwhile = DiagnosisFactOfKind<'meanwhile'>;
 
-export interface ControlPlaneSample {
+export interface ControlPlaneLatencySample {
   readonly atMs: number;
   /** How long a read from etcd took. */
   readonly answerMs: number;
@@ -20,21 +20,21 @@ export interface ControlPlaneSample {
 }
 
 /** LIMIT: a healthy etcd answers in milliseconds. Kubernetes promises a second for 99 of 100 requests. */
-export const slowAnswerMs = 1_000;
+export const slowEtcdReadThresholdMs = 1_000;
 
 /**
  * Sums up the samples in a period; null without any. `answerMs` and the numbers of other leaders are medians. The caller finds out on which
  * nodes the late leaders run.
  */
-export function meanwhileOf(
-  all: readonly ControlPlaneSample[],
+export function controlPlaneHealthDuringPeriod(
+  all: readonly ControlPlaneLatencySample[],
   lock: string,
-  period: Period,
+  period: TimePeriod,
 ): Meanwhile | null {
   const samples = all.filter(({ atMs }) => atMs > period.fromMs && atMs <= period.toMs);
   const [first, last] = [samples[0], samples.at(-1)];
   if (first === undefined || last === undefined) return null;
-  const median = (valueOf: (sample: ControlPlaneSample) => number): number =>
+  const median = (valueOf: (sample: ControlPlaneLatencySample) => number): number =>
     Math.round(samples.map(valueOf).sort((a, b) => a - b)[Math.floor(samples.length / 2)] ?? 0);
   return {
     kind: 'meanwhile',
@@ -56,6 +56,9 @@ export function meanwhileOf(
  * Whether a request for the lock itself was seen in the API server. `queuedIn`: it waited in this priority level. `writeMs`: the API server
  * worked this long on a write to the lock.
  */
-export function isHeldUp({ queuedIn, writeMs }: NonNullable<Meanwhile['server']>): boolean {
+export function wasRequestDelayedInApiServer({
+  queuedIn,
+  writeMs,
+}: NonNullable<Meanwhile['server']>): boolean {
   return queuedIn !== null || writeMs > 0;
 }

@@ -1,9 +1,14 @@
 /** Joins what several sources say about the same loss, and finds the losses that only a new holder reveals. Pure. */
-import { extentOf } from '../records/coverage.ts';
-import { areOtherWorkloads } from './abandoned.ts';
-import { lossOf, type Acquisition, type DiagnosisEvidence, type Loss } from './evidence.ts';
-import { KnownPods } from './known-pods.ts';
-import { isPartialName } from './lock-names.ts';
+import { periodSpanningAll } from '../records/coverage.ts';
+import { arePodsOfDifferentDeployments } from './abandoned.ts';
+import {
+  lockLossWithDefaults,
+  type LockAcquisition,
+  type DiagnosisEvidence,
+  type LockLoss,
+} from './evidence.ts';
+import { GuessedPodNameVerifier } from './known-pods.ts';
+import { isLockNameIncomplete } from './lock-names.ts';
 import { TimeSortedList, usualLeaseMs } from './timing.ts';
 
 /** LIMIT: sources date the same write by managedFields, which have whole seconds, by its arrival, or by the holder's clock. */
@@ -12,7 +17,7 @@ const sameMs = 2_000;
 const slowMs = 10_000;
 
 /** If sources disagree on how a term ended, the earlier ending in this list wins, because its source saw more. */
-const endingsByRank: readonly Loss['ending'][] = [
+const endingsByRank: readonly LockLoss['ending'][] = [
   'taken',
   'freed',
   'released',
@@ -27,17 +32,17 @@ const endingsByRank: readonly Loss['ending'][] = [
   'shared',
 ];
 /** The endings that end no term: they are about a candidate, or about two holders. */
-const lastingEndings: readonly Loss['ending'][] = ['blocked', 'waiting', 'shared'];
+const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
 /** LIMIT: at most this many other losses of a lock lie between two reports of the same loss. */
 const neighbours = 8;
 
 /** All losses, each only once. The pods in `evidence` must have passed `withPodsCorrected`, or one loss may count as two. */
-export function mergedLosses(evidence: DiagnosisEvidence): readonly Loss[] {
+export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   const { losses, acquisitions } = evidence;
-  const pods = new KnownPods(evidence);
+  const pods = new GuessedPodNameVerifier(evidence);
   // Locks without a name are not known to be the same.
-  const keyOf = ({ lock, process }: Loss | Acquisition): string =>
-    isPartialName(lock) ? `${lock} ${process ?? ''}` : lock;
+  const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
+    isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
   const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
   return [...new Set([...lossesByLock.keys(), ...takenByLock.keys()])].flatMap((lock) => {
     const own = lossesByLock.get(lock) ?? [];
@@ -47,11 +52,14 @@ export function mergedLosses(evidence: DiagnosisEvidence): readonly Loss[] {
   });
 }
 
-function timelineOf<Item extends Loss | Acquisition>(items: readonly Item[]): TimeSortedList<Item> {
+function timelineOf<Item extends LockLoss | LockAcquisition>(items: readonly Item[]): TimeSortedList<Item> {
   return new TimeSortedList(items, ({ atMs }) => atMs);
 }
 
-function lossesOfLock(losses: readonly Loss[], taken: TimeSortedList<Acquisition>): readonly Loss[] {
+function lossesOfLock(
+  losses: readonly LockLoss[],
+  taken: TimeSortedList<LockAcquisition>,
+): readonly LockLoss[] {
   // Losses with a known last renewal come first, in time order, so that each other one meets the first that fits it.
   const ordered = losses.toSorted(
     (a, b) => Number(b.isLastRenewal) - Number(a.isLastRenewal) || a.atMs - b.atMs,
@@ -63,7 +71,7 @@ function lossesOfLock(losses: readonly Loss[], taken: TimeSortedList<Acquisition
   } = Object.groupBy(ordered, ({ ending }) =>
     ending === 'replaced' ? ending : lastingEndings.includes(ending) ? 'lasting' : 'seen',
   );
-  const merged = withAll(timelineOf<Loss>([]), seen);
+  const merged = withAll(timelineOf<LockLoss>([]), seen);
   const ended = timelineOf(
     merged.all.map((loss) => withSuccessor(withHolder(withProcess(loss, merged, taken), taken), taken)),
   );
@@ -72,14 +80,14 @@ function lossesOfLock(losses: readonly Loss[], taken: TimeSortedList<Acquisition
     if (loss.ending === 'shared' || isOfRival(loss, ended, taken)) return loss;
     return isLed(loss, ended, taken) ? [] : withSuccessor(loss, taken);
   });
-  return [...ended.all, ...withAll(timelineOf<Loss>([]), unled).all];
+  return [...ended.all, ...withAll(timelineOf<LockLoss>([]), unled).all];
 }
 
 /** Adds each loss, or joins it with the one that it repeats. */
-function withAll(merged: TimeSortedList<Loss>, losses: readonly Loss[]): TimeSortedList<Loss> {
+function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]): TimeSortedList<LockLoss> {
   for (const loss of losses) {
     const near = merged.near(loss.atMs, neighbours);
-    const fits = (known: Loss): boolean => isSame(known, loss);
+    const fits = (known: LockLoss): boolean => isSame(known, loss);
     const known = loss.ending === 'replaced' ? near.findLast(fits) : near.find(fits);
     if (known === undefined) merged.add(loss);
     else merged.replace(known, join(known, loss));
@@ -89,10 +97,10 @@ function withAll(merged: TimeSortedList<Loss>, losses: readonly Loss[]): TimeSor
 
 /** Joins the reports of one acquisition. A holder that recreates its deleted lock has taken it twice, however soon. */
 function distinct(
-  acquisitions: readonly Acquisition[],
-  deletions: TimeSortedList<Loss>,
-): readonly Acquisition[] {
-  const result: Acquisition[] = [];
+  acquisitions: readonly LockAcquisition[],
+  deletions: TimeSortedList<LockLoss>,
+): readonly LockAcquisition[] {
+  const result: LockAcquisition[] = [];
   const stored = acquisitions.find(({ untilMs }) => untilMs !== undefined);
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
@@ -122,7 +130,10 @@ function distinct(
   return result;
 }
 
-function replacements(taken: readonly Acquisition[], losses: TimeSortedList<Loss>): readonly Loss[] {
+function replacements(
+  taken: readonly LockAcquisition[],
+  losses: TimeSortedList<LockLoss>,
+): readonly LockLoss[] {
   return taken.flatMap(({ holder: successor, atMs, process: by = null }, index) => {
     const before = taken[index - 1];
     if (before === undefined) return [];
@@ -136,7 +147,9 @@ function replacements(taken: readonly Acquisition[], losses: TimeSortedList<Loss
     } as const;
     // If that term is known to have ended earlier, somebody else has led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
-    return lossOf(hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs });
+    return lockLossWithDefaults(
+      hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
+    );
   });
 }
 
@@ -144,7 +157,7 @@ function agree<T>(a: T | null, b: T | null): boolean {
   return a === null || b === null || a === b;
 }
 
-function isSame(known: Loss, loss: Loss): boolean {
+function isSame(known: LockLoss, loss: LockLoss): boolean {
   if (lastingEndings.includes(loss.ending))
     return known.ending === loss.ending && agree(known.next?.atMs ?? null, loss.next?.atMs ?? null);
   const isNear = (a: number | null = null, b: number | null = null): boolean =>
@@ -173,13 +186,13 @@ function isSame(known: Loss, loss: Loss): boolean {
 }
 
 /** client-go releases a lock right after it has given up. */
-function isReleaseOf({ gaveUpMs, leaseMs }: Loss, { releasedMs }: Loss): boolean {
+function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss): boolean {
   if (gaveUpMs === null || releasedMs === null) return false;
   return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
 }
 
 /** Whether `known` is the loss that a process noticed when it gave up. A frozen process may notice it much later. */
-function isNoticedAt(known: Loss, { heldMs }: Loss, gaveUpMs: number): boolean {
+function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
   const leaseMs = known.leaseMs ?? usualLeaseMs;
   if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
   const { next, holder } = known;
@@ -188,9 +201,10 @@ function isNoticedAt(known: Loss, { heldMs }: Loss, gaveUpMs: number): boolean {
   return heldMs !== null || gaveUpMs <= (next?.atMs ?? known.atMs + leaseMs) + 2 * leaseMs;
 }
 
-function join(a: Loss, b: Loss): Loss {
+function join(a: LockLoss, b: LockLoss): LockLoss {
   // Of two equal endings, the one from a source that followed the renewals is more exact.
-  const rank = (loss: Loss): number => endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
+  const rank = (loss: LockLoss): number =>
+    endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
   const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
@@ -206,7 +220,7 @@ function join(a: Loss, b: Loss): Loss {
     process: best.process ?? other.process,
     failing:
       best.failing && other.failing
-        ? extentOf([best.failing, other.failing])
+        ? periodSpanningAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
     // lockwarden's own releases are logged as foreign too.
@@ -224,14 +238,18 @@ function join(a: Loss, b: Loss): Loss {
 }
 
 /** Adds to a loss the process that took the lock last. The log of a process that was killed shows only the start of its term. */
-function withProcess(loss: Loss, losses: TimeSortedList<Loss>, taken: TimeSortedList<Acquisition>): Loss {
+function withProcess(
+  loss: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
+): LockLoss {
   const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.process !== null || last?.process == null || !agree(loss.pod, last.pod)) return loss;
   return losses.firstAfter(last.atMs - sameMs / 2) === loss ? { ...loss, process: last.process } : loss;
 }
 
 /** Adds the last known holder to a release, because a free lock does not say who has released it. */
-function withHolder(loss: Loss, taken: TimeSortedList<Acquisition>): Loss {
+function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
   const [holder, pod] = [loss.holder ?? last.holder, loss.pod ?? last.pod];
@@ -241,7 +259,7 @@ function withHolder(loss: Loss, taken: TimeSortedList<Acquisition>): Loss {
 /** LIMIT: a container restarts within five minutes. A later holder may have followed others, whose logs are gone. */
 const successorMaxMs = 360_000;
 
-function withSuccessor(loss: Loss, taken: TimeSortedList<Acquisition>): Loss {
+function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const { heldMs, atMs, leaseMs, vacantMs } = loss;
   // A process that gives up may have been replaced a while ago.
   const sinceMs = loss.ending === 'gaveUp' ? (heldMs ?? atMs - (leaseMs ?? usualLeaseMs)) : atMs;
@@ -257,24 +275,28 @@ function withSuccessor(loss: Loss, taken: TimeSortedList<Acquisition>): Loss {
  * Whether a candidate was blocked while only other workloads led. Their leaders do not do its work, so their terms do not end its incident.
  */
 function isOfRival(
-  { ending, pod, atMs }: Loss,
-  losses: TimeSortedList<Loss>,
-  taken: TimeSortedList<Acquisition>,
+  { ending, pod, atMs }: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
 ): boolean {
   const holders = [taken.lastUntil(atMs), taken.firstAfter(atMs), losses.lastUntil(atMs)].flatMap(
     (each) => each?.pod ?? [],
   );
-  return ending === 'blocked' && holders.length > 0 && holders.every((each) => areOtherWorkloads(each, pod));
+  return (
+    ending === 'blocked' &&
+    holders.length > 0 &&
+    holders.every((each) => arePodsOfDifferentDeployments(each, pod))
+  );
 }
 
 /** Whether a blocked candidate needs no incident: another one leads, or the loss of the leader is an incident already. */
 function isLed(
-  { atMs, process }: Loss,
-  losses: TimeSortedList<Loss>,
-  taken: TimeSortedList<Acquisition>,
+  { atMs, process }: LockLoss,
+  losses: TimeSortedList<LockLoss>,
+  taken: TimeSortedList<LockAcquisition>,
 ): boolean {
   const [last, lastTaken] = [losses.lastUntil(atMs), taken.lastUntil(atMs)];
-  const isOther = (each?: Loss | Acquisition): boolean =>
+  const isOther = (each?: LockLoss | LockAcquisition): boolean =>
     each !== undefined && (process === null || each.process !== process);
   if (last === undefined) return isOther(lastTaken ?? losses.all[0]);
   if ((last.next?.atMs ?? Infinity) > atMs)

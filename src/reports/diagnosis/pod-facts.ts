@@ -1,40 +1,44 @@
 /** Reads facts from Pods and from the Leases of nodes. */
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../api-server/objects.ts';
-import { resolvePod } from '../../core/holder-pod.ts';
-import { renewalStampedAt, recordOf } from '../../core/stamps.ts';
+import { resolveHolderPod } from '../../core/holder-pod.ts';
+import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
-import { textMax, type Fact, type FactOf } from './evidence.ts';
+import { evidenceTextMaxLength, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
-export const usualGraceMs = 30_000;
+export const defaultTerminationGracePeriodMs = 30_000;
 
-export function podKey({ metadata }: Pod): string {
+export function namespacedPodName({ metadata }: Pod): string {
   return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
 }
 
 /** The facts that a Pod showed at `seenMs`. */
-export function podFacts(pod: Pod, seenMs: number): readonly Fact[] {
+export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
   const statuses = pod.status?.containerStatuses ?? [];
   const ends = statuses.flatMap((status) =>
     [status.lastState, status.state].flatMap((state) => endOf(pod, status, state) ?? []),
   );
   const deletion = deletionOf(pod, ends);
-  const starts = statuses.map(({ state }) => plausibleMs(state?.running?.startedAt) ?? Infinity);
+  const starts = statuses.map(({ state }) => parseOptionalTimestampMs(state?.running?.startedAt) ?? Infinity);
   const fromMs = Math.max(...starts);
   const runs = Number.isFinite(fromMs) && deletion === null;
   return [
     ...ends,
     ...(deletion === null ? [] : [deletion]),
-    ...(runs ? [{ kind: 'running', pod: podKey(pod), fromMs, toMs: seenMs } as const] : []),
+    ...(runs ? [{ kind: 'running', pod: namespacedPodName(pod), fromMs, toMs: seenMs } as const] : []),
   ];
 }
 
 /** The evidence in the Lease of the pod's node at `seenMs`. */
-export function nodeFacts(pod: string, lease: Lease | null, seenMs: number): readonly Fact[] {
+export function factsFromNodeLease(
+  pod: string,
+  lease: Lease | null,
+  seenMs: number,
+): readonly DiagnosisFact[] {
   const state = readLock('Lease', lease);
-  const { leaseDurationMs: leaseMs = null, renewTime = null } = recordOf(state) ?? {};
-  const stamp = renewalStampedAt(state);
+  const { leaseDurationMs: leaseMs = null, renewTime = null } = lockRecordOf(state) ?? {};
+  const stamp = serverTimeOfLastRenewal(state);
   const fromMs = renewTime?.at ?? stamp;
   if (leaseMs === null || fromMs === null) return [];
   const node = lease?.metadata?.name ?? '';
@@ -42,9 +46,13 @@ export function nodeFacts(pod: string, lease: Lease | null, seenMs: number): rea
   return [{ kind: 'node', pod, node, leaseMs, fromMs: Math.max(fromMs, stamp ?? 0), toMs: seenMs }];
 }
 
-function endOf(pod: Pod, status: ContainerStatus, state: ContainerState | undefined): FactOf<'ended'> | null {
+function endOf(
+  pod: Pod,
+  status: ContainerStatus,
+  state: ContainerState | undefined,
+): DiagnosisFactOfKind<'ended'> | null {
   const { finishedAt, reason = '', exitCode = 0 } = state?.terminated ?? {};
-  const atMs = plausibleMs(finishedAt);
+  const atMs = parseOptionalTimestampMs(finishedAt);
   // With these reasons, `finishedAt` says when the kubelet or the runtime noticed the end, as after a reboot, and not when it happened.
   if (atMs === null || reason === 'Unknown' || reason === 'ContainerStatusUnknown') return null;
   const container = status.name ?? '';
@@ -53,31 +61,35 @@ function endOf(pod: Pod, status: ContainerStatus, state: ContainerState | undefi
   return {
     kind: 'ended',
     atMs,
-    pod: podKey(pod),
+    pod: namespacedPodName(pod),
     container,
     isOnly: containers.length === 1,
     exitCode,
-    reason: printable(reason, textMax),
+    reason: printable(reason, evidenceTextMaxLength),
     restarts: status.restartCount ?? 0,
     memoryLimit: spec?.resources?.limits?.['memory'] ?? null,
   };
 }
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions */
-function deletionOf(pod: Pod, ends: readonly FactOf<'ended'>[]): FactOf<'deleted'> | null {
+function deletionOf(
+  pod: Pod,
+  ends: readonly DiagnosisFactOfKind<'ended'>[],
+): DiagnosisFactOfKind<'deleted'> | null {
   const disruption = pod.status?.conditions?.find(
     ({ type, status }) => type === 'DisruptionTarget' && status === 'True',
   );
   const isEvicted = pod.status?.reason === 'Evicted';
-  const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), textMax);
-  const deleted = { kind: 'deleted', pod: podKey(pod), reason } as const;
+  const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
+  const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
   if (isEvicted || reason === 'TerminationByKubelet') {
     // The kubelet stops the containers first, and writes the status afterwards.
     const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
-    const fromMs = Math.min(plausibleMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
-    if (Number.isFinite(fromMs)) return { ...deleted, fromMs, toMs: fromMs + usualGraceMs };
+    const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
+    if (Number.isFinite(fromMs))
+      return { ...deleted, fromMs, toMs: fromMs + defaultTerminationGracePeriodMs };
   }
-  const deadlineMs = plausibleMs(pod.metadata?.deletionTimestamp);
+  const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
   if (deadlineMs === null) return null;
   const fromMs = deadlineMs - 1_000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0);
   // The last state of a pod always has a grace period of 0.
@@ -86,19 +98,19 @@ function deletionOf(pod: Pod, ends: readonly FactOf<'ended'>[]): FactOf<'deleted
 }
 
 /** A time in Unix milliseconds. Null if it is unset, which may also be written as the start of 1970. */
-export function plausibleMs(time: string | null | undefined): number | null {
+export function parseOptionalTimestampMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return ms > 0 ? ms : null;
 }
 
 /** The likely pod of a holder, as evidence names it. The pod need not exist, so `KnownPods` checks it before it is shown. */
-export function podOfHolder(lock: string, holder: string): string | null {
+export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {
   const [, namespace = '', name = ''] = lock.split('/');
-  const pod = resolvePod({ namespace, name }, holder);
+  const pod = resolveHolderPod({ namespace, name }, holder);
   return pod && `${pod.namespace}/${pod.name}`;
 }
 
 /** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
-export function wasKilled({ exitCode }: FactOf<'ended'>): boolean {
+export function wasContainerKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
   return exitCode > 128 && exitCode < 160;
 }

@@ -1,8 +1,8 @@
 /** Evidence about a lock from the restarts of its holder's container. */
 import type { Pod } from '../../api-server/objects.ts';
-import { lossOf, type DiagnosisEvidence, type FactOf } from './evidence.ts';
-import type { Incident } from './incident.ts';
-import { plausibleMs, podFacts } from './pod-facts.ts';
+import { lockLossWithDefaults, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
+import type { LockLossIncident } from './incident.ts';
+import { parseOptionalTimestampMs, lifecycleFactsOfPod } from './pod-facts.ts';
 
 /** LIMIT: the kubelet waits at most five minutes before it restarts a container, and the new process waits for a lease. */
 const returnMaxMs = 420_000;
@@ -11,13 +11,15 @@ const returnMaxMs = 420_000;
  * Adds the losses that restarts of the holders' containers reveal. `holders` has the present holder of each lock, and `pods` all pods of
  * those holders' namespaces. The facts of these pods must be in `evidence`.
  */
-export function addRestarts(
+export function addLockLossesFromRestarts(
   evidence: DiagnosisEvidence,
   holders: ReadonlyMap<string, string | null>,
   pods: ReadonlyMap<string, Pod>,
   podOfLock: (lock: string) => string | null,
 ): void {
-  const ends = evidence.facts.filter((fact): fact is FactOf<'ended'> => fact.kind === 'ended' && fact.isOnly);
+  const ends = evidence.facts.filter(
+    (fact): fact is DiagnosisFactOfKind<'ended'> => fact.kind === 'ended' && fact.isOnly,
+  );
   const lastEnds = new Map(ends.toSorted((a, b) => a.atMs - b.atMs).map((end) => [end.pod, end.atMs]));
   const taken = Map.groupBy(
     evidence.acquisitions.toSorted((a, b) => a.atMs - b.atMs),
@@ -27,12 +29,12 @@ export function addRestarts(
     const key = podOfLock(lock) ?? '';
     const [pod, endedMs, acquiredMs] = [pods.get(key), lastEnds.get(key), taken.get(lock)?.at(-1)?.atMs];
     if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
-    const startedMs = plausibleMs(pod.status?.containerStatuses?.[0]?.state?.running?.startedAt);
+    const startedMs = parseOptionalTimestampMs(pod.status?.containerStatuses?.[0]?.state?.running?.startedAt);
     const known = { lock, ending: 'replaced', pod: key, atMs: endedMs, isElection: true } as const;
     // An identity that is only the pod's name outlives its process, and the lock shows no change.
     if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
       evidence.losses.push(
-        lossOf({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
+        lockLossWithDefaults({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
       );
     // If a workload has only one replica, the previous holder was an earlier process of the same pod.
     const hasPredecessor = evidence.losses.some(
@@ -44,7 +46,7 @@ export function addRestarts(
       acquiredMs - endedMs < returnMaxMs &&
       isOnlyReplica(pod, pods)
     )
-      evidence.losses.push(lossOf({ ...known, next: { holder, atMs: acquiredMs } }));
+      evidence.losses.push(lockLossWithDefaults({ ...known, next: { holder, atMs: acquiredMs } }));
   }
 }
 
@@ -58,17 +60,17 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
 /** A sentence about a holder that restarts again and again; null if it does not. `incidents` are the recent ones of its lock. */
-export function describeRestarts(
+export function describeRepeatedHolderRestarts(
   pod: Pod | null,
-  incidents: readonly Incident[],
+  incidents: readonly LockLossIncident[],
   nowMs: number,
 ): string | null {
   const last = incidents.at(-1);
   if (pod === null || last === undefined) return null;
   const lostMs = Date.parse(last.time);
-  const ageMs = nowMs - (plausibleMs(pod.metadata?.creationTimestamp) ?? 0);
+  const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
   // Another container of the pod may restart without harm to the lock, so the last end must go with the last loss.
-  const end = podFacts(pod, nowMs)
+  const end = lifecycleFactsOfPod(pod, nowMs)
     .filter((fact) => fact.kind === 'ended')
     .find(
       ({ atMs, restarts }) =>

@@ -2,30 +2,33 @@
 import { parseLockRef } from '../../core/lock.ts';
 import { isIstioLock, isExcludedNamespace } from '../../policy/built-in.ts';
 import { printable } from '../../text/print/text.ts';
-import type { Candidate } from '../history/candidates.ts';
-import { isHeartbeat } from './elections.ts';
-import { textMax } from './evidence.ts';
-import { isPartialName } from './lock-names.ts';
+import type { ElectionCandidatePod } from '../history/candidates.ts';
+import { isNodeOrApiServerLease } from './elections.ts';
+import { evidenceTextMaxLength } from './evidence.ts';
+import { isLockNameIncomplete } from './lock-names.ts';
 
-export const twoWorkloadsRemedy =
+export const twoWorkloadsOneLockAdvice =
   'If they manage different objects, give each a lock name or a lock namespace of its own; the setting is often called election id. If they manage the same objects, keep the one lock, because two would mean two leaders, and stop the one that you do not need.';
 
-export function isSharedByDesign(lock: string): boolean {
+export function isLockSharedByDesign(lock: string): boolean {
   const ref = parseLockRef(lock);
-  return isIstioLock(ref) || isHeartbeat(ref);
+  return isIstioLock(ref) || isNodeOrApiServerLease(ref);
 }
 
 /** The workload of the last holder, and another one that still wants the lock. */
-export function rivalWorkloads(
+export function workloadsCompetingForLock(
   lock: string,
-  candidates: readonly Candidate[],
+  candidates: readonly ElectionCandidatePod[],
 ): readonly [string, string] | null {
   const rivals = rivalsOf(lock, candidates);
   return rivals && [rivals.leader.workload, rivals.other.workload];
 }
 
 /** The sentence for the finding `two-workloads`. Only a pod that runs and tries to get the lock proves the finding. */
-export function describeRivals(lock: string, candidates: readonly Candidate[]): string | null {
+export function describeCompetingWorkloads(
+  lock: string,
+  candidates: readonly ElectionCandidatePod[],
+): string | null {
   const rivals = rivalsOf(lock, candidates);
   if (rivals === null) return null;
   const { leader, other } = rivals;
@@ -36,9 +39,13 @@ export function describeRivals(lock: string, candidates: readonly Candidate[]): 
 
 function rivalsOf(
   lock: string,
-  candidates: readonly Candidate[],
-): Readonly<Record<'leader' | 'other', Candidate>> | null {
-  if (isPartialName(lock) || isSharedByDesign(lock) || candidates.some(({ mayShare }) => mayShare === true))
+  candidates: readonly ElectionCandidatePod[],
+): Readonly<Record<'leader' | 'other', ElectionCandidatePod>> | null {
+  if (
+    isLockNameIncomplete(lock) ||
+    isLockSharedByDesign(lock) ||
+    candidates.some(({ mayShare }) => mayShare === true)
+  )
     return null;
   const living = new Set(candidates.filter(mayRival).map(({ workload }) => workload));
   const signs = candidates.filter(({ did }) => did !== 'none').sort((a, b) => a.atMs - b.atMs);
@@ -47,7 +54,7 @@ function rivalsOf(
   if (leader === undefined || !living.has(leader.workload)) return null;
   const others = signs.filter(({ workload }) => workload !== leader.workload && living.has(workload));
   // In a cluster, a former holder whose namespace was not read is left to the command that reads it.
-  const isTelling = ({ did, state }: Candidate): boolean =>
+  const isTelling = ({ did, state }: ElectionCandidatePod): boolean =>
     leader.state !== 'runs' || state !== 'unknown' || did !== 'held';
   const other = others.findLast(isTrying) ?? others.findLast(isTelling);
   return other === undefined ? null : { leader, other };
@@ -57,7 +64,7 @@ function rivalsOf(
  * Whether a candidate's workload can compete with another one. Jobs, static pods and other single pods cannot: they share a lock as
  * replicas do.
  */
-function mayRival({ workload, state }: Candidate): boolean {
+function mayRival({ workload, state }: ElectionCandidatePod): boolean {
   const [kind, namespace = ''] = workload.split('/');
   if (state === 'gone') return false;
   if (kind === 'Deployment' || kind === 'Process') return true;
@@ -66,19 +73,19 @@ function mayRival({ workload, state }: Candidate): boolean {
   return kind === 'StatefulSet' && (state === 'runs' || !isExcludedNamespace(namespace));
 }
 
-function isTrying({ did, state }: Candidate): boolean {
+function isTrying({ did, state }: ElectionCandidatePod): boolean {
   return state === 'runs' && (did === 'waited' || did === 'failed');
 }
 
-function nameOf({ workload, pod }: Candidate): string {
+function nameOf({ workload, pod }: ElectionCandidatePod): string {
   const [kind = '', ...name] = workload.split('/');
-  if (kind === 'Process') return `${printable(pod, textMax)}, which is no known pod,`;
-  return `the ${kind === 'Generated' ? 'DaemonSet' : kind} ${printable(name.join('/'), textMax)}`;
+  if (kind === 'Process') return `${printable(pod, evidenceTextMaxLength)}, which is no known pod,`;
+  return `the ${kind === 'Generated' ? 'DaemonSet' : kind} ${printable(name.join('/'), evidenceTextMaxLength)}`;
 }
 
-function deedOf(other: Candidate): string {
+function deedOf(other: ElectionCandidatePod): string {
   const { did, state } = other;
-  const pod = printable(other.pod.slice(other.pod.indexOf('/') + 1), textMax);
+  const pod = printable(other.pod.slice(other.pod.indexOf('/') + 1), evidenceTextMaxLength);
   if (isTrying(other))
     return `${did === 'waited' ? 'waits for it' : 'has failed to get it'} with the pod ${pod}`;
   const past = did === 'held' ? 'held it before' : 'has tried to get it';

@@ -1,28 +1,32 @@
 /** Puts what is known about a loss into words. Pure. */
-import { seconds } from '../../core/message.ts';
-import { span } from '../../core/span.ts';
-import { counted, instantText } from '../../text/print/words.ts';
-import { describeBypass } from '../records/bypass.ts';
-import type { LossCircumstances } from './circumstances.ts';
-import type { LossCause, FactOf, Loss } from './evidence.ts';
-import { laterFailure, clearestFailure, clearestFaultSign } from './failed-requests.ts';
-import { isUndated, roundingMs } from './timing.ts';
+import { formatDurationInSeconds } from '../../core/message.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
+import { describeWebhookBypass } from '../records/bypass.ts';
+import type { LockLossCircumstances } from './circumstances.ts';
+import type { LockLossCause, DiagnosisFactOfKind, LockLoss } from './evidence.ts';
+import {
+  laterRequestExplainingTimeout,
+  mostInformativeFailedRequest,
+  logLineShowingControlPlaneFault,
+} from './failed-requests.ts';
+import { isPlaceholderLogTimestamp, kubernetesTimestampResolutionMs } from './timing.ts';
 
 /** Formats a duration. Tenths of a second are shown only below 100 s. */
-export function duration(ms: number): string {
-  return ms < 100_000 ? seconds(Math.max(0, ms)) : span(ms);
+export function formatDiagnosisDuration(ms: number): string {
+  return ms < 100_000 ? formatDurationInSeconds(Math.max(0, ms)) : formatTimeSpan(ms);
 }
 
 function clockTime(ms: number): string {
-  return instantText(ms).slice(11, 19);
+  return formatRfc3339Seconds(ms).slice(11, 19);
 }
 
 /** ` at HH:MM:SS`; empty for a log without times. */
 function at(ms: number): string {
-  return isUndated(ms) ? '' : ` at ${clockTime(ms)}`;
+  return isPlaceholderLogTimestamp(ms) ? '' : ` at ${clockTime(ms)}`;
 }
 
-const needsSurroundings: readonly LossCause[] = [
+const needsSurroundings: readonly LockLossCause[] = [
   'Unknown',
   'HolderStalled',
   'Throttled',
@@ -30,14 +34,17 @@ const needsSurroundings: readonly LossCause[] = [
   'ControlPlaneUnavailable',
 ];
 
-export function evidenceSentencesOf(cause: LossCause, around: LossCircumstances): readonly string[] {
+export function describeLockLossEvidence(
+  cause: LockLossCause,
+  around: LockLossCircumstances,
+): readonly string[] {
   const { loss, deletion, outage, served, nodeSilence: node, othersFailed, probeKill, meanwhile } = around;
   const isOutage = cause === 'ControlPlaneUnavailable';
   const isOpen = cause === 'HolderStalled' || cause === 'Unknown';
   const sentences = [
     loss.wasAskedToLeave === true && 'A coordinated election asked the holder to step down.',
     endingOf(cause, around),
-    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeBypass(around.bypass)}.`,
+    around.bypass && `At ${clockTime(around.bypass.atMs)}, ${describeWebhookBypass(around.bypass)}.`,
     deletion &&
       `The pod was ${deletion.reason === '' ? 'deleted' : `removed (${deletion.reason})`}${at(deletion.fromMs)}.`,
     failuresOf(around),
@@ -48,21 +55,21 @@ export function evidenceSentencesOf(cause: LossCause, around: LossCircumstances)
     ...(meanwhile !== null && needsSurroundings.includes(cause) ? surroundingsOf(meanwhile) : []),
     isOutage &&
       outage &&
-      `${outage.isAudited ? 'The audit log has no write to any lock' : 'The API server did not answer lockwarden'} for ${duration(outage.toMs - outage.fromMs)}, from ${clockTime(outage.fromMs)}.`,
+      `${outage.isAudited ? 'The audit log has no write to any lock' : 'The API server did not answer lockwarden'} for ${formatDiagnosisDuration(outage.toMs - outage.fromMs)}, from ${clockTime(outage.fromMs)}.`,
     isOutage &&
       outage === null &&
       othersFailed.length > 0 &&
-      `${counted(othersFailed.length, 'request')} of other candidates failed at the same time.`,
+      `${countWithNoun(othersFailed.length, 'request')} of other candidates failed at the same time.`,
     isOpen && meanwhile === null && served && 'The API server served others meanwhile.',
     cause === 'NodeLost' &&
       node &&
-      `The node ${node.node} last reported${at(node.fromMs)}, and was still silent ${duration(node.toMs - node.fromMs)} later.`,
+      `The node ${node.node} last reported${at(node.fromMs)}, and was still silent ${formatDiagnosisDuration(node.toMs - node.fromMs)} later.`,
     successorOf(loss),
   ];
   return sentences.filter((each) => typeof each === 'string');
 }
 
-function endingOf(cause: LossCause, { loss, bypass }: LossCircumstances): string {
+function endingOf(cause: LockLossCause, { loss, bypass }: LockLossCircumstances): string {
   if (cause === 'SharedIdentity' && loss.ending !== 'shared')
     return `${candidateOf(loss)} went on leading after another process had begun to.`;
   const isAuthorUnknown = ['released', 'replaced'].includes(loss.ending) && loss.releaserPod === null;
@@ -71,28 +78,29 @@ function endingOf(cause: LossCause, { loss, bypass }: LossCircumstances): string
     : endings[loss.ending](loss);
 }
 
-function witnessesOf(cause: LossCause, around: LossCircumstances): readonly string[] {
+function witnessesOf(cause: LockLossCause, around: LockLossCircumstances): readonly string[] {
   const expired = around.signs.find(({ about }) => about === 'expiredClient');
   if (cause === 'Forbidden')
     return expired === undefined ? [] : [`The API server logged: ${expired.message}`];
   if (cause !== 'ControlPlaneUnavailable' && cause !== 'BlockedByAdmission') return [];
-  const [later, sign] = [laterFailure(around), clearestFaultSign(around)];
+  const [later, sign] = [laterRequestExplainingTimeout(around), logLineShowingControlPlaneFault(around)];
   if (later !== null) return [`Another request for the lock failed${at(later.atMs)} with: ${later.message}`];
   return sign === null ? [] : [`The log has${at(sign.atMs)}: ${sign.message}`];
 }
 
-function surroundingsOf({ answerMs, peers, server }: FactOf<'meanwhile'>): readonly string[] {
+function surroundingsOf({ answerMs, peers, server }: DiagnosisFactOfKind<'meanwhile'>): readonly string[] {
   const { onTime, late, areLateOnNode } = peers;
   const where = areLateOnNode ? ' The late ones run on the holder’s node.' : '';
   const others =
     onTime + late === 0
       ? []
       : [`Of the other leaders, ${onTime} renewed on time and ${late} did not.${where}`];
-  const answer = `lockwarden’s own reads took ${answerMs < 1_000 ? `${answerMs} ms` : `${duration(answerMs)} or more`} meanwhile.`;
+  const answer = `lockwarden’s own reads took ${answerMs < 1_000 ? `${answerMs} ms` : `${formatDiagnosisDuration(answerMs)} or more`} meanwhile.`;
   if (server === null) return [answer, ...others];
   const { queuedIn, fullLevel, writeMs } = server;
   const found = [
-    writeMs > 0 && `The API server worked on a write to the lock for at least ${duration(writeMs)}.`,
+    writeMs > 0 &&
+      `The API server worked on a write to the lock for at least ${formatDiagnosisDuration(writeMs)}.`,
     queuedIn !== null && `A request for the lock waited in the priority level ${queuedIn}.`,
     queuedIn === null && fullLevel !== null && `The priority level ${fullLevel} was full.`,
   ].filter((each) => each !== false);
@@ -105,15 +113,15 @@ function surroundingsOf({ answerMs, peers, server }: FactOf<'meanwhile'>): reado
   ];
 }
 
-function describeHolder({ holder, writer, pod }: Loss): string {
+function describeHolder({ holder, writer, pod }: LockLoss): string {
   return holder ?? (pod === null ? (writer ?? 'The holder') : `The pod ${pod}`);
 }
 
-function candidateOf({ pod }: Loss): string {
+function candidateOf({ pod }: LockLoss): string {
   return pod === null ? 'A candidate' : `The pod ${pod}`;
 }
 
-function freedOf(loss: Loss): string {
+function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
   // A deletion is also recorded if the deleter may have been the holder.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
@@ -123,13 +131,13 @@ function freedOf(loss: Loss): string {
   return `Somebody else released it${when}.`;
 }
 
-function lastRenewalOf(loss: Loss): string {
-  const lease = loss.leaseMs === null ? 'lease' : `lease of ${duration(loss.leaseMs)}`;
+function lastRenewalOf(loss: LockLoss): string {
+  const lease = loss.leaseMs === null ? 'lease' : `lease of ${formatDiagnosisDuration(loss.leaseMs)}`;
   if (!loss.isLastRenewal) return `${describeHolder(loss)} had a ${lease}`;
   return `${describeHolder(loss)} last renewed its ${lease}${at(loss.atMs)}`;
 }
 
-const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
+const endings: Readonly<Record<LockLoss['ending'], (loss: LockLoss) => string>> = {
   released: (loss) =>
     `${loss.releaserPod === null ? describeHolder(loss) : `The pod ${loss.releaserPod}`} released the lock${at(loss.releasedMs ?? loss.atMs)}.`,
   freed: (loss) => `${lastRenewalOf(loss)}. ${freedOf(loss)}`,
@@ -142,7 +150,7 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   replaced: ({ holder, pod }) => `How the term of ${holder ?? pod ?? 'the last holder'} ended was not seen.`,
   failing: (loss) => `${lastRenewalOf(loss)}, and its renewals still fail where the log ends.`,
   blocked: (loss) =>
-    `${candidateOf(loss)} could not use the lock${loss.failing === null || isUndated(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${duration(loss.failing.toMs - loss.atMs)}`}.`,
+    `${candidateOf(loss)} could not use the lock${loss.failing === null || isPlaceholderLogTimestamp(loss.atMs) || loss.failing.toMs === loss.atMs ? '' : ` for ${formatDiagnosisDuration(loss.failing.toMs - loss.atMs)}`}.`,
   waiting: (loss) =>
     loss.owner === undefined
       ? `${candidateOf(loss)} kept waiting for a holder whose renew time did not change.`
@@ -152,7 +160,7 @@ const endings: Readonly<Record<Loss['ending'], (loss: Loss) => string>> = {
   shared: sharingOf,
 };
 
-function sharingOf({ sharing, otherPod, pod, writer, holder }: Loss): string {
+function sharingOf({ sharing, otherPod, pod, writer, holder }: LockLoss): string {
   if (otherPod === undefined) return `lockwarden reported: ${sharing ?? ''}.`;
   const turns = `The pods ${otherPod} and ${pod ?? writer ?? ''} took turns in`;
   return holder === null
@@ -160,28 +168,28 @@ function sharingOf({ sharing, otherPod, pod, writer, holder }: Loss): string {
     : `${turns} renewing the lock as ${holder}.`;
 }
 
-function failuresOf(around: LossCircumstances): string | null {
-  const failure = clearestFailure(around);
+function failuresOf(around: LockLossCircumstances): string | null {
+  const failure = mostInformativeFailedRequest(around);
   if (failure === null) return null;
   const count = around.failures.filter((each) => each.isAudited === failure.isAudited).length;
-  return `${counted(count, 'request')} for the lock failed${count === 1 ? '' : ', one'}${at(failure.atMs)} with: ${failure.message}`;
+  return `${countWithNoun(count, 'request')} for the lock failed${count === 1 ? '' : ', one'}${at(failure.atMs)} with: ${failure.message}`;
 }
 
-function containerOf(cause: LossCause, { end, loss, ranUntilMs }: LossCircumstances): string | null {
+function containerOf(cause: LockLossCause, { end, loss, ranUntilMs }: LockLossCircumstances): string | null {
   if (end === null || cause === 'HolderStalled' || cause === 'NoCandidate') {
     const matters = ['HolderStalled', 'NoCandidate', 'Unknown'].includes(cause) && ranUntilMs !== null;
     return matters ? `At ${clockTime(ranUntilMs)}, the pod’s status showed no restart.` : null;
   }
   const reason = ['', 'Error', 'Completed'].includes(end.reason) ? '' : ` (${end.reason})`;
-  const isLate = loss.isLastRenewal && end.atMs - loss.atMs >= 2 * roundingMs;
-  const when = isLate ? `, ${span(end.atMs - loss.atMs)} after the last renewal` : '';
-  const restarts = end.restarts === 0 ? '' : ` It has restarted ${counted(end.restarts, 'time')}.`;
+  const isLate = loss.isLastRenewal && end.atMs - loss.atMs >= 2 * kubernetesTimestampResolutionMs;
+  const when = isLate ? `, ${formatTimeSpan(end.atMs - loss.atMs)} after the last renewal` : '';
+  const restarts = end.restarts === 0 ? '' : ` It has restarted ${countWithNoun(end.restarts, 'time')}.`;
   return `The container ${end.container} ended with exit code ${end.exitCode}${reason}${at(end.atMs)}${when}.${restarts}`;
 }
 
-function successorOf({ next, holder, vacantMs }: Loss): string | null {
+function successorOf({ next, holder, vacantMs }: LockLoss): string | null {
   if (next === null)
-    return vacantMs === null ? null : `Nobody had taken the lock by ${instantText(vacantMs)}.`;
+    return vacantMs === null ? null : `Nobody had taken the lock by ${formatRfc3339Seconds(vacantMs)}.`;
   if (next.holder !== null && next.holder === holder)
     return next.writer === undefined
       ? `It led again${at(next.atMs)}.`

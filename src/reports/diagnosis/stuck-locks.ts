@@ -2,16 +2,16 @@
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../core/lock.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import {
-  endedHolderReportsOf,
-  type EndedHolderReport,
-  type LeaselessLock,
+  deadHolderPodReportsOf,
+  type DeadHolderPodReport,
+  type DurationlessLock,
 } from '../../core/locks/leaseless-holders.ts';
 import { storedRecordOf } from '../../core/locks/lock-object.ts';
 import { printable } from '../../text/print/text.ts';
 import { capitalised } from '../../text/print/words.ts';
-import { brokenRecordAdvice } from './advice.ts';
-import { textMax, type LossCause, type Fact } from './evidence.ts';
-import type { Incident } from './incident.ts';
+import { unparsableLeaderAnnotationAdvice } from './advice.ts';
+import { evidenceTextMaxLength, type LockLossCause, type DiagnosisFact } from './evidence.ts';
+import type { LockLossIncident } from './incident.ts';
 
 /** LIMIT: the slowest usual leaders write once a minute. */
 const quietMs = 75_000;
@@ -22,25 +22,25 @@ const handoverMs = 10_000;
  * The incident for a lock whose leader annotation no client can parse. lockwarden also calls a record unreadable that two clients would
  * read differently, so one that is still renewed is no incident.
  */
-export function brokenRecordOf(
+export function incidentForUnparsableLockRecord(
   lock: LockRef,
   { state, object }: { readonly state: LockState; readonly object: JsonObject },
   nowMs: number,
-): Incident | null {
+): LockLossIncident | null {
   if (state.reading.kind !== 'unreadable' || !hasRecordInAnnotation(lock.kind)) return null;
   const writtenMs = lastWriteOf(state);
   if (storedRecordOf(lock.kind, object) !== null && nowMs - (writtenMs ?? nowMs) < quietMs) return null;
-  const evidence = `Its record cannot be read: ${printable(state.reading.why, textMax)}.`;
-  const advice = brokenRecordAdvice(describeLock(lock));
+  const evidence = `Its record cannot be read: ${printable(state.reading.why, evidenceTextMaxLength)}.`;
+  const advice = unparsableLeaderAnnotationAdvice(describeLock(lock));
   return ongoing(lock, { cause: 'BrokenRecord', evidence: [evidence], advice }, writtenMs, nowMs);
 }
 
 /** The incidents of a lock that has no lease and no living holder. `facts` may tell how and when the holder's pod ended. */
-export function leaselessIncidents(
-  found: LeaselessLock,
-  facts: readonly Fact[],
+export function incidentsForStuckDurationlessLock(
+  found: DurationlessLock,
+  facts: readonly DiagnosisFact[],
   nowMs: number,
-): readonly Incident[] {
+): readonly LockLossIncident[] {
   const { lock, program, holders, state } = found;
   const kind = `This lock of ${program} has no lease, so it does not expire.`;
   const freedMs = lastWriteOf(state);
@@ -50,7 +50,7 @@ export function leaselessIncidents(
     const evidence = [`This lock of ${program} names no leader.`];
     return [ongoing(lock, { cause: 'NoCandidate', evidence, advice }, freedMs, nowMs)];
   }
-  return endedHolderReportsOf(found).map((abandonment) => {
+  return deadHolderPodReportsOf(found).map((abandonment) => {
     const pod = `${abandonment.pod.namespace}/${abandonment.pod.name}`;
     const { cause, atMs } = endOf(
       abandonment,
@@ -62,9 +62,9 @@ export function leaselessIncidents(
 }
 
 function endOf(
-  { end }: EndedHolderReport,
-  facts: readonly Fact[],
-): { readonly cause: LossCause; readonly atMs: number | null } {
+  { end }: DeadHolderPodReport,
+  facts: readonly DiagnosisFact[],
+): { readonly cause: LockLossCause; readonly atMs: number | null } {
   const deletion = facts.find((fact) => fact.kind === 'deleted');
   if (deletion !== undefined || end === 'deleted')
     return { cause: 'PodDeleted', atMs: deletion?.fromMs ?? null };
@@ -79,10 +79,10 @@ function lastWriteOf({ stamps }: LockState): number | null {
 
 function ongoing(
   ref: LockRef,
-  words: Pick<Incident, 'cause' | 'evidence' | 'advice'>,
+  words: Pick<LockLossIncident, 'cause' | 'evidence' | 'advice'>,
   sinceMs: number | null,
   nowMs: number,
-): Incident {
+): LockLossIncident {
   const lock = describeLock(ref);
   return {
     lock,

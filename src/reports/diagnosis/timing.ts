@@ -3,12 +3,12 @@
 /** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
 export const [usualLeaseMs, usualDeadlineMs] = [15_000, 10_000];
 /** LIMIT: the times of containers, deletions and managedFields are rounded down to seconds. */
-export const roundingMs = 1_000;
+export const kubernetesTimestampResolutionMs = 1_000;
 /** LIMIT: leaders renew every few seconds, so those that one fault hits fail this close to each other. */
-export const sameFaultWindowMs = 5_000;
+export const simultaneousFailuresWindowMs = 5_000;
 
 /** The lines of a log without any time are counted from 1970, so that they meet no real event. */
-export function isUndated(ms: number): boolean {
+export function isPlaceholderLogTimestamp(ms: number): boolean {
   return ms < 1e10;
 }
 

@@ -1,8 +1,8 @@
 /** Lists the processes whose logs end while they wait for a lock. Pure. */
 import type { DiagnosisEvidence } from './evidence.ts';
-import { KnownPods, withPodsCorrected } from './known-pods.ts';
-import { withLocksNamed } from './lock-names.ts';
-import { isUndated } from './timing.ts';
+import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-pods.ts';
+import { evidenceWithLockNamesCompleted } from './lock-names.ts';
+import { isPlaceholderLogTimestamp } from './timing.ts';
 
 /** A process that waits for a lock. `waitsFor` is the holder, and `last` is the time of the last sign of waiting. */
 export interface WaitingCandidate {
@@ -16,19 +16,19 @@ export interface WaitingCandidate {
  * The processes that wait for locks. `holders` has the present holder of each lock of a cluster, because most clients log it only at a high
  * verbosity.
  */
-export function waitingCandidatesIn(
+export function findCandidatesWaitingForLocks(
   found: DiagnosisEvidence,
   sinceMs: number,
   holders: ReadonlyMap<string, string | null> = new Map(),
 ): readonly WaitingCandidate[] {
-  const evidence = withPodsCorrected(withLocksNamed(found));
-  const pods = new KnownPods(evidence);
+  const evidence = evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(found));
+  const pods = new GuessedPodNameVerifier(evidence);
   const latest = new Map<string, WaitingCandidate>();
   const standing = evidence.facts.filter((fact) => fact.kind === 'stands').sort((a, b) => a.atMs - b.atMs);
   for (const { lock, pod, waitsFor, atMs } of standing) {
     const holder = holders.get(lock);
     const hasWon = pod !== null && pod === pods.ofHolder({ lock, holder: holder ?? null, atMs });
-    if (hasWon || (atMs < sinceMs && !isUndated(atMs))) continue;
+    if (hasWon || (atMs < sinceMs && !isPlaceholderLogTimestamp(atMs))) continue;
     const last = new Date(atMs).toISOString();
     latest.set(`${lock} ${pod ?? ''}`, {
       lock,

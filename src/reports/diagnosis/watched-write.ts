@@ -1,23 +1,32 @@
 /** Dates a write that a watch shows. The time at which its event arrives is no evidence, because a watch may lag. */
 import {
-  emptyRecord,
-  protectedLeaseMsMax,
-  releasedLeaseMs,
+  emptyLockRecord,
+  protectedLeaseDurationMaxMs,
+  releasedLeaseDurationMs,
   type LockRecord,
   type LockState,
-  type StampEntry,
+  type ManagedFieldsStamp,
 } from '../../core/lock.ts';
-import { renewalStampedAt, recordOf, startOfLease, entryStampedByWrite } from '../../core/stamps.ts';
-import { isSameRenewal, type StoredLock } from '../../core/stored.ts';
-import { stampResolutionMs, type MonotonicMs } from '../../core/time.ts';
-import { strangerKindOf, type FreedBy, type WriteEvent } from '../history/event.ts';
-import { isLiveAfter } from '../history/term.ts';
+import {
+  serverTimeOfLastRenewal,
+  lockRecordOf,
+  startOfLease,
+  managedFieldsEntryOfWrite,
+} from '../../core/stamps.ts';
+import { isSameRenewal, type ObservedStoredLock } from '../../core/stored.ts';
+import { serverTimestampResolutionMs, type MonotonicMs } from '../../core/time.ts';
+import {
+  classifyNonHolderFieldManager,
+  type LockReleaserKind,
+  type LockWriteEvent,
+} from '../history/event.ts';
+import { isLeaseLiveAtAge } from '../history/term.ts';
 
 /** LIMIT: a stamp (the time of a write in managedFields) is up to a second early, and a request may take another. */
 const agreeMs = 2_000;
 
 /** When a replica read a watch event, by its own clock and by the API server's. */
-export interface WatchEventArrival {
+export interface WatchEventArrivalTime {
   readonly at: MonotonicMs;
   /** How long the event may have waited while the replica's process was stalled. */
   readonly waitedMs: number;
@@ -28,7 +37,7 @@ export interface WatchEventArrival {
  * The time that the API server recorded for a write in managedFields. Null if the write has only removed fields or the object, or if the
  * lock has no managedFields.
  */
-export function stampOf(before: LockState | null, after: LockState | null): number | null {
+export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
   return after && (stampedEntry(before, after)?.at ?? null);
 }
 
@@ -36,22 +45,22 @@ export function stampOf(before: LockState | null, after: LockState | null): numb
  * Answers whether the lease in `promise` was live when `after` was written, for the bypass check and for the cause `TakenEarly`. The stamps
  * of the two versions decide. The arrival counts only if a stamp is missing, or to expose the wrong clock of an API server.
  */
-export function leaseAt(
-  promise: StoredLock,
+export function remainingLeaseAtWrite(
+  promise: ObservedStoredLock,
   after: LockState | null,
   stamp: number | null,
-  arrival: WatchEventArrival,
+  arrival: WatchEventArrivalTime,
 ): { readonly isLive: boolean; readonly leftMs: number } {
-  const leaseMs = Math.min(recordOf(promise.state)?.leaseDurationMs ?? 0, protectedLeaseMsMax);
+  const leaseMs = Math.min(lockRecordOf(promise.state)?.leaseDurationMs ?? 0, protectedLeaseDurationMaxMs);
   const ageMs = Math.max(0, ageOf(promise, after, stamp, arrival));
-  return { isLive: isLiveAfter(ageMs, leaseMs), leftMs: leaseMs - ageMs };
+  return { isLive: isLeaseLiveAtAge(ageMs, leaseMs), leftMs: leaseMs - ageMs };
 }
 
 function ageOf(
-  promise: StoredLock,
+  promise: ObservedStoredLock,
   after: LockState | null,
   stamp: number | null,
-  arrival: WatchEventArrival,
+  arrival: WatchEventArrivalTime,
 ): number {
   const { state, stampedAt, since } = promise;
   const seenMs = arrival.at - arrival.waitedMs - since.max;
@@ -63,7 +72,7 @@ function ageOf(
   // A lease that came from a list, and not from the watch, was renewed before it arrived.
   if (stamp === null)
     return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
-  const stampedMs = refinedStampMs(stamp, after) - refinedStampMs(start, state);
+  const stampedMs = subsecondManagedFieldsTimeMs(stamp, after) - subsecondManagedFieldsTimeMs(start, state);
   if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
   // The stamp in a list may be that of a later write to another field.
   if (stampedAt === null) return Math.max(stampedMs, seenMs);
@@ -71,13 +80,15 @@ function ageOf(
 }
 
 /** Adds the fraction of a second from the writer's renewTime to a time from managedFields. The result stays within that second. */
-export function refinedStampMs(stamp: number, state: LockState | null): number {
+export function subsecondManagedFieldsTimeMs(stamp: number, state: LockState | null): number {
   const writtenMs = writtenAt(state);
-  return agree(writtenMs, stamp) ? Math.min(Math.max(writtenMs, stamp), stamp + stampResolutionMs) : stamp;
+  return agree(writtenMs, stamp)
+    ? Math.min(Math.max(writtenMs, stamp), stamp + serverTimestampResolutionMs)
+    : stamp;
 }
 
 function writtenAt(state: LockState | null): number {
-  return recordOf(state)?.renewTime?.at ?? NaN;
+  return lockRecordOf(state)?.renewTime?.at ?? NaN;
 }
 
 function agree(aMs: number, bMs: number): boolean {
@@ -85,22 +96,22 @@ function agree(aMs: number, bMs: number): boolean {
 }
 
 /** The event for the history of a lock. Null if the write has changed nothing that a history reads. `nowMs` dates a write without a stamp. */
-export function watchedEventOf(
-  before: StoredLock | null,
-  after: StoredLock,
+export function lockWriteEventFromWatch(
+  before: ObservedStoredLock | null,
+  after: ObservedStoredLock,
   nowMs: () => number,
-): WriteEvent | null {
-  const record = recordOf(after.state) ?? emptyRecord;
+): LockWriteEvent | null {
+  const record = lockRecordOf(after.state) ?? emptyLockRecord;
   const isRepeat = before !== null && isSameRenewal(before, after);
-  if (isRepeat && hasSameSettings(recordOf(before.state) ?? emptyRecord, record)) return null;
+  if (isRepeat && hasSameSettings(lockRecordOf(before.state) ?? emptyLockRecord, record)) return null;
   const isHeld = record.holder !== null && !isRepeat;
   const stamp =
-    (isRepeat ? null : after.stampedAt) ?? (isHeld ? renewalStampedAt(after.state) : null) ?? nowMs();
-  const mayBeRelease = before !== null && (!isHeld || record.leaseDurationMs === releasedLeaseMs);
+    (isRepeat ? null : after.stampedAt) ?? (isHeld ? serverTimeOfLastRenewal(after.state) : null) ?? nowMs();
+  const mayBeRelease = before !== null && (!isHeld || record.leaseDurationMs === releasedLeaseDurationMs);
   return {
     did: 'stored',
     record,
-    atMs: refinedStampMs(stamp, after.state),
+    atMs: subsecondManagedFieldsTimeMs(stamp, after.state),
     isNext: before !== null && after.stampedAt !== null && isSteady(before, after),
     client: null,
     pod: null,
@@ -117,31 +128,36 @@ function hasSameSettings(a: LockRecord, b: LockRecord): boolean {
 }
 
 /** Whether the old lease was live at a takeover. Null if the holder has stayed, or managedFields do not date the takeover. */
-function wasLiveAtTakeover(before: StoredLock, after: StoredLock, nowMs: () => number): boolean | null {
+function wasLiveAtTakeover(
+  before: ObservedStoredLock,
+  after: ObservedStoredLock,
+  nowMs: () => number,
+): boolean | null {
   if (before.holder === after.holder || after.stampedAt === null) return null;
   const arrival = { at: after.since.max as MonotonicMs, waitedMs: 0, serverMs: nowMs() };
-  return leaseAt(before, after.state, after.stampedAt, arrival).isLive;
+  return remainingLeaseAtWrite(before, after.state, after.stampedAt, arrival).isLive;
 }
 
 /** Whether another clock agrees with the stamps on the time between two writes. API servers' clocks may differ, and may be set. */
-function isSteady(before: StoredLock, after: StoredLock): boolean {
-  const stampedMs = (after.stampedAt ?? NaN) - (before.stampedAt ?? renewalStampedAt(before.state) ?? NaN);
+function isSteady(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
+  const stampedMs =
+    (after.stampedAt ?? NaN) - (before.stampedAt ?? serverTimeOfLastRenewal(before.state) ?? NaN);
   const writtenMs = writtenAt(after.state) - writtenAt(before.state);
   return agree(after.since.max - before.since.max, stampedMs) || agree(writtenMs, stampedMs);
 }
 
-function stampedEntry(before: LockState | null, after: LockState): StampEntry | undefined {
+function stampedEntry(before: LockState | null, after: LockState): ManagedFieldsStamp | undefined {
   const known = new Map(before?.stamps.entries.map(({ key, at }) => [key, at]));
   return (
-    entryStampedByWrite(before, after) ??
+    managedFieldsEntryOfWrite(before, after) ??
     after.stamps.entries.findLast(({ key, at }) => known.get(key) !== at)
   );
 }
 
 /** Who made a write, by its field manager. That tells programs apart, but not the pods of one program. */
-function writerOf(before: LockState, after: LockState): FreedBy {
+function writerOf(before: LockState, after: LockState): LockReleaserKind {
   const { manager } = stampedEntry(before, after) ?? {};
   const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);
   if (manager === undefined || renewers.some((each) => each.manager === manager)) return 'holder';
-  return strangerKindOf(manager);
+  return classifyNonHolderFieldManager(manager);
 }

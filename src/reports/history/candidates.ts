@@ -1,6 +1,6 @@
 /** The candidates of a lock are the pods that want it. They are kept beside its terms, so that a renewal costs nothing more. Pure. */
 
-export interface Candidate {
+export interface ElectionCandidatePod {
   /** `NAMESPACE/NAME`. A holder that is no known pod has its identity here. */
   readonly pod: string;
   /** `KIND/NAMESPACE/NAME`: by the pod's owner if the pod was read, and else by its name. */
@@ -26,7 +26,10 @@ const candidatesMax = 32;
  * Adds a candidate, and keeps only the latest entry of each pod, oldest first. Beyond the limit, the oldest pod is dropped that is not the
  * last of its workload.
  */
-export function withCandidate(known: readonly Candidate[], seen: Candidate): readonly Candidate[] {
+export function withCandidateAddedOrUpdated(
+  known: readonly ElectionCandidatePod[],
+  seen: ElectionCandidatePod,
+): readonly ElectionCandidatePod[] {
   const same = known.find(({ pod }) => pod === seen.pod);
   if (same !== undefined && same.atMs > seen.atMs) return known;
   const all = [...known.filter((each) => each !== same), seen].sort((a, b) => a.atMs - b.atMs);

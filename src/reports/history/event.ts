@@ -1,7 +1,7 @@
 /** What a source has seen of one write to a lock. The source says what is known, and `next` decides what that means. */
 import type { LockRecord } from '../../core/lock.ts';
 
-export interface TokenPod {
+export interface PodBoundToToken {
   readonly namespace: string;
   readonly name: string;
   /** Identifies the pod. It includes the uid, because the pods of a StatefulSet reuse their names. */
@@ -9,17 +9,17 @@ export interface TokenPod {
 }
 
 /** The client that sent a request. The user is empty if its token was not accepted. */
-export interface AuditedClient {
+export interface ClientInAuditLog {
   readonly user: string;
-  readonly pod: TokenPod | null;
+  readonly pod: PodBoundToToken | null;
   readonly address: string;
   readonly agent: string;
 }
 
 /** Who has freed a lock. `person`: kubectl. `stranger`: another program or pod than the holder's. `deleter`: one that deleted the lock. */
-export type FreedBy = 'holder' | 'lockwarden' | 'person' | 'stranger' | 'deleter';
+export type LockReleaserKind = 'holder' | 'lockwarden' | 'person' | 'stranger' | 'deleter';
 
-export interface WriteEvent {
+export interface LockWriteEvent {
   /** `wrote` is a write whose content the source lacks. Only `stored` has a record. */
   readonly did: 'stored' | 'wrote' | 'deleted';
   readonly record: LockRecord | null;
@@ -28,14 +28,14 @@ export interface WriteEvent {
   /** False if other writes may have been missed since the last event. */
   readonly isNext: boolean;
   /** The client that made the write. Null for a watch, which shows only results. */
-  readonly client: AuditedClient | null;
+  readonly client: ClientInAuditLog | null;
   /** `NAMESPACE/NAME` of the pod that the holder's identity belongs to, if that is known. */
   readonly pod: string | null;
   readonly isCreation?: boolean;
   readonly isPatch?: boolean;
   /** What a watch concludes from managedFields and from its replica's admission reviews, because it has no client and no exact times. */
   readonly watched?: {
-    readonly by: FreedBy;
+    readonly by: LockReleaserKind;
     readonly isClockOff: boolean;
     /** For a takeover: whether the lease before it was live. */
     readonly wasLive: boolean | null;
@@ -43,7 +43,7 @@ export interface WriteEvent {
 }
 
 /** Whether two requests come from one client. Tokens tell pods apart. Without them, the address and the user agent must do. */
-export function isSameClient(known: AuditedClient | null, client: AuditedClient | null): boolean {
+export function isSameClient(known: ClientInAuditLog | null, client: ClientInAuditLog | null): boolean {
   if (known === null || client === null) return false;
   if (client.pod !== null || (known.pod !== null && client.user !== ''))
     return client.pod?.id === known.pod?.id;
@@ -55,15 +55,15 @@ export function isSameClient(known: AuditedClient | null, client: AuditedClient 
 }
 
 /** The candidates of a lock usually share a ServiceAccount, and the tools that set labels have their own. */
-export function isSameUser(a: AuditedClient | null, b: AuditedClient | null): boolean {
+export function isSameUser(a: ClientInAuditLog | null, b: ClientInAuditLog | null): boolean {
   return a?.user === b?.user;
 }
 
 /** SOURCE: the field managers of failover/release.ts, `lockwarden release` and kubectl, which are also their user agents. */
-export function strangerKindOf(manager: string): 'lockwarden' | 'person' | 'stranger' {
+export function classifyNonHolderFieldManager(manager: string): 'lockwarden' | 'person' | 'stranger' {
   return /^lockwarden\b/.test(manager) ? 'lockwarden' : /^kubectl\b/.test(manager) ? 'person' : 'stranger';
 }
 
 export function isKubectlOrLockwarden(manager: string): boolean {
-  return strangerKindOf(manager) !== 'stranger';
+  return classifyNonHolderFieldManager(manager) !== 'stranger';
 }

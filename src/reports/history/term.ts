@@ -1,14 +1,14 @@
 /** A term is the time in which one client holds one lock. Times are Unix milliseconds. Pure. */
 import type { LockRecord } from '../../core/lock.ts';
-import type { AuditedClient, FreedBy, WriteEvent } from './event.ts';
+import type { ClientInAuditLog, LockReleaserKind, LockWriteEvent } from './event.ts';
 
-export interface LockTerm {
+export interface LeadershipTerm {
   /**
    * The lock record as of the last renewal. Null if the audit log has no request bodies: the client then identifies the holder, and the
    * lease is a guess.
    */
   readonly record: LockRecord | null;
-  readonly client: AuditedClient | null;
+  readonly client: ClientInAuditLog | null;
   /** The pod that the identity belongs to, if that is known. */
   readonly pod: string | null;
   /** When the term began. Minus infinity if that may have been before the watch or log began. */
@@ -37,59 +37,65 @@ export interface LockTerm {
   /** Whether the holder has taken turns with another client in renewing the lock. */
   readonly isShared: boolean;
   /** Who released the lock; null until then. `isNext`: no renewal was missed before the release. */
-  readonly release: { readonly by: FreedBy; readonly isNext: boolean } | null;
+  readonly release: { readonly by: LockReleaserKind; readonly isNext: boolean } | null;
 }
 
 /** LIMIT: managedFields have whole seconds, and lockwarden lets a candidate come a little early. */
-export const toleranceMs = 1_500;
+export const leaseExpiryToleranceMs = 1_500;
 /** LIMIT: three slow or extra writes do not move the median of seven gaps. A replica keeps them for each lock. */
 const gapsMax = 7;
 /** LIMIT: usual clients renew five times in a lease. client-go's default lease is 15 s, and the longest usual one is OpenShift's 137 s. */
 const [renewalsPerLease, guessMinMs, guessMaxMs] = [5, 15_000, 150_000];
 
-export function isLiveAfter(ageMs: number, leaseMs: number): boolean {
-  return ageMs < leaseMs - toleranceMs;
+export function isLeaseLiveAtAge(ageMs: number, leaseMs: number): boolean {
+  return ageMs < leaseMs - leaseExpiryToleranceMs;
 }
 
-export function hasExpiredAt({ renewedMs, leaseMs }: LockTerm, atMs: number): boolean {
-  return atMs - renewedMs > leaseMs + toleranceMs;
+export function hasLeaseOfTermExpiredAt({ renewedMs, leaseMs }: LeadershipTerm, atMs: number): boolean {
+  return atMs - renewedMs > leaseMs + leaseExpiryToleranceMs;
 }
 
 /** How often the holder writes. It is the median, because client-go renews at once after it has taken a lock, and one renewal may be slow. */
-export function renewalIntervalMs({ gapsMs }: Pick<LockTerm, 'gapsMs'>): number | null {
+export function medianRenewalIntervalMs({ gapsMs }: Pick<LeadershipTerm, 'gapsMs'>): number | null {
   return gapsMs.toSorted((a, b) => a - b)[gapsMs.length >> 1] ?? null;
 }
 
 /** The interval between renewals, once the holder has kept it well enough to predict its next renewal. */
-export function steadyRenewalIntervalMs(term: LockTerm): number | null {
-  return term.renewals < 2 ? null : renewalIntervalMs(term);
+export function steadyRenewalIntervalMs(term: LeadershipTerm): number | null {
+  return term.renewals < 2 ? null : medianRenewalIntervalMs(term);
 }
 
 /** How long a holder must be silent for its renewal to be late. */
-export function lateAfterMs(term: LockTerm): number {
+export function lateRenewalThresholdMs(term: LeadershipTerm): number {
   const [gapMs, thirdMs] = [steadyRenewalIntervalMs(term) ?? Infinity, term.leaseMs / 3];
   return Math.min(term.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
 
 /** The times at which the holder has written since `sinceMs`, oldest first. A term remembers only its latest writes. */
-export function writesAfter({ renewedMs, gapsMs }: LockTerm, sinceMs: number): readonly number[] {
+export function holderWriteTimesSince(
+  { renewedMs, gapsMs }: LeadershipTerm,
+  sinceMs: number,
+): readonly number[] {
   const timesMs = [renewedMs];
   for (const gapMs of gapsMs.toReversed()) timesMs.unshift((timesMs[0] ?? 0) - gapMs);
   return timesMs.filter((ms) => ms > sinceMs);
 }
 
 /** Without its request body, a patch may be the renewal of a heartbeat, which several pods share on purpose. */
-export function mayBeHeartbeat({ record, isPatched }: LockTerm): boolean {
+export function mayBeSharedLivenessLease({ record, isPatched }: LeadershipTerm): boolean {
   return record === null && isPatched;
 }
 
 /** Whether two clients held one lock together. */
-export function areSimultaneous(a: LockTerm, b: LockTerm): boolean {
+export function doLeadershipTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
   return Math.max(a.fromMs, b.fromMs) < Math.min(a.endedMs, b.endedMs);
 }
 
 /** The term that a write begins. The candidates of a lock share their settings, so the term `before` gives the best guess of a lease. */
-export function termBegunBy(event: WriteEvent, before: LockTerm | null): LockTerm {
+export function leadershipTermBegunByWrite(
+  event: LockWriteEvent,
+  before: LeadershipTerm | null,
+): LeadershipTerm {
   const { record, client, pod, atMs } = event;
   const guessMs = Math.min(before?.leaseMs ?? guessMinMs, guessMaxMs);
   return {
@@ -114,13 +120,13 @@ export function termBegunBy(event: WriteEvent, before: LockTerm | null): LockTer
 }
 
 /** The term after a renewal. Replicas call this for each renewal of each lock, so it sorts nothing if the record is known. */
-export function termRenewedBy(event: WriteEvent, term: LockTerm): LockTerm {
+export function leadershipTermAfterRenewal(event: LockWriteEvent, term: LeadershipTerm): LeadershipTerm {
   const { record, atMs, isNext } = event;
   const gapMs = atMs - term.renewedMs;
   const isGap = isNext && gapMs >= 0;
   const gapsMs = isGap ? withGap(term.gapsMs, gapMs) : term.gapsMs;
   // One write after the lease has expired may be a stalled request of a process that has ended since.
-  const earlier = isNext && hasExpiredAt(term, atMs) ? 0 : term.renewals;
+  const earlier = isNext && hasLeaseOfTermExpiredAt(term, atMs) ? 0 : term.renewals;
   const isInTime = isGap && gapMs <= term.leaseMs && term.leaseMs !== Infinity;
   return {
     ...term,
@@ -148,7 +154,10 @@ function withGap(gapsMs: readonly number[], gapMs: number): readonly number[] {
  * Guesses the lease from the gaps between writes. A single gap may be the immediate renewal after a takeover, so it can only lengthen the
  * guess.
  */
-function guessedLeaseMs(term: LockTerm, gapsMs: readonly number[]): number {
+function guessedLeaseMs(term: LeadershipTerm, gapsMs: readonly number[]): number {
   const leastMs = gapsMs.length < 2 ? term.leaseMs : guessMinMs;
-  return Math.min(Math.max(leastMs, renewalsPerLease * (renewalIntervalMs({ gapsMs }) ?? 0)), guessMaxMs);
+  return Math.min(
+    Math.max(leastMs, renewalsPerLease * (medianRenewalIntervalMs({ gapsMs }) ?? 0)),
+    guessMaxMs,
+  );
 }

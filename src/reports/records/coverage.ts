@@ -1,9 +1,9 @@
 /** Which part of a period a report has seen. Every report about a period carries this value, so that silence never passes for health. Pure. */
-import { span } from '../../core/span.ts';
-import { counted, instantText } from '../../text/print/words.ts';
+import { formatTimeSpan } from '../../core/span.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
 /** Unix milliseconds. */
-export interface Period {
+export interface TimePeriod {
   readonly fromMs: number;
   readonly toMs: number;
 }
@@ -18,48 +18,49 @@ const causes = {
   Unreadable: 'a line of the log may be a rejection, and cannot be read',
 } as const;
 
-export interface CoverageGap extends Period {
+export interface PeriodMissingFromReport extends TimePeriod {
   readonly cause: keyof typeof causes;
 }
 
 /** INVARIANT: `seen` and `gaps` are sorted, do not overlap, and together make up the period. */
-export interface Coverage extends Period {
-  readonly seen: readonly Period[];
-  readonly gaps: readonly CoverageGap[];
+export interface ReportTimeCoverage extends TimePeriod {
+  readonly seen: readonly TimePeriod[];
+  readonly gaps: readonly PeriodMissingFromReport[];
 }
 
 /**
  * Splits the period `asked` into the parts that were seen and the gaps. `seen` may overlap, in any order. `lost` counts as not seen even
  * where `seen` covers it: each replica knows only its own calls.
  */
-export function coverageOf(
-  asked: Period,
-  seen: readonly Period[],
-  lost: readonly CoverageGap[] = [],
-): Coverage {
-  const unseen: CoverageGap[] = periodsWithout([asked], seen).map((period) => ({
+export function computeReportTimeCoverage(
+  asked: TimePeriod,
+  seen: readonly TimePeriod[],
+  lost: readonly PeriodMissingFromReport[] = [],
+): ReportTimeCoverage {
+  const unseen: PeriodMissingFromReport[] = subtractPeriods([asked], seen).map((period) => ({
     ...period,
     cause: 'NoRecord',
   }));
-  const gaps: CoverageGap[] = [];
+  const gaps: PeriodMissingFromReport[] = [];
   // A check in CI tolerates a short time without records, so unreadable lines and bypasses must not be hidden in such a gap.
-  const lostBy = (cause: CoverageGap['cause']) => lost.filter((gap) => gap.cause === cause);
+  const lostBy = (cause: PeriodMissingFromReport['cause']) => lost.filter((gap) => gap.cause === cause);
   const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
-    for (const period of periodsWithout(periodsWithin(asked, periods), gaps)) gaps.push({ ...period, cause });
+    for (const period of subtractPeriods(clipPeriodsToBounds(asked, periods), gaps))
+      gaps.push({ ...period, cause });
   gaps.sort((a, b) => a.fromMs - b.fromMs);
-  return { fromMs: asked.fromMs, toMs: asked.toMs, seen: periodsWithout([asked], gaps), gaps };
+  return { fromMs: asked.fromMs, toMs: asked.toMs, seen: subtractPeriods([asked], gaps), gaps };
 }
 
 /** From the first start to the last end; null if there are no periods. A report without `--since` is about this period. */
-export function extentOf(periods: readonly Period[]): Period | null {
-  const all = joinedPeriods(periods);
+export function periodSpanningAll(periods: readonly TimePeriod[]): TimePeriod | null {
+  const all = mergeOverlappingPeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
 }
 
 /** Sorts periods, and joins those that overlap or touch. */
-export function joinedPeriods(periods: readonly Period[]): readonly Period[] {
+export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonly TimePeriod[] {
   const result: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
     const last = result.at(-1);
@@ -70,8 +71,11 @@ export function joinedPeriods(periods: readonly Period[]): readonly Period[] {
 }
 
 /** The parts of `periods` that are inside `bounds`. */
-export function periodsWithin(bounds: Period, periods: readonly Period[]): readonly Period[] {
-  return joinedPeriods(periods)
+export function clipPeriodsToBounds(
+  bounds: TimePeriod,
+  periods: readonly TimePeriod[],
+): readonly TimePeriod[] {
+  return mergeOverlappingPeriods(periods)
     .map(({ fromMs, toMs }) => ({
       fromMs: Math.max(fromMs, bounds.fromMs),
       toMs: Math.min(toMs, bounds.toMs),
@@ -80,11 +84,14 @@ export function periodsWithin(bounds: Period, periods: readonly Period[]): reado
 }
 
 /** The parts of `periods` that none of `holes` covers. */
-export function periodsWithout(periods: readonly Period[], holes: readonly Period[]): readonly Period[] {
-  return joinedPeriods(periods).flatMap((period) => {
-    const rest: Period[] = [];
+export function subtractPeriods(
+  periods: readonly TimePeriod[],
+  holes: readonly TimePeriod[],
+): readonly TimePeriod[] {
+  return mergeOverlappingPeriods(periods).flatMap((period) => {
+    const rest: TimePeriod[] = [];
     let { fromMs } = period;
-    for (const hole of periodsWithin(period, holes)) {
+    for (const hole of clipPeriodsToBounds(period, holes)) {
       if (fromMs < hole.fromMs) rest.push({ fromMs, toMs: hole.fromMs });
       fromMs = hole.toMs;
     }
@@ -92,34 +99,34 @@ export function periodsWithout(periods: readonly Period[], holes: readonly Perio
   });
 }
 
-export function totalLengthMs(periods: readonly Period[]): number {
+export function totalLengthOfPeriodsMs(periods: readonly TimePeriod[]): number {
   return periods.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
 /** Whether the whole period was seen. A check in CI may pass only then. */
-export function isComplete({ seen, gaps }: Coverage): boolean {
+export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolean {
   return gaps.length === 0 && seen.length > 0;
 }
 
 type Times = Readonly<Record<'from' | 'to', string>>;
 
 /** The key `coverage` of JSON reports. Times are RFC 3339. */
-export interface CoverageData extends Times {
+export interface ReportTimeCoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
   readonly seen: readonly Times[];
-  readonly gaps: readonly (Times & Pick<Coverage['gaps'][number], 'cause'>)[];
+  readonly gaps: readonly (Times & Pick<ReportTimeCoverage['gaps'][number], 'cause'>)[];
 }
 
-export function coverageData(coverage: Coverage): CoverageData {
-  const times = ({ fromMs, toMs }: Period) => ({
+export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTimeCoverageJson {
+  const times = ({ fromMs, toMs }: TimePeriod) => ({
     from: new Date(fromMs).toISOString(),
     to: new Date(toMs).toISOString(),
   });
   return {
     ...times(coverage),
-    complete: isComplete(coverage),
-    seenMs: Math.round(totalLengthMs(coverage.seen)),
+    complete: isWholePeriodCovered(coverage),
+    seenMs: Math.round(totalLengthOfPeriodsMs(coverage.seen)),
     seen: coverage.seen.map(times),
     gaps: coverage.gaps.map((gap) => ({ ...times(gap), cause: gap.cause })),
   };
@@ -129,24 +136,26 @@ export function coverageData(coverage: Coverage): CoverageData {
 const gapsShown = 3;
 
 /** One sentence, and an indented line for each of the longest gaps. */
-export function coverageLines(coverage: Coverage): readonly string[] {
+export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readonly string[] {
   const { fromMs, toMs, seen, gaps } = coverage;
-  const period = `the ${duration([coverage])} from ${instantText(fromMs)} to ${instantText(toMs)}`;
+  const period = `the ${duration([coverage])} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`;
   if (seen.length === 0)
     return [fromMs < toMs ? `Seen: nothing of ${period}.` : 'Seen: no period, only single records.'];
   if (gaps.length === 0) return [`Seen: all of ${period}.`];
-  const longest = gaps.toSorted((a, b) => totalLengthMs([b]) - totalLengthMs([a])).slice(0, gapsShown);
+  const longest = gaps
+    .toSorted((a, b) => totalLengthOfPeriodsMs([b]) - totalLengthOfPeriodsMs([a]))
+    .slice(0, gapsShown);
   const rest = gaps.filter((gap) => !longest.includes(gap));
   return [
     `Seen: ${duration(seen)} of ${period}. Not seen:`,
     ...gaps
       .filter((gap) => longest.includes(gap))
-      .map((gap) => `  ${duration([gap])} from ${instantText(gap.fromMs)}: ${causes[gap.cause]}`),
-    ...(rest.length === 0 ? [] : [`  ${duration(rest)} in ${counted(rest.length, 'shorter gap')}`]),
+      .map((gap) => `  ${duration([gap])} from ${formatRfc3339Seconds(gap.fromMs)}: ${causes[gap.cause]}`),
+    ...(rest.length === 0 ? [] : [`  ${duration(rest)} in ${countWithNoun(rest.length, 'shorter gap')}`]),
   ];
 }
 
 /** A fraction of a second is rounded up, because `0s` would read as nothing. */
-function duration(periods: readonly Period[]): string {
-  return span(Math.max(1_000, totalLengthMs(periods)));
+function duration(periods: readonly TimePeriod[]): string {
+  return formatTimeSpan(Math.max(1_000, totalLengthOfPeriodsMs(periods)));
 }

@@ -4,16 +4,22 @@
  */
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
-import { repeat, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
+import { repeatUntilAborted, type Logger, type MonotonicClock, type Sleep } from '../../runtime/ports.ts';
 import type { Decision } from '../../core/decision.ts';
 import type { LockRef, LockWrite } from '../../core/lock.ts';
 import type { MonotonicMs } from '../../core/time.ts';
-import { Deduplicator, type ViolationReport } from './deduplicator.ts';
-import { setNewest } from './lru.ts';
-import type { RecentRejections } from './recent-rejections.ts';
-import { changeMessage, changeRecord, recordMessages, rejectionRecord, mergeRecords } from './record.ts';
+import { ViolationDeduplicator, type GroupedViolationReport } from './deduplicator.ts';
+import { setInLruMap } from './lru.ts';
+import type { RecentRejectionsStore } from './recent-rejections.ts';
+import {
+  holderChangedLogMessage,
+  buildHolderChangeRecord,
+  violationLogMessageByEnforcement,
+  buildRejectionRecord,
+  mergeRecordCountsAndTimes,
+} from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
-import { rejectionEvent } from './rejection-event.ts';
+import { kubernetesEventForViolation } from './rejection-event.ts';
 import { TokenBucket, type RateLimit } from '../../runtime/token-bucket.ts';
 
 export interface DecisionReporterOptions {
@@ -24,7 +30,7 @@ export interface DecisionReporterOptions {
   readonly nowMs: () => number;
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly events: Pick<EventRecorder, 'record'>;
-  readonly recent: Pick<RecentRejections, 'add'>;
+  readonly recent: Pick<RecentRejectionsStore, 'add'>;
   /** Gets every record before any limit of the log applies, because those limits are not fair between tenants. */
   readonly summary?: {
     violated(record: RejectionRecord): void;
@@ -55,7 +61,7 @@ const creationsMax = 1_000;
 
 export class DecisionReporter {
   readonly #options: DecisionReporterOptions;
-  readonly #violations = new Deduplicator();
+  readonly #violations = new ViolationDeduplicator();
   readonly #changes = new TokenBucket(changesInTotal);
   readonly #changesByLock = new Map<string, TokenBucket>();
   /** Rejected creations of locks that do not exist, by the number of their group. */
@@ -67,7 +73,7 @@ export class DecisionReporter {
   }
 
   start(): void {
-    void repeat(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
+    void repeatUntilAborted(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
   /** Stops, and reports all pending violations. */
@@ -88,13 +94,13 @@ export class DecisionReporter {
     const now = clock.monotonicMs();
     const judged = { reviewUid, instance, atMs: nowMs() };
     if (decision.outcome === 'Deny') policies.countRejection(decision.policy);
-    const violation = rejectionRecord(write, decision, judged);
+    const violation = buildRejectionRecord(write, decision, judged);
     if (violation !== null) {
       summary?.violated(violation);
       if (!this.#violations.add(violation, now)) dropped.inc({ record: 'violation' });
       if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
     }
-    const change = changeRecord(write, decision, judged);
+    const change = buildHolderChangeRecord(write, decision, judged);
     // A creation is reviewed before the API server finds that the name is taken, so it is no change of holder while the watch shows the
     // lock.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
@@ -102,28 +108,31 @@ export class DecisionReporter {
     // The key uses the record's truncated names, because a review may hold names of any length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
-    setNewest(this.#changesByLock, lock, bucket, changingLocksMax);
-    if (bucket.take(now) && this.#changes.take(now)) log.info(change, changeMessage);
+    setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
+    if (bucket.take(now) && this.#changes.take(now)) log.info(change, holderChangedLogMessage);
     else dropped.inc({ record: 'change' });
   }
 
-  #write(reports: readonly ViolationReport[]): void {
+  #write(reports: readonly GroupedViolationReport[]): void {
     const { log, recent } = this.#options;
     for (const report of reports) {
       const { record } = report;
-      log[record.enforcement === 'Deny' ? 'warn' : 'info'](record, recordMessages[record.enforcement]);
+      log[record.enforcement === 'Deny' ? 'warn' : 'info'](
+        record,
+        violationLogMessageByEnforcement[record.enforcement],
+      );
       // A dry run must leave nothing behind in the cluster.
       if (!record.dryRun) this.#recordEvent(report);
       recent.add(report);
     }
   }
 
-  #recordEvent({ group, record }: ViolationReport): void {
+  #recordEvent({ group, record }: GroupedViolationReport): void {
     const lockUid = record.lockUid === '' ? this.#uidOf(record) : record.lockUid;
-    this.#options.events.record(rejectionEvent({ ...record, lockUid }), record.count);
+    this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
     if (lockUid !== '') return;
     const known = this.#creations.get(group);
-    if (known !== undefined) this.#creations.set(group, mergeRecords(known, record));
+    if (known !== undefined) this.#creations.set(group, mergeRecordCountsAndTimes(known, record));
     else if (this.#creations.size < creationsMax) this.#creations.set(group, record);
   }
 
@@ -131,7 +140,8 @@ export class DecisionReporter {
   #repeatEvents(): void {
     for (const [group, record] of this.#creations) {
       const lockUid = this.#uidOf(record);
-      if (lockUid !== '') this.#options.events.record(rejectionEvent({ ...record, lockUid }), record.count);
+      if (lockUid !== '')
+        this.#options.events.record(kubernetesEventForViolation({ ...record, lockUid }), record.count);
       const isOld = this.#options.nowMs() - Date.parse(record.lastSeen) > creationsKeptMs;
       if (lockUid !== '' || isOld) this.#creations.delete(group);
     }

@@ -3,8 +3,8 @@
  * counted, and reported less and less often. So a client in a loop fills neither a log nor etcd. Time is passed in.
  */
 import type { MonotonicMs } from '../../core/time.ts';
-import { setNewest } from './lru.ts';
-import { mergeRecords } from './record.ts';
+import { setInLruMap } from './lru.ts';
+import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 
@@ -22,7 +22,7 @@ const intervalMaxMs = 300_000;
 const forgetMs = 2 * intervalMaxMs;
 
 /** One entry for the log, Events and the read API. */
-export interface ViolationReport {
+export interface GroupedViolationReport {
   /** Number of the group; a later group has a higher one. */
   readonly group: number;
   /** The first write of the group, with the count and the times of those writes that were not reported yet. */
@@ -43,7 +43,7 @@ class Group {
   }
 }
 
-export class Deduplicator {
+export class ViolationDeduplicator {
   readonly #groupsMax: number;
   readonly #reports = new TokenBucket(reportRate);
   /** The least recently seen group comes first. The key of an overflow group is its writer. */
@@ -71,9 +71,9 @@ export class Deduplicator {
     group.unreported =
       group.unreported === null
         ? { ...group.first, count, firstSeen, lastSeen }
-        : mergeRecords(group.unreported, record);
+        : mergeRecordCountsAndTimes(group.unreported, record);
     group.seenAt = now;
-    if (group !== this.#latest) setNewest(this.#groups, key, group);
+    if (group !== this.#latest) setInLruMap(this.#groups, key, group);
     this.#latest = group;
     return true;
   }
@@ -84,8 +84,8 @@ export class Deduplicator {
   }
 
   /** Takes the reports that are due at `now`. */
-  due(now: MonotonicMs): readonly ViolationReport[] {
-    const reports: ViolationReport[] = [];
+  due(now: MonotonicMs): readonly GroupedViolationReport[] {
+    const reports: GroupedViolationReport[] = [];
     for (const [key, group] of this.#groups) {
       if (group.unreported === null) {
         if (now - group.seenAt >= forgetMs) this.#forget(key, group);
@@ -103,8 +103,8 @@ export class Deduplicator {
   }
 
   /** Everything that was not reported yet, for the end of the process. */
-  flush(): readonly ViolationReport[] {
-    const reports: ViolationReport[] = [];
+  flush(): readonly GroupedViolationReport[] {
+    const reports: GroupedViolationReport[] = [];
     for (const group of this.#groups.values()) {
       if (group.unreported !== null) reports.push({ group: group.number, record: group.unreported });
       group.unreported = null;

@@ -1,7 +1,7 @@
 /** The Events that replicas record about changes of holder. The commands read them, because one look at a lock shows only its present holder. */
 
-export const flappingReason = 'LockFlapping';
+export const lockFlappingEventReason = 'LockFlapping';
 
-export const twoWorkloadsReason = 'TwoWorkloads';
+export const twoWorkloadsOneLockEventReason = 'TwoWorkloads';
 /** Names the pod that held the lock before the other workload took it, as `NAMESPACE/NAME`. */
-export const formerPodAnnotation = 'lockwarden.dev/former-pod';
+export const formerHolderPodAnnotation = 'lockwarden.dev/former-pod';

@@ -5,13 +5,13 @@
 import { pino, stdTimeFunctions, type Logger } from 'pino';
 import { prettyFactory } from 'pino-pretty';
 import type { LogLevel } from './log-level.ts';
-import { changeMessage } from './record.ts';
-import { LineSink } from './sink.ts';
+import { holderChangedLogMessage } from './record.ts';
+import { NonBlockingLogLineWriter } from './sink.ts';
 
 /** Log calls take fields first, then a constant message. */
 export type Log = Pick<Logger, LogLevel>;
 
-export interface Logging {
+export interface LoggerWithFlushAndClose {
   readonly log: Log;
   /** Flushes and stops. Lines that cannot be written are dropped. May be called more than once. */
   close(): Promise<void>;
@@ -27,8 +27,13 @@ export interface LoggerOptions {
   readonly onDrop?: () => void;
 }
 
-export function createLogging({ level, fd, pretty, onDrop }: LoggerOptions): Logging {
-  const sink = new LineSink(fd, () => onDrop?.());
+export function createLoggerWithFlushAndClose({
+  level,
+  fd,
+  pretty,
+  onDrop,
+}: LoggerOptions): LoggerWithFlushAndClose {
+  const sink = new NonBlockingLogLineWriter(fd, () => onDrop?.());
   const render = pretty ? prettyLine() : (line: string) => line;
   const options: pino.LoggerOptions = {
     level,
@@ -77,7 +82,7 @@ const hiddenKeys =
 /** The message in pretty output. A change of holder has no `detail`, so its sentence is built here. */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {
   const message = String(line[messageKey]);
-  if (message !== changeMessage) return message;
+  if (message !== holderChangedLogMessage) return message;
   const { namespace, name, holder, newHolder } = line;
   const who = (identity: unknown): string => (typeof identity === 'string' ? identity : 'nobody');
   return `${message}: ${String(namespace)}/${String(name)}, from ${who(holder)} to ${who(newHolder)}`;

@@ -2,9 +2,9 @@
  * The newest violations that this replica has reported, for the read API. Each entry is one group of the Deduplicator. Entries are evicted
  * from the namespace that has the most, so a noisy namespace cannot displace a quiet one.
  */
-import type { ViolationReport } from './deduplicator.ts';
-import { setNewest } from './lru.ts';
-import { mergeRecords } from './record.ts';
+import type { GroupedViolationReport } from './deduplicator.ts';
+import { setInLruMap } from './lru.ts';
+import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 export interface RecentRejection {
@@ -15,7 +15,7 @@ export interface RecentRejection {
 }
 
 /** A null field does not filter. */
-export interface RecentFilter {
+export interface RecentRejectionsFilter {
   readonly namespace: string | null;
   /** Unix milliseconds; groups that were last seen before are left out. */
   readonly sinceMs: number | null;
@@ -25,7 +25,7 @@ export interface RecentFilter {
 }
 
 /** One page of violations, the newest first. */
-export interface RecentPage {
+export interface RecentRejectionsPage {
   readonly rejections: readonly RecentRejection[];
   /** `before` of the next page; null: this is the last. */
   readonly next: number | null;
@@ -37,7 +37,7 @@ type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') =
 /** LIMIT: some 2 KiB each, so 2 MiB; as many as a person could look through, and ten times a bad night. */
 const groupsMaxDefault = 1_000;
 
-export class RecentRejections {
+export class RecentRejectionsStore {
   readonly #groupsMax: number;
   /** By number of the group; the one that was reported longest ago comes first. */
   readonly #groups = new Map<number, RecentRejection>();
@@ -47,18 +47,18 @@ export class RecentRejections {
     this.#groupsMax = groupsMax;
   }
 
-  add({ group, record }: ViolationReport): void {
+  add({ group, record }: GroupedViolationReport): void {
     const known = this.#groups.get(group);
     const rejection = {
       sequence: group,
-      record: known === undefined ? record : mergeRecords(known.record, record),
+      record: known === undefined ? record : mergeRecordCountsAndTimes(known.record, record),
     };
-    setNewest(this.#groups, group, rejection);
+    setInLruMap(this.#groups, group, rejection);
     if (this.#groups.size > this.#groupsMax) this.#evict();
     for (const listener of this.#listeners) listener(rejection, known === undefined ? 'added' : 'modified');
   }
 
-  list({ namespace, sinceMs, before, limit }: RecentFilter): RecentPage {
+  list({ namespace, sinceMs, before, limit }: RecentRejectionsFilter): RecentRejectionsPage {
     const found = [...this.#groups.values()]
       .filter(({ record }) => namespace === null || record.namespace === namespace)
       .filter(({ sequence }) => before === null || sequence < before)

@@ -4,20 +4,20 @@
  */
 import { lockKinds } from '../../core/lock.ts';
 import { z } from 'zod';
-import { enforcements, reasons, type Reason } from '../../core/reasons.ts';
+import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
 /** Version of the record's schema; incremented when a key is removed or changes its meaning, not when one is added. */
-export const recordVersion = 1;
+export const rejectionRecordSchemaVersion = 1;
 
 /** LIMIT: names of objects have at most 253 characters; identities are made of them. */
-export const textMaxLength = 256;
+export const recordTextFieldMaxLength = 256;
 /** LIMIT: as long as the sentence that the client sees. */
-export const detailMaxLength = 1024;
+export const rejectionDetailMaxLength = 1024;
 
-const text = z.string().max(textMaxLength);
+const text = z.string().max(recordTextFieldMaxLength);
 const textOrNull = text.nullable();
 const msOrNull = z.int().min(0).nullable();
-const reason = z.enum(Object.keys(reasons) as Reason[]);
+const reason = z.enum(Object.keys(violationReasonDescriptions) as ViolationReason[]);
 const instant = z.iso.datetime({ precision: 3 });
 
 /**
@@ -25,7 +25,7 @@ const instant = z.iso.datetime({ precision: 3 });
  * milliseconds.
  */
 export const rejectionRecordSchema = z.strictObject({
-  recordVersion: z.literal(recordVersion).describe('Version of this schema.'),
+  recordVersion: z.literal(rejectionRecordSchemaVersion).describe('Version of this schema.'),
   lockKind: z.enum(lockKinds).describe('Kind of the lock object.'),
   namespace: text.describe('Namespace of the lock object.'),
   name: text.describe('Name of the lock object.'),
@@ -33,23 +33,23 @@ export const rejectionRecordSchema = z.strictObject({
   operation: z.enum(['CREATE', 'UPDATE', 'DELETE']).describe('Operation of the request.'),
   transition: text.describe('Type of the requested change to the lock, such as `takeover`.'),
   enforcement: z
-    .enum(enforcements)
+    .enum(enforcementActions)
     .describe('Result: Deny (rejected), Warn (allowed with a warning) or Audit (allowed and recorded).'),
   rule: text.describe('Clause in docs/semantics.md for the most severe violation.'),
   reason: reason.describe('Reason of the most severe violation.'),
   alsoViolated: z
     .array(reason)
-    .max(Object.keys(reasons).length)
+    .max(Object.keys(violationReasonDescriptions).length)
     .describe('Reasons of the other violations of the same write.'),
   neverRefusedFor: z
     .array(reason)
-    .max(Object.keys(reasons).length)
+    .max(Object.keys(violationReasonDescriptions).length)
     .optional()
     .describe(
       'Reasons that would not reject this write even if set to Deny, such as a suspicion without proof.',
     ),
   policy: text.describe('Source of the rules: `built-in defaults` or a policy.'),
-  detail: z.string().max(detailMaxLength).describe('Message for the client.'),
+  detail: z.string().max(rejectionDetailMaxLength).describe('Message for the client.'),
   holder: textOrNull.describe('Holder before the write, or last holder of a deleted lock; null if none.'),
   wouldBeHolder: textOrNull.describe('Holder if the write is stored; null if none.'),
   requester: text.describe('User name of the requester.'),

@@ -3,30 +3,35 @@
  * stores index fields. Names and identities are untrusted, so they are truncated and made printable.
  */
 import type { Decision } from '../../core/decision.ts';
-import { isTimedLease } from '../../core/expiry.ts';
+import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
 import type { LockWrite } from '../../core/lock.ts';
 import type { Enforcement } from '../../core/reasons.ts';
-import { detailMaxLength, recordVersion, textMaxLength, type RejectionRecord } from './record-schema.ts';
+import {
+  rejectionDetailMaxLength,
+  rejectionRecordSchemaVersion,
+  recordTextFieldMaxLength,
+  type RejectionRecord,
+} from './record-schema.ts';
 import { printable } from '../../text/print/text.ts';
-import { recordOf } from '../../core/stamps.ts';
+import { lockRecordOf } from '../../core/stamps.ts';
 
 /** The log message for each enforcement. Messages are constant; the details are in the fields. */
-export const recordMessages: Readonly<Record<Enforcement, string>> = {
+export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, string>> = {
   Deny: 'lock write rejected',
   Warn: 'lock write warned about',
   Audit: 'lock write audited',
 };
 
 /** The message of the log line of a write that was rejected. */
-export const rejectionMessage = recordMessages.Deny;
+export const writeRejectedLogMessage = violationLogMessageByEnforcement.Deny;
 
 /** The message of the log line of a change of holder that was allowed. */
-export const changeMessage = 'lock changed hands';
+export const holderChangedLogMessage = 'lock changed hands';
 
 /** The message of the first log line of a process. */
-export const startMessage = 'health port listening';
+export const processStartLogMessage = 'health port listening';
 
-export interface ReviewOrigin {
+export interface AdmissionRequestMetadata {
   readonly reviewUid: string;
   readonly instance: string;
   /** Unix milliseconds. */
@@ -34,7 +39,7 @@ export interface ReviewOrigin {
 }
 
 /** A change of holder that was allowed. Durations in milliseconds; null if unknown. */
-export type ChangeRecord = ReturnType<typeof commonFields> & {
+export type HolderChangeRecord = ReturnType<typeof commonFields> & {
   /** Null: the lock was released or deleted. */
   readonly newHolder: string | null;
   readonly leaseTransitions: number | null;
@@ -43,28 +48,28 @@ export type ChangeRecord = ReturnType<typeof commonFields> & {
 };
 
 /** The record of the violations that `decision` found in `write`, made from the severest; null if it found none. */
-export function rejectionRecord(
+export function buildRejectionRecord(
   write: LockWrite,
   decision: Decision,
-  judged: ReviewOrigin,
+  judged: AdmissionRequestMetadata,
 ): RejectionRecord | null {
   const [first, ...others] = decision.violations;
   if (first === undefined) return null;
   const at = new Date(judged.atMs).toISOString();
   return {
-    recordVersion,
+    recordVersion: rejectionRecordSchemaVersion,
     ...commonFields(write, decision, judged),
     // Empty for a creation, because the API server generates a new uid for each attempt.
     lockUid: short(write.before?.uid ?? ''),
     enforcement: first.enforcement,
-    wouldBeHolder: shortOrNull(recordOf(write.after)?.holder),
+    wouldBeHolder: shortOrNull(lockRecordOf(write.after)?.holder),
     podUid: shortOrNull(write.requester.pod?.uid),
     rule: first.clause,
     reason: first.reason,
     alsoViolated: others.map(({ reason }) => reason),
     ...neverRefusedFor(decision),
     policy: short(decision.policy),
-    detail: printable(first.message, detailMaxLength),
+    detail: printable(first.message, rejectionDetailMaxLength),
     ...remainingOf(decision),
     dryRun: write.dryRun,
     count: 1,
@@ -74,14 +79,14 @@ export function rejectionRecord(
 }
 
 /** The record of a change of holder; null if the holder stays, or the write was rejected or a dry run. */
-export function changeRecord(
+export function buildHolderChangeRecord(
   write: LockWrite,
   decision: Decision,
-  judged: ReviewOrigin,
-): ChangeRecord | null {
+  judged: AdmissionRequestMetadata,
+): HolderChangeRecord | null {
   if (decision.outcome === 'Deny' || write.dryRun) return null;
-  const next = recordOf(write.after);
-  const holder = recordOf(write.before)?.holder ?? null;
+  const next = lockRecordOf(write.after);
+  const holder = lockRecordOf(write.before)?.holder ?? null;
   const newHolder = next?.holder ?? null;
   if (holder === newHolder) return null;
   return {
@@ -90,7 +95,7 @@ export function changeRecord(
     newHolder: shortOrNull(newHolder),
     leaseTransitions: next?.transitions ?? null,
     ...(write.releaseReason !== undefined && {
-      releaseReason: printable(write.releaseReason, detailMaxLength),
+      releaseReason: printable(write.releaseReason, rejectionDetailMaxLength),
     }),
   };
 }
@@ -101,7 +106,7 @@ type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
  * Merges the counts and times of two similar records. Other fields come from `known`. Either may be older, as in the logs of several API
  * servers. Timestamps have a fixed format, so they can be compared as text.
  */
-export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
+export function mergeRecordCountsAndTimes<R extends Repeats>(known: R, more: Repeats): R {
   return {
     ...known,
     count: known.count + more.count,
@@ -110,7 +115,11 @@ export function mergeRecords<R extends Repeats>(known: R, more: Repeats): R {
   };
 }
 
-function commonFields(write: LockWrite, decision: Decision, { reviewUid, instance }: ReviewOrigin) {
+function commonFields(
+  write: LockWrite,
+  decision: Decision,
+  { reviewUid, instance }: AdmissionRequestMetadata,
+) {
   const { lock, before, after, requester, operation } = write;
   return {
     lockKind: lock.kind,
@@ -119,7 +128,7 @@ function commonFields(write: LockWrite, decision: Decision, { reviewUid, instanc
     lockUid: short(before?.uid ?? after?.uid ?? ''),
     operation,
     transition: decision.transition,
-    holder: shortOrNull('holder' in decision.expiry ? decision.expiry.holder : recordOf(before)?.holder),
+    holder: shortOrNull('holder' in decision.expiry ? decision.expiry.holder : lockRecordOf(before)?.holder),
     requester: short(requester.username),
     pod: shortOrNull(requester.pod?.name),
     ...elapsedOf(decision),
@@ -138,7 +147,7 @@ function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'never
 type ElapsedFields = Pick<RejectionRecord, 'evidence' | 'elapsedMinMs' | 'elapsedMaxMs' | 'leaseDurationMs'>;
 
 function elapsedOf({ expiry }: Decision): ElapsedFields {
-  if (!isTimedLease(expiry))
+  if (!isLeaseWithDurationAndTime(expiry))
     return { evidence: 'none', elapsedMinMs: null, elapsedMaxMs: null, leaseDurationMs: null };
   const { ageMs, leaseDurationMs, source } = expiry;
   return {
@@ -150,7 +159,7 @@ function elapsedOf({ expiry }: Decision): ElapsedFields {
 }
 
 function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinMs' | 'remainingMaxMs'> {
-  if (!isTimedLease(expiry)) return { remainingMinMs: null, remainingMaxMs: null };
+  if (!isLeaseWithDurationAndTime(expiry)) return { remainingMinMs: null, remainingMaxMs: null };
   const { ageMs, leaseDurationMs } = expiry;
   return {
     remainingMinMs: Math.round(Math.max(0, leaseDurationMs - ageMs.max)),
@@ -159,7 +168,7 @@ function remainingOf({ expiry }: Decision): Pick<RejectionRecord, 'remainingMinM
 }
 
 function short(text: string): string {
-  return printable(text, textMaxLength);
+  return printable(text, recordTextFieldMaxLength);
 }
 
 function shortOrNull(text: string | null = null): string | null {

@@ -1,5 +1,5 @@
 /** The Event on a lock about a violation. */
-import { cutNote, type EventContent } from '../../api-server/event.ts';
+import { truncateEventNote, type EventContent } from '../../api-server/event.ts';
 import { apiVersionOf } from '../../core/locks/lock-object.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
@@ -9,7 +9,7 @@ const actions = { Deny: 'Reject', Warn: 'Warn', Audit: 'Audit' };
  * The Event has the message to the client, the writer, and the review's uid, by which the record can be found in the log.
  * INVARIANT: all reports of a group give the same content, or each would become an Event of its own.
  */
-export function rejectionEvent(record: RejectionRecord): EventContent {
+export function kubernetesEventForViolation(record: RejectionRecord): EventContent {
   const { lockKind: kind, namespace, name, lockUid, enforcement, reason, reviewUid } = record;
   const lock = { apiVersion: apiVersionOf(kind), kind, namespace, name };
   return {
@@ -17,7 +17,7 @@ export function rejectionEvent(record: RejectionRecord): EventContent {
     type: enforcement === 'Audit' ? 'Normal' : 'Warning',
     reason,
     action: actions[enforcement],
-    note: cutNote(record.detail, ` (${writerOf(record)}; review ${reviewUid})`),
+    note: truncateEventNote(record.detail, ` (${writerOf(record)}; review ${reviewUid})`),
   };
 }
 

@@ -9,15 +9,15 @@
  */
 
 /** Several processes, each of which renews once in a period. */
-export interface ProcessSeries {
+export interface InterleavedRenewingProcesses {
   readonly count: number;
   readonly periodMs: number;
 }
 
 /** LIMIT: eight periods of two processes, which is 40 s for the sidecars of CSI drivers. */
-export const windowSize = 16;
+export const renewalIntervalsPerAnalysis = 16;
 /** LIMIT: noise fakes a faint pattern more easily than a clear one, so a faint one must last twice as long. */
-const gapsMax = 2 * windowSize;
+const gapsMax = 2 * renewalIntervalsPerAnalysis;
 /** LIMIT: the kept gaps show four periods of eight processes. More processes are not found. */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
 /** LIMIT: a loop keeps its period to within a tenth, unless the API server is in trouble. */
@@ -29,14 +29,14 @@ const usualGapsMin = 4;
 /** LIMIT: processes that start together write in quick succession. That is no rhythm. */
 const usualMsMin = 100;
 
-export class RenewalSeries {
+export class InterleavedRenewalDetector {
   /** The shortest steady gap that the holder has had. */
   #usualMs = Infinity;
   /** The latest gaps, oldest first. Null while none of them is shorter than usual. */
   #gapsMs: number[] | null = null;
   /** Whether the short gaps began in the middle of the usual rhythm, as they do when a second process joins. */
   #mayHaveJoined = false;
-  #series: ProcessSeries | null = null;
+  #series: InterleavedRenewingProcesses | null = null;
   #misses = 0;
 
   get gapsMs(): readonly number[] {
@@ -49,7 +49,7 @@ export class RenewalSeries {
    * @param gapMs between the renew times. It is negative if the clocks of two processes differ enough, and the period is exact even then
    * @param observedMs between the arrivals of the two renewals
    */
-  add(gapMs: number, observedMs: number): ProcessSeries | null {
+  add(gapMs: number, observedMs: number): InterleavedRenewingProcesses | null {
     if (this.#gapsMs === null && !isShorter(gapMs, this.#usualMs)) {
       // Gaps also halve when requests that took a whole period become fast. The first fast one then arrives early.
       this.#mayHaveJoined = isNear(gapMs, this.#usualMs) && observedMs > 0.75 * gapMs;
@@ -66,19 +66,19 @@ export class RenewalSeries {
       return this.#series;
     }
     this.#misses += 1;
-    if (this.#misses >= windowSize) this.#series = null;
+    if (this.#misses >= renewalIntervalsPerAnalysis) this.#series = null;
     this.#learnUsualGap(gapsMs);
     return null;
   }
 
-  #continues({ count, periodMs }: ProcessSeries): boolean {
+  #continues({ count, periodMs }: InterleavedRenewingProcesses): boolean {
     const last = this.gapsMs.slice(-count);
     return isNear(sum(last), periodMs) && isShorter(Math.min(...last), this.#usualMs);
   }
 
   #search(gapsMs: readonly number[]): void {
-    if (gapsMs.length < windowSize) return;
-    const window = gapsMs.slice(-windowSize);
+    if (gapsMs.length < renewalIntervalsPerAnalysis) return;
+    const window = gapsMs.slice(-renewalIntervalsPerAnalysis);
     this.#series =
       (this.#mayHaveJoined ? dividing(window, this.#usualMs) : null) ??
       interleaved(window, steadyShare) ??
@@ -104,7 +104,7 @@ export class RenewalSeries {
  * Finds processes that alternate: the gaps are uneven, but every second (or third, and so on) renewal is punctual. Mere jitter makes both
  * uneven.
  */
-function interleaved(gapsMs: readonly number[], unevenShare: number): ProcessSeries | null {
+function interleaved(gapsMs: readonly number[], unevenShare: number): InterleavedRenewingProcesses | null {
   const unevenMs = spread(gapsMs);
   for (const count of processCounts) {
     // A pattern needs four periods.
@@ -118,7 +118,7 @@ function interleaved(gapsMs: readonly number[], unevenShare: number): ProcessSer
 }
 
 /** Two processes that renew at nearly the same moment leave no strict pattern, because one of them often loses a renewal in a conflict. */
-function paired(gapsMs: readonly number[]): ProcessSeries | null {
+function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null {
   const periodMs = Math.max(...gapsMs);
   const pairs = gapsMs.filter((gapMs) => isNear(periodMs + gapMs, periodMs)).length;
   const periods = gapsMs.filter((gapMs) => isNear(gapMs, periodMs)).length;
@@ -127,7 +127,7 @@ function paired(gapsMs: readonly number[]): ProcessSeries | null {
 }
 
 /** A second process that renews halfway between the first one's renewals leaves even gaps. It shows only by dividing the usual one. */
-function dividing(gapsMs: readonly number[], periodMs: number): ProcessSeries | null {
+function dividing(gapsMs: readonly number[], periodMs: number): InterleavedRenewingProcesses | null {
   const count = processCounts.find((each) => periodsOf(gapsMs, each).every((ms) => isNear(ms, periodMs)));
   return count === undefined ? null : { count, periodMs };
 }

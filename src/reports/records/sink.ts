@@ -6,7 +6,7 @@
  * reader stalls. So does sonic-boom (pino's destination), whose final flush retries for ever on a full disk.
  */
 import { fstatSync, writeSync } from 'node:fs';
-import { systemCodeOf } from '../../runtime/errors.ts';
+import { systemErrorCodeOf } from '../../runtime/errors.ts';
 
 /** LIMIT: a rejection's line is about 1 KiB, so a reader may stall for four thousand of them. */
 const waitingLengthMax = 4 * 1024 * 1024;
@@ -17,7 +17,7 @@ const closeTimeoutMs = 500;
 
 type WriteBytes = (fd: number, bytes: Buffer) => number;
 
-export class LineSink {
+export class NonBlockingLogLineWriter {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;
@@ -87,7 +87,7 @@ export class LineSink {
         this.#writing = this.#writing.subarray(written);
       }
     } catch (error) {
-      const code = systemCodeOf(error);
+      const code = systemErrorCodeOf(error);
       if (code === 'EAGAIN' || code === 'EBUSY') return false;
       this.#dropQueue();
     }

@@ -7,8 +7,8 @@ import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } fr
  * LIMIT: a file that is read whole may be ten times the size of five thousand typical policies.
  * Logs are streamed and may have any size.
  */
-export const textBytesMax = 16 * 2 ** 20;
-export const tooLargeClause = 'it has 16 MiB or more; split it';
+export const wholeFileBytesMax = 16 * 2 ** 20;
+export const fileTooLargeMessage = 'it has 16 MiB or more; split it';
 
 /** SOURCE: RFC 1952 (gzip) and RFC 8878 (zstd). */
 const compressions = [
@@ -31,8 +31,8 @@ const signatureLength = 6;
 /** The text of a whole file, with LF line endings. @throws Error whose message is a clause: `it is …; what to do` */
 export function decodeText(bytes: Buffer): string {
   const compression = compressions.find(({ signature }) => hasSignature(bytes, signature));
-  const plain = compression?.decompress(bytes, { maxOutputLength: textBytesMax }) ?? bytes;
-  if (plain.length >= textBytesMax) throw new Error(tooLargeClause);
+  const plain = compression?.decompress(bytes, { maxOutputLength: wholeFileBytesMax }) ?? bytes;
+  if (plain.length >= wholeFileBytesMax) throw new Error(fileTooLargeMessage);
   const encoding = encodingOf(plain);
   // Invalid UTF-8 is an error, because guessing a code page could silently change a name.
   if (encoding === 'utf-8' && !isUtf8(plain))

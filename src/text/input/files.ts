@@ -1,7 +1,7 @@
 /** Reads files named on the command line; `-` is standard input. */
 import { createReadStream } from 'node:fs';
-import { LockwardenError, messageOf, systemCodeOf } from '../../runtime/errors.ts';
-import { decodeStream, textBytesMax, decodeText, tooLargeClause } from './decode.ts';
+import { LockwardenError, messageOf, systemErrorCodeOf } from '../../runtime/errors.ts';
+import { decodeStream, wholeFileBytesMax, decodeText, fileTooLargeMessage } from './decode.ts';
 
 export type StandardInput = () => AsyncIterable<Uint8Array | string>;
 
@@ -14,7 +14,7 @@ export async function readText(path: string, stdin: StandardInput): Promise<stri
     for await (const chunk of source) {
       read.push(Buffer.from(chunk));
       bytes += chunk.length;
-      if (bytes >= textBytesMax) throw new Error(tooLargeClause);
+      if (bytes >= wholeFileBytesMax) throw new Error(fileTooLargeMessage);
     }
     return decodeText(Buffer.concat(read));
   } catch (error) {
@@ -23,7 +23,10 @@ export async function readText(path: string, stdin: StandardInput): Promise<stri
 }
 
 /** Streams a log of any size as UTF-8. @throws LockwardenError `StorageFailed`, saying what is wrong with the file */
-export async function* readLog(path: string, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void> {
+export async function* streamLogAsUtf8(
+  path: string,
+  chunks: AsyncIterable<Buffer>,
+): AsyncGenerator<Buffer, void> {
   try {
     yield* decodeStream(chunks);
   } catch (error) {
@@ -32,7 +35,7 @@ export async function* readLog(path: string, chunks: AsyncIterable<Buffer>): Asy
 }
 
 /** The name of a file in messages. */
-export function inputNameOf(path: string): string {
+export function displayNameOfInputFile(path: string): string {
   return path === '-' ? 'standard input' : path;
 }
 
@@ -41,7 +44,7 @@ export function unreadableFileError(
   error: unknown,
   code: 'UsageInvalid' | 'StorageFailed' = 'UsageInvalid',
 ): LockwardenError {
-  const name = path === '-' ? inputNameOf(path) : `\`${path}\``;
+  const name = path === '-' ? displayNameOfInputFile(path) : `\`${path}\``;
   return new LockwardenError(code, `${name} cannot be read: ${whyUnreadable(error)}`, { cause: error });
 }
 
@@ -49,14 +52,14 @@ const explanations: Readonly<Partial<Record<string, string>>> = {
   ENOENT: 'there is no such file or folder',
   EACCES: 'you may not read it; run as a user who may, or give a copy',
   EISDIR: 'it is a folder; give files',
-  ERR_BUFFER_TOO_LARGE: tooLargeClause,
+  ERR_BUFFER_TOO_LARGE: fileTooLargeMessage,
   Z_BUF_ERROR: 'it is compressed and cut short; copy it again',
   Z_DATA_ERROR: 'it is compressed and damaged; copy it again',
 };
 
 /** Why a file could not be read, as a clause for messages. */
 export function whyUnreadable(error: unknown): string {
-  const code = systemCodeOf(error) ?? '';
+  const code = systemErrorCodeOf(error) ?? '';
   if (code.startsWith('ZSTD_')) return explanations['Z_DATA_ERROR'] ?? code;
   return explanations[code] ?? messageOf(error);
 }

@@ -27,6 +27,6 @@ function leadsToFolder(link: string): boolean {
 }
 
 /** Whether kubectl would read this file of a folder. */
-export function hasManifestName(path: string): boolean {
+export function hasYamlOrJsonExtension(path: string): boolean {
   return /\.(?:ya?ml|json)$/i.test(path);
 }

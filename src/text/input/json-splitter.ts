@@ -2,7 +2,7 @@
  * Cuts JSON of any size and layout into its records: the objects at the top, in lists, or in the list of a wrapper object. A streaming
  * parser would stop at the first error. This one gives up the damaged record and continues with the next line.
  */
-import { PieceBuffer, type Piece } from './piece.ts';
+import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
 /** The keys under which APIs and their tools put a list of records. */
 const listKeys: ReadonlySet<string> = new Set([
@@ -22,8 +22,8 @@ const space = 0x20;
 const lineEnd = Buffer.from('\n');
 
 export class JsonSplitter {
-  readonly #emit: (piece: Piece) => void;
-  readonly #piece: PieceBuffer;
+  readonly #emit: (piece: LogLineOrJsonObject) => void;
+  readonly #piece: LineOrObjectByteBuffer;
   /** `between`: outside any record. `text`: the rest of the line is not an object. `wrapper`: the fields after a list of records. */
   #place: 'between' | 'record' | 'text' | 'wrapper' = 'between';
   /** The open brackets of the record. */
@@ -39,9 +39,9 @@ export class JsonSplitter {
   #isAtLineEnd = false;
   #spansLines = false;
 
-  constructor(bytesMax: number, emit: (piece: Piece) => void) {
+  constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
     this.#emit = emit;
-    this.#piece = new PieceBuffer(bytesMax);
+    this.#piece = new LineOrObjectByteBuffer(bytesMax);
   }
 
   /** Whether a line belongs to the open record. If it cannot, the record was cut off, and is passed on as it is. */

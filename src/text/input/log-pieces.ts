@@ -1,21 +1,21 @@
 /** Splits a log into pieces: lines, or JSON objects that span or share lines. Memory use is bounded for any input. */
 import { JsonSplitter } from './json-splitter.ts';
-import { PieceBuffer, type Piece } from './piece.ts';
+import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
-export type { Piece };
+export type { LogLineOrJsonObject };
 
 /**
  * LIMIT: an audit event holds the request object and the stored object, each at most 10 MiB. Real events are much smaller, and the
  * API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it is set.
  */
-export const pieceBytesMax = 20 * 2 ** 20;
+export const logLineOrObjectBytesMax = 20 * 2 ** 20;
 
 /** Yields the pieces of each chunk together. Yielding them one by one would take much of the time when most are skipped. */
-export async function* piecesByChunk(
+export async function* splitLogIntoLinesOrObjects(
   chunks: AsyncIterable<Buffer>,
-  bytesMax = pieceBytesMax,
-): AsyncGenerator<readonly Piece[], void, void> {
-  const pieces: Piece[] = [];
+  bytesMax = logLineOrObjectBytesMax,
+): AsyncGenerator<readonly LogLineOrJsonObject[], void, void> {
+  const pieces: LogLineOrJsonObject[] = [];
   const lines = new LineSplitter(bytesMax, (piece) => pieces.push(piece));
   for await (const chunk of chunks) {
     lines.push(chunk);
@@ -32,15 +32,15 @@ const wholeLineMax = 2 ** 20;
 
 /** Most lines are pieces as they are. Only the others go through the JSON splitter, which looks at every token. */
 class LineSplitter {
-  readonly #emit: (piece: Piece) => void;
-  readonly #line: PieceBuffer;
+  readonly #emit: (piece: LogLineOrJsonObject) => void;
+  readonly #line: LineOrObjectByteBuffer;
   readonly #json: JsonSplitter;
   /** What the current line holds. It is `unknown` until the line has ended or has become long. */
   #kind: 'unknown' | 'json' | 'text' = 'unknown';
 
-  constructor(bytesMax: number, emit: (piece: Piece) => void) {
+  constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
     this.#emit = emit;
-    this.#line = new PieceBuffer(bytesMax);
+    this.#line = new LineOrObjectByteBuffer(bytesMax);
     this.#json = new JsonSplitter(bytesMax, emit);
   }
 

@@ -5,21 +5,21 @@
 import { stripVTControlCharacters } from 'node:util';
 import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
 
-export interface LogRecord {
+export interface JsonLogRecord {
   readonly value: JsonObject;
   /** The nearest timestamp outside the record, in RFC 3339; empty if there is none. */
   readonly writtenAt: string;
 }
 
 /** `torn`: the text has truncated JSON. `none`: it has no matching record. */
-export type FoundRecords = readonly LogRecord[] | 'torn' | 'none';
+export type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
 
 /** Finds the objects that `isRecord` accepts. `onSkipped` gets the text around embedded objects, which may be the rest of another record. */
-export function recordsIn(
+export function findJsonRecordsInText(
   text: string,
   isRecord: (value: JsonObject) => boolean,
   onSkipped?: (text: string) => void,
-): FoundRecords {
+): JsonRecordSearchResult {
   return searchText(text, { isRecord, onSkipped, writtenAt: '', depth: depthMax });
 }
 
@@ -40,11 +40,11 @@ interface Search {
 
 const time = /\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)/;
 
-function searchText(coloured: string, search: Search): FoundRecords {
+function searchText(coloured: string, search: Search): JsonRecordSearchResult {
   const text = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
   const whole = parseLeniently(text);
   if (whole !== undefined) return searchValue(whole, search);
-  const records: LogRecord[] = [];
+  const records: JsonLogRecord[] = [];
   const starts = /\{\s*\\*"|\{\}/g;
   let [isTorn, restAt] = [false, 0];
   for (let failures = 0; failures < failuresMax;) {
@@ -111,7 +111,7 @@ function parseEmbedded(text: string): unknown {
   return quotes === '""' ? text.replaceAll('""', '"') : parseLeniently(`"${text}"`);
 }
 
-function searchValue(value: unknown, search: Search): FoundRecords {
+function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   if (typeof value === 'string') return value.includes('{') ? searchText(value, search) : 'none';
   if (typeof value !== 'object' || value === null || search.depth === 0) return 'none';
   if (isObject(value) && search.isRecord(value)) return [{ value, writtenAt: search.writtenAt }];

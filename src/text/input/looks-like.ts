@@ -4,7 +4,7 @@ import { usageError } from '../../runtime/errors.ts';
 import type { SourceFile } from './manifests.ts';
 
 /** The kind of log that a command expects. */
-export type LogKind = 'an audit log of an API server' | 'a log of lockwarden';
+export type ExpectedLogKind = 'an audit log of an API server' | 'a log of lockwarden';
 
 interface Format {
   readonly pattern: RegExp;
@@ -57,17 +57,17 @@ const formats: readonly Format[] = [
 /** LIMIT: the first lines are enough to recognise a format. */
 const textMax = 4_096;
 
-export const emptyInputClause = 'it is empty; check how it was saved';
+export const emptyInputMessage = 'it is empty; check how it was saved';
 
 /** Tracks whether an input has any record of the expected kind. */
 export class FormatDetector {
-  readonly #expected: LogKind;
+  readonly #expected: ExpectedLogKind;
   #hasRecords = false;
   #hasLongLines = false;
   /** The first lines in which no record was found. */
   #sample = '';
 
-  constructor(expected: LogKind) {
+  constructor(expected: ExpectedLogKind) {
     this.#expected = expected;
   }
 
@@ -81,7 +81,7 @@ export class FormatDetector {
     if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
     return this.#hasLongLines
       ? 'its lines are longer than 20 MiB; write one record a line (`jq -c`)'
-      : emptyInputClause;
+      : emptyInputMessage;
   }
 
   found(): void {
@@ -104,7 +104,7 @@ const emptyList = /\bitems"?\s*:\s*\[\]/;
  * Rejects files in which no policy was found, unless they come from a cluster that has none.
  * @throws LockwardenError `UsageInvalid`
  */
-export function rejectWithoutPolicies(files: readonly SourceFile[]): void {
+export function throwUnlessEmptyPolicyList(files: readonly SourceFile[]): void {
   if (files.some(({ text }) => emptyList.test(text))) return;
   const names = files.map(({ name }) => `\`${name}\``).join(', ');
   const format = formatOf(files[0]?.text.slice(0, textMax) ?? '');
@@ -121,7 +121,7 @@ function formatOf(text: string): Format | undefined {
 }
 
 /** A clause such as `it looks like X; do Y`. */
-function looksLike(text: string, expected: LogKind): string {
+function looksLike(text: string, expected: ExpectedLogKind): string {
   const format = formatOf(text);
   if (format?.is === expected)
     return 'its records are incomplete or were changed; save it again as JSON, one record a line';

@@ -7,7 +7,7 @@ const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
 const lineStart = /^([\s\u200b-]*)(?:[a-z][\w./-]*:[\s\u200b])?/;
 
 /** Names the first character of a text that only looks like a space; null if there is none. */
-export function oddSpaceIn(text: string): string | null {
+export function describeFirstLookalikeSpace(text: string): string | null {
   const found = oddSpace.exec(text)?.[0];
   if (found === undefined) return null;
   const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
@@ -18,7 +18,7 @@ export function oddSpaceIn(text: string): string | null {
  * Reports characters that only look like a space.
  * The YAML parser takes them for letters, and then reports another error or silently reads another structure.
  */
-export function spaceFaults(
+export function findYamlWhitespaceErrors(
   text: string,
   documents: readonly Document[],
 ): [offset: number, message: string][] {
@@ -35,7 +35,7 @@ export function spaceFaults(
     if (odd !== undefined)
       faults.push([
         index + odd.index,
-        `this is ${oddSpaceIn(odd[0]) ?? ''}; replace it with an ordinary space`,
+        `this is ${describeFirstLookalikeSpace(odd[0]) ?? ''}; replace it with an ordinary space`,
       ]);
     else if (tab !== -1 && roles[index + tab] === role.none)
       faults.push([index + tab, 'this line is indented with a tab; YAML needs spaces']);

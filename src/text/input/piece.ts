@@ -4,10 +4,11 @@
  * A line without its line ending, or a JSON object. `complete`: its end was seen. The content of a piece that is too long is
  * discarded.
  */
-export type Piece = { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
+export type LogLineOrJsonObject =
+  { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
 
 /** Collects the bytes of one piece after another. */
-export class PieceBuffer {
+export class LineOrObjectByteBuffer {
   /** The length of the current piece, including bytes that were discarded. */
   length = 0;
   readonly #bytesMax: number;
@@ -23,7 +24,7 @@ export class PieceBuffer {
     else if (bytes.length > 0) this.#parts.push(bytes);
   }
 
-  take(complete: boolean): Piece {
+  take(complete: boolean): LogLineOrJsonObject {
     const isTooLong = this.length > this.#bytesMax;
     const bytes = this.takeBytes();
     return isTooLong ? { tooLong: true } : { bytes, complete };

@@ -1,13 +1,13 @@
 /** Numbers and times as log shippers, databases and cloud consoles write them. */
-import { instantOf } from '../../core/locks/recorded-time.ts';
+import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
 /** A number, also if it is written as text. Null for anything else. */
-export function numberOf(value: unknown): number | null {
+export function parseNumberOrNumericText(value: unknown): number | null {
   const number = typeof value === 'string' && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
   return typeof number === 'number' && Number.isFinite(number) ? number : null;
 }
 
-export interface Time {
+export interface NormalizedTimestamp {
   /** The time as the API server writes it: in UTC, with six digits. Such texts sort by time. */
   readonly text: string;
   /** Whether the input had no offset, and was taken as UTC. */
@@ -21,14 +21,14 @@ const yearFirst =
 const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
 /** Reads a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
-export function timeOf(value: unknown): Time | null {
+export function parseTimestampInAnyFormat(value: unknown): NormalizedTimestamp | null {
   if (typeof value !== 'string' && typeof value !== 'number') return null;
   const text = String(value).trim();
-  if (microTime.test(text)) return instantOf(text) === null ? null : { text, isAssumed: false };
+  if (microTime.test(text)) return parseTimestampMs(text) === null ? null : { text, isAssumed: false };
   const match = yearFirst.exec(fromAmerican(text));
   if (match === null) return fromUnix(text);
   const [, year = '', month = '', day = '', time = '', fraction = '', utc, hours, minutes = '00'] = match;
-  const ms = instantOf(`${year}-${month}-${day}T${time}${hours ?? '+00'}:${minutes}`);
+  const ms = parseTimestampMs(`${year}-${month}-${day}T${time}${hours ?? '+00'}:${minutes}`);
   return ms === null ? null : { text: textOf(ms, fraction), isAssumed: (utc ?? hours) === undefined };
 }
 
@@ -40,7 +40,7 @@ function fromAmerican(text: string): string {
 }
 
 /** Reads a Unix time. From 2001 to 2286 the seconds have ten digits, so the unit follows from the length. */
-function fromUnix(text: string): Time | null {
+function fromUnix(text: string): NormalizedTimestamp | null {
   const [, seconds, smaller = '', fraction = ''] =
     /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/.exec(text) ?? [];
   if (seconds === undefined) return null;

@@ -1,16 +1,20 @@
 /** Fields that a JSON Schema does not have. */
 import type { JsonSchema } from './json-schema.ts';
 import { didYouMean } from './nearest.ts';
-import type { Path, PathFault } from './yaml.ts';
+import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
 
 export interface UnknownField {
-  readonly path: Path;
+  readonly path: YamlFieldPath;
   /** The schema's fields that the parent object does not set. */
   readonly free: readonly string[];
 }
 
 /** The fields of `value` that are not in `schema`. Values of a wrong type are skipped. */
-export function* unknownFields(value: unknown, schema: JsonSchema, path: Path = []): Generator<UnknownField> {
+export function* unknownFields(
+  value: unknown,
+  schema: JsonSchema,
+  path: YamlFieldPath = [],
+): Generator<UnknownField> {
   if (Array.isArray(value)) {
     const { items } = schema;
     if (items === undefined) return;
@@ -44,7 +48,7 @@ function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> 
 }
 
 /** The unknown fields as error messages, with a suggestion if an unset field has a similar name. */
-export function unknownFieldFaults(value: unknown, schema: JsonSchema): readonly PathFault[] {
+export function unknownFieldErrors(value: unknown, schema: JsonSchema): readonly ErrorAtFieldPath[] {
   return Array.from(unknownFields(value, schema), ({ path, free }) => {
     const field = String(path.at(-1));
     return { path, message: `the field \`${field}\` is not known${didYouMean(field, free)}` };

@@ -1,10 +1,10 @@
 /** Converts parsed YAML to values in one pass. The library's own conversion searches the document again for every alias. */
 import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, type YAMLMap } from 'yaml';
 import { isObject } from '../../core/locks/json.ts';
-import { kubectlScalar } from './kubectl-scalars.ts';
+import { parseYamlScalarLikeKubectl } from './kubectl-scalars.ts';
 
 /** The rules for scalars without quotes and for `<<`: kubectl's, or those of YAML 1.2. */
-export type Dialect = 'kubectl' | 'yaml-1.2';
+export type YamlDialect = 'kubectl' | 'yaml-1.2';
 
 /** LIMIT: kubectl lets aliases add at most 1.2 million values. More is an attack or a mistake. */
 const aliasedMax = 1_200_000;
@@ -18,17 +18,17 @@ interface Anchored {
 }
 
 /** Converts the documents of one file. */
-export class YamlValues {
+export class YamlToValueConverter {
   /** The node that each alias refers to. */
   readonly targets = new Map<Alias, Node>();
-  readonly #dialect: Dialect;
+  readonly #dialect: YamlDialect;
   readonly #anchors = new Map<string, Anchored>();
   #errors: [node: unknown, message: string][] = [];
   /** Counts the values so far, with aliases expanded, and those among them that aliases have added. */
   #size = 0;
   #aliased = 0;
 
-  constructor(dialect: Dialect) {
+  constructor(dialect: YamlDialect) {
     this.#dialect = dialect;
   }
 
@@ -56,7 +56,7 @@ export class YamlValues {
   #scalarOf({ value, source = '', type, tag }: Scalar): unknown {
     this.#size += Math.floor(source.length / charactersPerValue);
     return this.#dialect === 'kubectl' && type === 'PLAIN' && tag === undefined
-      ? kubectlScalar(source)
+      ? parseYamlScalarLikeKubectl(source)
       : value;
   }
 

@@ -2,26 +2,26 @@
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import type { Document } from 'yaml';
 import { messageOf } from '../../runtime/errors.ts';
-import { spaceFaults } from './odd-spaces.ts';
-import { YamlValues, type Dialect } from './yaml-values.ts';
+import { findYamlWhitespaceErrors } from './odd-spaces.ts';
+import { YamlToValueConverter, type YamlDialect } from './yaml-values.ts';
 
 /** A position in a file. Lines and columns start at 1. */
-export interface Place {
+export interface LineAndColumn {
   readonly line: number;
   readonly column: number;
 }
 
 /** An error in a file. The message is a lower-case clause. */
-export interface YamlFault extends Place {
+export interface YamlErrorAtPosition extends LineAndColumn {
   readonly message: string;
 }
 
 /** Keys and indices from the root. */
-export type Path = readonly PropertyKey[];
+export type YamlFieldPath = readonly PropertyKey[];
 
 /** An error at a path. The message is a lower-case clause. */
-export interface PathFault {
-  readonly path: Path;
+export interface ErrorAtFieldPath {
+  readonly path: YamlFieldPath;
   readonly message: string;
 }
 
@@ -29,11 +29,11 @@ export interface PathFault {
 export interface YamlDocument {
   readonly value: unknown;
   /** The position of a path's key or list item. For a missing path, the position of its nearest existing parent. */
-  readonly placeOf: (path: Path) => Place;
+  readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
 }
 
 /** LIMIT: at most this many errors are reported. Many errors usually have one cause, and the first few show it. */
-export const faultsMax = 20;
+export const reportedYamlErrorsMax = 20;
 
 /** `uniqueKeys` is off because the library's check is quadratic: it takes minutes for a megabyte of keys. */
 const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
@@ -41,24 +41,24 @@ const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge:
 /** Reads all non-empty documents of a file. Never throws: any text gives documents or faults. */
 export function readYaml(
   text: string,
-  dialect: Dialect = 'yaml-1.2',
-): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlFault[] } {
+  dialect: YamlDialect = 'yaml-1.2',
+): { readonly documents: readonly YamlDocument[] } | { readonly faults: readonly YamlErrorAtPosition[] } {
   const lines = new LineCounter();
   lines.lineStarts = [0, ...Array.from(text.matchAll(/\n/g), ({ index }) => index + 1)];
-  const faults: YamlFault[] = [];
+  const faults: YamlErrorAtPosition[] = [];
   const documents: YamlDocument[] = [];
-  const values = new YamlValues(dialect);
+  const values = new YamlToValueConverter(dialect);
   try {
     for (const { start, part } of partsOf(text)) {
-      const place = (offset: number): Place => placeAt(lines, start + offset);
+      const place = (offset: number): LineAndColumn => placeAt(lines, start + offset);
       const parsed: readonly Document[] = parseAllDocuments(part, options);
-      const spaces = spaceFaults(part, parsed);
+      const spaces = findYamlWhitespaceErrors(part, parsed);
       for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
       // The parser's own errors are skipped, because they would only be consequences of the odd spaces.
       if (spaces.length > 0) continue;
       for (const document of parsed) {
         for (const { pos, message } of document.errors)
-          faults.push({ ...place(pos[0]), message: asClause(message) });
+          faults.push({ ...place(pos[0]), message: firstLineUncapitalised(message) });
         const { value, errors } = values.convert(document.contents);
         for (const [node, message] of errors) faults.push({ ...place(offsetOf(node)), message });
         if (value !== null)
@@ -66,9 +66,9 @@ export function readYaml(
       }
     }
   } catch (error) {
-    faults.push({ line: 1, column: 1, message: asClause(messageOf(error)) });
+    faults.push({ line: 1, column: 1, message: firstLineUncapitalised(messageOf(error)) });
   }
-  return faults.length > 0 ? { faults: faults.slice(0, faultsMax) } : { documents };
+  return faults.length > 0 ? { faults: faults.slice(0, reportedYamlErrorsMax) } : { documents };
 }
 
 /** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is one part. */
@@ -81,7 +81,7 @@ function partsOf(text: string): readonly { readonly start: number; readonly part
   return starts.map((start, index) => ({ start, part: text.slice(start, starts[index + 1]) }));
 }
 
-function offsetAt(document: Document, path: Path, { targets }: YamlValues): number {
+function offsetAt(document: Document, path: YamlFieldPath, { targets }: YamlToValueConverter): number {
   let node: unknown = document.contents;
   let offset = offsetOf(node);
   for (const step of path) {
@@ -104,13 +104,13 @@ function offsetOf(node: unknown): number {
   return isNode(node) ? (node.range?.[0] ?? 0) : 0;
 }
 
-function placeAt(lineCounter: LineCounter, offset: number): Place {
+function placeAt(lineCounter: LineCounter, offset: number): LineAndColumn {
   const { line, col } = lineCounter.linePos(offset);
   return { line: Math.max(1, line), column: Math.max(1, col) };
 }
 
 /** The first line of a library's message, beginning in lower case. */
-export function asClause(message: string): string {
+export function firstLineUncapitalised(message: string): string {
   const first = message.split('\n')[0] ?? message;
   return `${first.charAt(0).toLowerCase()}${first.slice(1)}`;
 }

@@ -1,16 +1,16 @@
 /** Prints JSON and YAML. Terminal control characters are escaped in the format's own syntax, so parsers get the same data. */
 import { Document, visit } from 'yaml';
-import { kubectlScalar } from '../input/kubectl-scalars.ts';
+import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
 /** Formats one object, with a final newline. */
-export function printData(data: unknown, format: DataFormat): string {
+export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : printYaml(data);
 }
 
 /** Formats one object of a stream: as a line of JSON, or as a YAML document. */
-export function printItem(data: unknown, format: DataFormat): string {
+export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${printYaml(data)}`;
 }
 
@@ -28,7 +28,11 @@ function json(data: unknown, indent = 0): string {
  * and `1_000` are not text, `<<` merges maps, and a block cannot start with a tab.
  */
 function needsQuotes(text: string): boolean {
-  return text.search(unreadable) >= 0 || kubectlScalar(text) !== text || /^<<$|^\s|\t|^0b[-+]/.test(text);
+  return (
+    text.search(unreadable) >= 0 ||
+    parseYamlScalarLikeKubectl(text) !== text ||
+    /^<<$|^\s|\t|^0b[-+]/.test(text)
+  );
 }
 
 /** One YAML document, with a final newline. All YAML is printed here, so that kubectl reads it back unchanged. */

@@ -18,14 +18,14 @@ const logIntervalMs = 15_000;
 const terminalIntervalMs = 1_000;
 
 /** A progress printer and its update interval. `done` ends the last line. */
-export interface ShownProgress {
+export interface ProgressPrinter {
   readonly progress: ProgressSink;
   readonly intervalMs: number;
   readonly done: () => void;
 }
 
 /** Prints plain lines to a log. On a terminal, a line that starts with the current line's original text overwrites it. */
-export function showProgress(stream: ProgressStream): ShownProgress {
+export function showProgress(stream: ProgressStream): ProgressPrinter {
   if (stream.isTTY !== true) {
     return {
       progress: (line) => stream.write(`${printable(line)}\n`),
@@ -51,10 +51,10 @@ export function showProgress(stream: ProgressStream): ShownProgress {
 }
 
 /** By default, no progress is shown. */
-export type ProgressOptions = Partial<Pick<ShownProgress, 'progress' | 'intervalMs'>>;
+export type ProgressOptions = Partial<Pick<ProgressPrinter, 'progress' | 'intervalMs'>>;
 
 /** Prints `line` now, then with the elapsed time every `intervalMs` while `work` runs, and finally with the total time. */
-export async function withElapsed<T>(
+export async function runShowingElapsedTime<T>(
   line: string,
   { progress, intervalMs = logIntervalMs }: ProgressOptions,
   work: () => Promise<T>,

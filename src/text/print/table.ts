@@ -1,12 +1,12 @@
 /** The table printer of all commands. */
 import { printable } from './text.ts';
-import { painter, type Paint, type Style } from './terminal.ts';
+import { createTextStyler, type TextStyler, type TerminalTextStyle } from './terminal.ts';
 
 /** A column: its title, the text of a row's cell, and the colour of that cell. */
 export type Column<Row> = readonly [
   title: string,
   text: (row: Row) => string,
-  style?: (row: Row) => Style | null,
+  style?: (row: Row) => TerminalTextStyle | null,
 ];
 
 export interface TableOptions {
@@ -31,7 +31,7 @@ interface Fit {
 
 interface Cell {
   readonly text: string;
-  readonly style: Style | null;
+  readonly style: TerminalTextStyle | null;
 }
 
 /** LIMIT: a wider column would push the next one off the screen. */
@@ -44,7 +44,7 @@ const gap = '  ';
 export class Table<Row> {
   #columns: readonly Column<Row>[];
   readonly #textMax: number;
-  readonly #paint: Paint;
+  readonly #paint: TextStyler;
   readonly #fit: TableOptions['fit'];
   /** The widths of the columns; empty until the titles are printed. They only grow, unless the lines must fit a width. */
   readonly #widths: number[] = [];
@@ -56,7 +56,7 @@ export class Table<Row> {
     this.#columns = columns;
     const isUnlimited = fit?.width === Infinity;
     this.#textMax = isUnlimited ? Infinity : textMax;
-    this.#paint = painter(colour);
+    this.#paint = createTextStyler(colour);
     this.#fit = isUnlimited ? undefined : fit;
   }
 
@@ -114,7 +114,7 @@ export class Table<Row> {
   #line(cells: readonly Cell[]): string {
     const padded = cells.map(({ text: whole, style }, column) => {
       const width = this.#widths[column] ?? 0;
-      const text = this.#mayShorten(this.#columns[column]?.[0]) ? withoutMiddle(whole, width) : whole;
+      const text = this.#mayShorten(this.#columns[column]?.[0]) ? truncateMiddle(whole, width) : whole;
       // Colour codes have no width, so the padding is computed from the plain text.
       const padding = ''.padEnd(width - text.length);
       return `${style === null ? text : this.#paint(style, text)}${padding}`;
@@ -124,7 +124,7 @@ export class Table<Row> {
 }
 
 /** Shortens a text by cutting out its middle, because generated names differ at their ends. */
-export function withoutMiddle(text: string, width: number): string {
+export function truncateMiddle(text: string, width: number): string {
   if (text.length <= width) return text;
   const endLength = Math.floor((width - 1) / 2);
   return `${text.slice(0, width - 1 - endLength)}…${text.slice(-endLength)}`.toWellFormed();

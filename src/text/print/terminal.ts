@@ -2,15 +2,15 @@
 import { styleText } from 'node:util';
 
 /** The parts of an output stream that printing uses. */
-export interface Printed {
+export interface TextOutputStream {
   readonly isTTY?: boolean | undefined;
   readonly columns?: number | undefined;
   write(text: string): unknown;
 }
 
 /** Whether output to this stream may be coloured. SOURCE: https://no-color.org */
-export function takesColour(
-  { isTTY }: Pick<Printed, 'isTTY'>,
+export function supportsColour(
+  { isTTY }: Pick<TextOutputStream, 'isTTY'>,
   env: Readonly<Partial<Record<string, string>>>,
 ): boolean {
   return isTTY === true && (env['NO_COLOR'] ?? '') === '' && env['TERM'] !== 'dumb';
@@ -20,20 +20,20 @@ export function takesColour(
 const usualWidth = 100;
 
 /** How many characters a line of a table may have. */
-export function lineWidthOf({ columns = 0 }: Pick<Printed, 'columns'>): number {
+export function terminalWidthOrDefault({ columns = 0 }: Pick<TextOutputStream, 'columns'>): number {
   return columns > 0 ? columns : usualWidth;
 }
 
 /** Like `lineWidthOf`, for tables that people search with grep: a pipe or a file has no limit. */
-export function windowWidthOf(stream: Pick<Printed, 'columns'>): number {
-  return stream.columns === undefined ? Infinity : lineWidthOf(stream);
+export function terminalWidthOrInfinity(stream: Pick<TextOutputStream, 'columns'>): number {
+  return stream.columns === undefined ? Infinity : terminalWidthOrDefault(stream);
 }
 
-export type Style = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
+export type TerminalTextStyle = 'green' | 'yellow' | 'red' | 'gray' | 'bold' | 'dim';
 
-export type Paint = (style: Style, text: string) => string;
+export type TextStyler = (style: TerminalTextStyle, text: string) => string;
 
 /** Returns a function that styles text, or leaves it unchanged if `colour` is false. */
-export function painter(colour: boolean): Paint {
+export function createTextStyler(colour: boolean): TextStyler {
   return (style, text) => (colour ? styleText(style, text, { validateStream: false }) : text);
 }

@@ -1,17 +1,17 @@
 /** Numbers, times and lists in sentences. */
 
 /** Formats Unix milliseconds as RFC 3339 with whole seconds, as Kubernetes does. */
-export function instantText(ms: number): string {
+export function formatRfc3339Seconds(ms: number): string {
   return new Date(Math.floor(ms / 1_000) * 1_000).toISOString().replace('.000Z', 'Z');
 }
 
 /** A number with its noun: `1 lock`, `2 locks`. */
-export function counted(count: number, one: string, many = `${one}s`): string {
+export function countWithNoun(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }
 
 /** Joins items for a sentence: `a`, `a and b`, `a, b and c`. */
-export function listed(items: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
+export function joinAsEnglishList(items: readonly string[], conjunction: 'and' | 'or' = 'and'): string {
   const last = items.at(-1) ?? '';
   return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} ${conjunction} ${last}`;
 }

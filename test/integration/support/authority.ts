@@ -2,11 +2,11 @@
 import { vi } from 'vitest';
 
 import { splitBundle } from '../../../src/certificates/bundle.ts';
-import { readChain } from '../../../src/certificates/certificate.ts';
+import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { objectPath } from '../../../src/api-server/paths.ts';
 import { objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
+import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
 import { authoritySecretPlace, rotateAnnotation } from '../../../src/certificates/secret-store.ts';
 import { failureOf } from '../../unit/api-server/support/cluster.ts';
 import { configurationPath, getObject, mergePatch, ownNamespace } from './requests.ts';
@@ -47,7 +47,7 @@ export class ClusterAuthority {
 
   /** SHA-256 of the leaf in the Secret. */
   async leaf(): Promise<string> {
-    return readChain(await this.text('tls.crt'))?.[0].fingerprint ?? '';
+    return parseCertificateChain(await this.text('tls.crt'))?.[0].fingerprint ?? '';
   }
 
   async configuration(): Promise<JsonObject> {
@@ -56,7 +56,9 @@ export class ClusterAuthority {
 
   /** How many authorities each entry of the configuration trusts. */
   async trusted(): Promise<readonly number[]> {
-    return (bundlesIn(await this.configuration()) ?? []).map((bundle) => splitBundle(bundle).length);
+    return (caBundlesInConfiguration(await this.configuration()) ?? []).map(
+      (bundle) => splitBundle(bundle).length,
+    );
   }
 
   /** Requests a rotation without waiting for it to finish. */

@@ -6,7 +6,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { DemoElector, type ElectorEvent } from '../../../src/commands/sandbox/demo/elector.ts';
+import { CandidateProcess, type CandidateOutputEvent } from '../../../src/commands/sandbox/demo/elector.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
 
 export type Kind = 'ours' | 'client-go';
@@ -37,13 +37,13 @@ const program = fileURLToPath(new URL('election-candidate.ts', import.meta.url))
 /** A candidate and its proxy to the API server. */
 export class Contestant {
   readonly kind: Kind;
-  readonly process: DemoElector;
+  readonly process: CandidateProcess;
   readonly network: FaultyProxy;
   /** When it was first frozen. Its later claims to lead are unreliable. */
   #frozenAtMs = Infinity;
   #goneAtMs = Infinity;
 
-  constructor(kind: Kind, process: DemoElector, network: FaultyProxy) {
+  constructor(kind: Kind, process: CandidateProcess, network: FaultyProxy) {
     this.kind = kind;
     this.process = process;
     this.network = network;
@@ -79,7 +79,7 @@ export class Contestant {
    */
   acts(): readonly Act[] {
     const { identity } = this;
-    const events: readonly (ElectorEvent & { readonly fence?: number; readonly forMs?: number })[] =
+    const events: readonly (CandidateOutputEvent & { readonly fence?: number; readonly forMs?: number })[] =
       this.process.events;
     if (this.kind === 'ours') {
       return events
@@ -146,7 +146,7 @@ export class Contest {
     const network = await FaultyProxy.start(url);
     const own = join(this.#folder, `${identity}.kubeconfig`);
     await writeFile(own, text.replace(url, `https://127.0.0.1:${network.port}`));
-    const elector = new DemoElector({
+    const elector = new CandidateProcess({
       binary: kind === 'ours' ? join(this.#folder, 'ours') : clientGo,
       kubeconfig: own,
       namespace,

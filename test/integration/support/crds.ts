@@ -3,7 +3,7 @@ import { vi } from 'vitest';
 import { parse } from 'yaml';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { nullIf } from '../../../src/api-server/errors.ts';
+import { nullOnErrorKind } from '../../../src/api-server/errors.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf } from '../../unit/api-server/support/cluster.ts';
 import { files, read } from '../../project/style/tree.ts';
@@ -18,7 +18,7 @@ export const policyCrds = files('manifests/crds/lockwarden.dev_*.yaml').map(
 export async function installCrds(client: KubeClient, others: readonly JsonObject[] = []): Promise<void> {
   const crds = [...policyCrds, ...others];
   for (const body of crds)
-    await client.request({ method: 'POST', path: crdsPath, body }).catch(nullIf('already-exists'));
+    await client.request({ method: 'POST', path: crdsPath, body }).catch(nullOnErrorKind('already-exists'));
   await vi.waitFor(
     async () => {
       for (const crd of crds) {

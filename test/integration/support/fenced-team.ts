@@ -2,12 +2,12 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
-import { withToken } from '../../../src/api-server/login/identity.ts';
+import { kubeConfigWithToken } from '../../../src/api-server/login/identity.ts';
 import { isObject, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { anchorObjects } from '../../../src/enforcement/cel/anchors.ts';
-import { admissionCollectionOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import { leaseWatchAnchorObjects } from '../../../src/enforcement/cel/anchors.ts';
+import { admissionCollectionPathOf } from '../../../src/enforcement/cel/admission-paths.ts';
 import type { LockFence } from '../../../src/enforcement/fence/api.ts';
-import { fenceObjects } from '../../../src/enforcement/fence/objects.ts';
+import { fencePolicyAndBindings } from '../../../src/enforcement/fence/objects.ts';
 import { failureOf, microTime, Namespace } from '../../unit/api-server/support/cluster.ts';
 import { allPermissions, createTestNamespace, type TestNamespace } from '../../support/identities.ts';
 
@@ -46,7 +46,7 @@ export async function createFencedTeam(
   };
   const admin = new Namespace(client, namespace.name);
   await createWork(admin);
-  for (const object of [...anchorObjects('Validating'), ...fenceObjects(fence)])
+  for (const object of [...leaseWatchAnchorObjects('Validating'), ...fencePolicyAndBindings(fence)])
     await install(client, object);
   return {
     namespace,
@@ -59,7 +59,7 @@ export async function createFencedTeam(
     podAt: async (name, servers) => {
       const { token } = await namespace.pod(name, 'operator');
       return servers.map(
-        (server) => new Namespace(createKubeClient(withToken(server, token)), namespace.name),
+        (server) => new Namespace(createKubeClient(kubeConfigWithToken(server, token)), namespace.name),
       );
     },
     hold: async (holderIdentity, spec = {}, lock = 'operator') => {
@@ -73,7 +73,7 @@ export async function createFencedTeam(
 /** Creates an object unless it exists: all fences share the anchor. */
 export async function install(client: KubeClient, object: JsonObject): Promise<void> {
   const failure = await failureOf(
-    client.request({ method: 'POST', path: admissionCollectionOf(object), body: object }),
+    client.request({ method: 'POST', path: admissionCollectionPathOf(object), body: object }),
   );
   if (failure !== null && failure.kind !== 'already-exists') throw failure;
 }

@@ -7,19 +7,22 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 
 import { timerSleep } from '../../../src/runtime/ports.ts';
-import { createHandler } from '../../../src/enforcement/judge/handler.ts';
+import { createAdmissionRequestHandler } from '../../../src/enforcement/judge/handler.ts';
 import { Judge } from '../../../src/enforcement/judge/judge.ts';
 import { parseReview } from '../../../src/enforcement/judge/review.ts';
 import { systemClock } from '../../../src/runtime/clock.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
-import type { LockFacts } from '../../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
 import { LockWatches } from '../../../src/replica/serve/lock-watch.ts';
-import { SharedFacts } from '../../../src/replica/serve/facts/shared-facts.ts';
+import { LockFactsConfigMapSyncer } from '../../../src/replica/serve/facts/shared-facts.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { HolderProcesses, type ProcessAnswer } from '../../../src/api-server/holder-processes.ts';
-import { ServerTimeSamples } from '../../../src/api-server/server-time.ts';
+import {
+  HolderProcessChecker,
+  type HolderProcessLookupResult,
+} from '../../../src/api-server/holder-processes.ts';
+import { ServerTimeSampler } from '../../../src/api-server/server-time.ts';
 import { desiredConfiguration } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { testContext, untilListed } from '../../unit/replica/serve/context.ts';
 import { loopbackCertificate } from './https.ts';
@@ -31,7 +34,7 @@ const clock = systemClock();
 /** Facts about a lock, and when they were published or received (`performance.now()`). */
 export interface TimedFacts {
   readonly lock: string;
-  readonly facts: LockFacts;
+  readonly facts: SharedLockFacts;
   readonly atMs: number;
 }
 
@@ -39,12 +42,12 @@ export class Replica {
   /** Facts about writes that this replica judged and then saw stored. */
   readonly published: TimedFacts[] = [];
   readonly received: TimedFacts[] = [];
-  readonly handler: ReturnType<typeof createHandler>;
+  readonly handler: ReturnType<typeof createAdmissionRequestHandler>;
   readonly metrics;
   readonly memories;
   /** Changes the answers to lookups of pods. */
-  delayLookup: ((answer: ProcessAnswer) => ProcessAnswer) | null = null;
-  readonly shared: SharedFacts;
+  delayLookup: ((answer: HolderProcessLookupResult) => HolderProcessLookupResult) | null = null;
+  readonly shared: LockFactsConfigMapSyncer;
   readonly #parts: readonly { start(): void; stop(): Promise<void> }[];
   readonly #synced: readonly Promise<unknown>[];
   readonly #events = new EventEmitter();
@@ -60,13 +63,13 @@ export class Replica {
     };
     this.metrics = context.metrics;
     this.memories = memories;
-    this.shared = new SharedFacts(context);
+    this.shared = new LockFactsConfigMapSyncer(context);
     memories.onFacts((lock, each) => {
       this.published.push({ lock: lock.name, facts: each, atMs: performance.now() });
       this.shared.publish(lock, each);
     });
     const watch = new LockWatches(context);
-    const samples = new ServerTimeSamples(client, {
+    const samples = new ServerTimeSampler(client, {
       clock,
       sleep: timerSleep,
       onSample: ({ sentAt, receivedAt, dateMs }) => {
@@ -74,7 +77,7 @@ export class Replica {
         time.resolve(undefined);
       },
     });
-    const processes = new HolderProcesses(client);
+    const processes = new HolderProcessChecker(client);
     const judge = new Judge({
       memories,
       monotonicNow: () => clock.monotonicMs(),
@@ -84,7 +87,7 @@ export class Replica {
         return this.delayLookup?.(answer) ?? answer;
       },
     });
-    this.handler = createHandler(judge);
+    this.handler = createAdmissionRequestHandler(judge);
     this.#parts = [samples, watch, this.shared];
     this.#synced = [time.promise, untilListed(context, 'Lease', 'ConfigMap', 'SharedFacts')];
   }
@@ -102,7 +105,7 @@ export class Replica {
   /** Waits until the replica has received matching facts about a lock. */
   async untilReceived(
     lock: string,
-    matches: (facts: LockFacts) => boolean = () => true,
+    matches: (facts: SharedLockFacts) => boolean = () => true,
   ): Promise<TimedFacts> {
     const signal = AbortSignal.timeout(patienceMs);
     for (;;) {
@@ -113,7 +116,7 @@ export class Replica {
     }
   }
 
-  #receive(lock: LockRef, facts: LockFacts): void {
+  #receive(lock: LockRef, facts: SharedLockFacts): void {
     this.received.push({ lock: lock.name, facts, atMs: performance.now() });
     this.#events.emit('received');
   }

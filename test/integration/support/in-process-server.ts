@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 
 import { systemClock } from '../../../src/runtime/clock.ts';
-import { serveConfigOf, type ServeOptions } from '../../../src/replica/config.ts';
+import { parseServeConfig, type RawServeFlags } from '../../../src/replica/config.ts';
 import { Server } from '../../../src/replica/serve/server.ts';
-import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
 import type { RejectionRecord } from '../../../src/reports/records/record-schema.ts';
 import { failureOf, leaderAnnotation } from '../../unit/api-server/support/cluster.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
@@ -35,7 +35,7 @@ const pollMs = 50;
 /** Starts a server for the cluster of `kubeconfig`, and waits until the API server calls it for every kind of lock. */
 export async function startInProcessServer(
   kubeconfig: string,
-  options: Partial<ServeOptions> = {},
+  options: Partial<RawServeFlags> = {},
 ): Promise<InProcessServer> {
   await ensureOwnNamespace(kubeconfig);
   const { server, lines } = createRecordedServer({ kubeconfig, webhookUrl: 'https://127.0.0.1', ...options });
@@ -55,12 +55,12 @@ export async function startInProcessServer(
 }
 
 function isRejection(line: LogLine): line is LogLine & RejectionRecord {
-  return line.msg === rejectionMessage;
+  return line.msg === writeRejectedLogMessage;
 }
 
 /** Creates a server that records its log, by default on free loopback ports. The caller starts it. */
 export function createRecordedServer(
-  options: Partial<ServeOptions> & { readonly kubeconfig: string },
+  options: Partial<RawServeFlags> & { readonly kubeconfig: string },
   { clock = systemClock(), level = 'debug' } = {},
 ): { readonly server: Server; readonly lines: readonly LogLine[] } {
   const lines: LogLine[] = [];
@@ -68,7 +68,7 @@ export function createRecordedServer(
     lines.push(JSON.parse(line) as LogLine);
   };
   const log = pino({ level, base: null }, { write });
-  const config = serveConfigOf({
+  const config = parseServeConfig({
     namespace: ownNamespace,
     port: '0',
     healthPort: '0',
@@ -93,7 +93,7 @@ async function ensureOwnNamespace(kubeconfig: string): Promise<void> {
 async function untilCalled(
   kubeconfig: string,
   server: Server,
-  { standIn }: Partial<ServeOptions>,
+  { standIn }: Partial<RawServeFlags>,
 ): Promise<void> {
   const client = clientFor(kubeconfig);
   const deadline = AbortSignal.timeout(patienceMs);

@@ -5,7 +5,7 @@ import type { KubeConfig } from '@kubernetes/client-node';
 
 import { createKubeClient } from '../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
-import { createComponent } from '../../../src/commands/sandbox/component.ts';
+import { createControlPlaneComponent } from '../../../src/commands/sandbox/component.ts';
 import type { ControlPlane } from '../../../src/commands/sandbox/control-plane.ts';
 import { freePorts, loopback } from '../../../src/commands/sandbox/free-port.ts';
 import { FaultyProxy } from '../../support/faulty-proxy.ts';
@@ -30,7 +30,7 @@ export async function startLateApiServer(
     server: `https://${loopback}:${port}`,
   }));
   const client = createKubeClient(config);
-  const apiserver = createComponent({
+  const apiserver = createControlPlaneComponent({
     name: 'the second kube-apiserver',
     command,
     args: [

@@ -1,7 +1,10 @@
 /** Runs client-go's electors with the credentials of pods. */
 import { inject, vi } from 'vitest';
 
-import { DemoElector, type DemoElectorOptions } from '../../../src/commands/sandbox/demo/elector.ts';
+import {
+  CandidateProcess,
+  type CandidateProcessOptions,
+} from '../../../src/commands/sandbox/demo/elector.ts';
 import type { TestNamespace } from '../../support/identities.ts';
 
 /**
@@ -12,16 +15,16 @@ export async function startElector(
   namespace: TestNamespace,
   name: string,
   identity: string,
-  options: Partial<DemoElectorOptions> = {},
-): Promise<DemoElector> {
+  options: Partial<CandidateProcessOptions> = {},
+): Promise<CandidateProcess> {
   const { kubeconfig } = await namespace.pod(identity, 'candidate');
   const binary = inject('elector');
-  return new DemoElector({ binary, kubeconfig, namespace: namespace.name, name, identity, ...options });
+  return new CandidateProcess({ binary, kubeconfig, namespace: namespace.name, name, identity, ...options });
 }
 
 /** Starts electors in one namespace, and remembers them for the cleanup. */
 export class ElectorGroup {
-  readonly all: DemoElector[] = [];
+  readonly all: CandidateProcess[] = [];
   readonly #namespace: TestNamespace;
 
   constructor(namespace: TestNamespace) {
@@ -31,8 +34,8 @@ export class ElectorGroup {
   async start(
     lock: string,
     identity: string,
-    options: Partial<DemoElectorOptions> = {},
-  ): Promise<DemoElector> {
+    options: Partial<CandidateProcessOptions> = {},
+  ): Promise<CandidateProcess> {
     const elector = await startElector(this.#namespace, lock, identity, options);
     this.all.push(elector);
     return elector;

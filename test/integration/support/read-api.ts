@@ -2,7 +2,7 @@
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationApiPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
 import { getText } from './https.ts';
 
 /** The port of the read API, and its CA as PEM text. */
@@ -31,7 +31,7 @@ export async function issueToken(
 
 /** The bundle in the webhook configuration, as PEM text. */
 export async function publishedBundle(client: KubeClient): Promise<string> {
-  const { body } = await client.request({ method: 'GET', path: configurationPath });
+  const { body } = await client.request({ method: 'GET', path: ownWebhookConfigurationApiPath });
   const bundle = textAt(objectAt(listAt(body, 'webhooks')[0], 'clientConfig'), 'caBundle');
   return Buffer.from(bundle, 'base64').toString();
 }

@@ -7,14 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { lockPlace } from '../../../src/api-server/lock-resources.ts';
+import { lockApiLocation } from '../../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../../src/api-server/paths.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
-import { recordOf } from '../../../src/election/record.ts';
+import { leaseRecordFromSpec } from '../../../src/election/record.ts';
 import { isHeartbeatLive } from '../../../src/enforcement/stand-in/guard.ts';
 import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
-import { rejectionMessage } from '../../../src/reports/records/record.ts';
-import { endWithParent } from '../../../src/commands/sandbox/parent-watch.ts';
+import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
+import { killProcessOnExit } from '../../../src/commands/sandbox/parent-watch.ts';
 import { findObject, ownNamespace } from './requests.ts';
 import { reachesWebhook, staleRecord } from './webhook-probe.ts';
 
@@ -192,7 +192,7 @@ export function startServe(options: ServeOptions = {}): ServeProcess {
     },
     exit,
     rejections: () =>
-      lines.filter(({ msg, ...line }) => msg === rejectionMessage && line['dryRun'] === false),
+      lines.filter(({ msg, ...line }) => msg === writeRejectedLogMessage && line['dryRun'] === false),
     untilLine,
     get,
     untilReady: () => until('ready', async () => (await get('/readyz')).status === 200),
@@ -221,8 +221,12 @@ export async function untilCalled(client: KubeClient): Promise<void> {
 export async function untilInCharge(client: KubeClient): Promise<void> {
   await untilCalled(client);
   const deadline = AbortSignal.timeout(patienceMs);
-  const path = objectPath(lockPlace({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }));
-  while (!isHeartbeatLive(recordOf(objectAt(await findObject(client, path), 'spec')), Date.now())) {
+  const path = objectPath(
+    lockApiLocation({ kind: 'Lease', namespace: ownNamespace, name: heartbeatLeaseName }),
+  );
+  while (
+    !isHeartbeatLive(leaseRecordFromSpec(objectAt(await findObject(client, path), 'spec')), Date.now())
+  ) {
     if (deadline.aborted) throw new Error('the stand-in does not sleep');
     await sleep(pollMs);
   }
@@ -247,7 +251,7 @@ function spawnLockwarden(
     env: { ...Object.fromEntries(inherited), ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  const cancelKill = child.pid === undefined ? () => undefined : endWithParent(child.pid);
+  const cancelKill = child.pid === undefined ? () => undefined : killProcessOnExit(child.pid);
   child.once('close', cancelKill);
   return child;
 }

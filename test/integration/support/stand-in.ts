@@ -1,15 +1,15 @@
 /** The stand-in on a control plane where no lockwarden runs. */
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { ownName } from '../../../src/api-server/own-user.ts';
+import { readOwnUsername } from '../../../src/api-server/own-user.ts';
 import {
-  admissionCollectionOf,
+  admissionCollectionPathOf,
   isAdmissionPolicy,
-  admissionPathOf,
+  admissionObjectPathOf,
 } from '../../../src/enforcement/cel/admission-paths.ts';
 import { heartbeatLeaseName, standInObjects } from '../../../src/enforcement/stand-in/policies.ts';
 import type { StandInScope } from '../../../src/enforcement/stand-in/scope.ts';
-import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { microTime, Namespace } from '../../unit/api-server/support/cluster.ts';
 import { ownNamespace } from './requests.ts';
@@ -22,7 +22,7 @@ export async function installStandIn(client: KubeClient, scope: StandInScope): P
   const spec = { holderIdentity: 'lockwarden', leaseDurationSeconds: 10, renewTime: microTime(-60_000) };
   await own.post('leases', heartbeatLeaseName, { spec });
   for (const object of await objectsFor(client, scope))
-    await client.request({ method: 'POST', path: admissionCollectionOf(object), body: object });
+    await client.request({ method: 'POST', path: admissionCollectionPathOf(object), body: object });
   return own;
 }
 
@@ -32,7 +32,7 @@ export async function changeStandIn(client: KubeClient, scope: StandInScope): Pr
   for (const object of await objectsFor(client, scope))
     await client.request({
       method: 'PATCH',
-      path: admissionPathOf(object),
+      path: admissionObjectPathOf(object),
       contentType,
       body: object,
       timeoutMs: 60_000,
@@ -47,11 +47,11 @@ export function scopeOfTenants(count: number): StandInScope {
     const spec = { match: { names: [`known-${index}`] }, enforcement: 'Audit' };
     store.put({ ref, generation: 1, spec });
   }
-  return standInScope(store, ownNamespace);
+  return standInScopeFromPolicies(store, ownNamespace);
 }
 
 async function objectsFor(client: KubeClient, scope: StandInScope): Promise<readonly JsonObject[]> {
-  const username = await ownName(client);
+  const username = await readOwnUsername(client);
   return standInObjects({ scope, ownNamespace, username }).map(strict);
 }
 

@@ -3,8 +3,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { inject } from 'vitest';
 
-import { isKind } from '../../../src/api-server/errors.ts';
-import { createComponent, type ControlPlaneComponent } from '../../../src/commands/sandbox/component.ts';
+import { isKubeErrorOfKind } from '../../../src/api-server/errors.ts';
+import {
+  createControlPlaneComponent,
+  type ControlPlaneComponent,
+} from '../../../src/commands/sandbox/component.ts';
 import { freePorts } from '../../../src/commands/sandbox/free-port.ts';
 import { objectsIn } from '../../../tools/render.ts';
 import { read } from '../../project/style/tree.ts';
@@ -81,7 +84,14 @@ export class TwoServers {
     const isReady = async () =>
       (await client.request({ method: 'GET', path: '/readyz' }).catch(isOkText)) !== false;
     await this.#b?.kill();
-    this.#b = createComponent({ name: 'B', command, args: this.#flagsOfB, cwd, env: process.env, isReady });
+    this.#b = createControlPlaneComponent({
+      name: 'B',
+      command,
+      args: this.#flagsOfB,
+      cwd,
+      env: process.env,
+      isReady,
+    });
     await this.#b.start().finally(() => client.close());
   }
 
@@ -116,7 +126,7 @@ export class TwoServers {
 
 /** `/readyz` answers with text, which the client takes for a malformed success. */
 function isOkText(error: unknown): boolean {
-  return isKind(error, 'malformed');
+  return isKubeErrorOfKind(error, 'malformed');
 }
 
 /**

@@ -4,12 +4,12 @@
  */
 import { connect, type DetailedPeerCertificate } from 'node:tls';
 
-import { readChain } from '../../../src/certificates/certificate.ts';
-import { anchorsOf } from '../../../src/certificates/verify.ts';
+import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
+import { fingerprintsOfVerifyingCas } from '../../../src/certificates/verify.ts';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { KubeError } from '../../../src/api-server/errors.ts';
 import { isObject } from '../../../src/core/locks/json.ts';
-import { bundlesIn } from '../../../src/certificates/observed-bundle.ts';
+import { caBundlesInConfiguration } from '../../../src/certificates/observed-bundle.ts';
 import { configurationPath } from './authority.ts';
 import { repeat } from './timing.ts';
 
@@ -97,7 +97,7 @@ export class Witness {
     const at = Date.now();
     const chainPem = await servedChain(port);
     if (chainPem === noResponse) return;
-    const leaf = chainPem === null ? undefined : readChain(chainPem)?.[0];
+    const leaf = chainPem === null ? undefined : parseCertificateChain(chainPem)?.[0];
     if (chainPem === null || leaf === undefined) {
       this.counts.rejected += 1;
       this.#latest.delete(name);
@@ -120,7 +120,7 @@ export class Witness {
     const { signal } = this.#stopping;
     try {
       const { body } = await this.#client.request({ method: 'GET', path: configurationPath, signal });
-      this.#bundles.push({ at: Date.now(), bundles: bundlesIn(isObject(body) ? body : null) });
+      this.#bundles.push({ at: Date.now(), bundles: caBundlesInConfiguration(isObject(body) ? body : null) });
     } catch (error) {
       if (error instanceof KubeError && error.kind === 'not-found')
         this.#bundles.push({ at: Date.now(), bundles: null });
@@ -132,7 +132,7 @@ export class Witness {
     const before = this.#bundles.filter((each) => each.at < at - staleViewMs).slice(-1);
     const around = this.#bundles.filter((each) => Math.abs(each.at - at) <= staleViewMs);
     return [...before, ...around].some(({ bundles }) =>
-      (bundles ?? []).every((bundle) => anchorsOf(chainPem, bundle, at).length > 0),
+      (bundles ?? []).every((bundle) => fingerprintsOfVerifyingCas(chainPem, bundle, at).length > 0),
     );
   }
 }

@@ -3,7 +3,7 @@ import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient } from '../../../src/api-server/client.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
-import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
 import { run } from '../../../tools/kind/engine.ts';
 import { readState, type ClusterState } from '../../../tools/kind/state.ts';
 
@@ -95,7 +95,7 @@ export class KindCluster {
 
   /** The rejection records in the logs of the lockwarden pods. */
   rejections(): Promise<readonly JsonObject[]> {
-    return this.logged(rejectionMessage);
+    return this.logged(writeRejectedLogMessage);
   }
 
   /** The lines with this message in the logs of the lockwarden pods. */

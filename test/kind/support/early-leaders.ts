@@ -1,7 +1,7 @@
 /** Unmodified leaders that are elected before lockwarden is installed, and the known ways to steal their locks. */
 import { expect, vi } from 'vitest';
 import { createKubeClient, type KubeClient, type KubeRequest } from '../../../src/api-server/client.ts';
-import { grantRole, requestToken, withToken } from '../../../src/api-server/login/identity.ts';
+import { grantRole, requestToken, kubeConfigWithToken } from '../../../src/api-server/login/identity.ts';
 import { loadKubeconfig } from '../../../src/api-server/login/kubeconfig.ts';
 import { listAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { failureOf, microTime } from '../../unit/api-server/support/cluster.ts';
@@ -131,6 +131,8 @@ export class EarlyLeaders {
       { namespace, name },
       { pod, expirationSeconds: 600 },
     );
-    return createKubeClient(withToken(loadKubeconfig({ file: this.#cluster.state.kubeconfig }), token));
+    return createKubeClient(
+      kubeConfigWithToken(loadKubeconfig({ file: this.#cluster.state.kubeconfig }), token),
+    );
   }
 }

@@ -1,6 +1,6 @@
 /** docs/metrics.md has each of lockwarden’s own metrics, with its type and labels, and no other. */
 import { describe, expect, it } from 'vitest';
-import { taskNames } from '../../../src/enforcement/claims/failures.ts';
+import { replicaTaskNames } from '../../../src/enforcement/claims/failures.ts';
 import { files, read } from '../style/tree.ts';
 import { exported } from './exported.ts';
 
@@ -32,7 +32,7 @@ describe('docs/metrics.md', () => {
 
   it('lists every task that can fail', () => {
     const [, listed] = /^\| `task` \|(.*)/mu.exec(read('docs/metrics.md')) ?? [];
-    expect(unquoted(listed)).toEqual(taskNames);
+    expect(unquoted(listed)).toEqual(replicaTaskNames);
   });
 
   it('says what values each label of lockwarden’s own metrics has', () => {

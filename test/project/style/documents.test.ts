@@ -1,6 +1,10 @@
 /** Checks that the documents match the code. */
 import { describe, expect, it } from 'vitest';
-import { compatibleProfile, reasons, type Reason } from '../../../src/core/reasons.ts';
+import {
+  compatibleEnforcementProfile,
+  violationReasonDescriptions,
+  type ViolationReason,
+} from '../../../src/core/reasons.ts';
 import { files, read } from './tree.ts';
 
 const semantics = read('docs/semantics.md');
@@ -23,12 +27,14 @@ describe('docs/semantics.md', () => {
     expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
   });
 
-  it.each(Object.keys(reasons))('%s is explained', (reason) => expect(semantics).toContain(`\`${reason}\``));
+  it.each(Object.keys(violationReasonDescriptions))('%s is explained', (reason) =>
+    expect(semantics).toContain(`\`${reason}\``),
+  );
 });
 
-it.each(Object.keys(reasons))('docs/policy-reference.md has a row for %s', (reason) =>
+it.each(Object.keys(violationReasonDescriptions))('docs/policy-reference.md has a row for %s', (reason) =>
   expect(read('docs/policy-reference.md')).toContain(
-    `\n| \`${reason}\` | ${compatibleProfile[reason as Reason]}`,
+    `\n| \`${reason}\` | ${compatibleEnforcementProfile[reason as ViolationReason]}`,
   ),
 );
 

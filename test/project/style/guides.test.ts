@@ -3,10 +3,10 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderExplanation } from '../../../src/commands/cli/explain/render.ts';
-import { lint } from '../../../src/commands/cli/policies/lint.ts';
+import { runLintCommand } from '../../../src/commands/cli/policies/lint.ts';
 import type { LockPolicySpec } from '../../../src/policy/api.ts';
 import { rejectionRecordSchema } from '../../../src/reports/records/record-schema.ts';
-import { recordMessages } from '../../../src/reports/records/record.ts';
+import { violationLogMessageByEnforcement } from '../../../src/reports/records/record.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
 import { resultOf } from '../../unit/commands/cli/support/io.ts';
 import { explained } from '../../unit/commands/inspect/support/explanations.ts';
@@ -38,7 +38,7 @@ describe('policies.md', () => {
     const options = { files: ['-'], output: 'text', lockwardenNamespace: ownNamespace };
     expect(recipes.length).toBeGreaterThan(3);
     for (const input of recipes)
-      expect((await resultOf((io) => lint(options, io), { input })).text, input).toBe(linted);
+      expect((await resultOf((io) => runLintCommand(options, io), { input })).text, input).toBe(linted);
   });
 
   it('shows what `explain` says under the first recipe', () => {
@@ -58,7 +58,11 @@ describe('review.md', () => {
   it('has a log line with the keys of a record, and the words of a rejection', () => {
     const { level, time, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
     const { enforcement, detail, lastSeen } = rejectionRecordSchema.parse(fields);
-    expect([level, msg, String(time) >= lastSeen]).toEqual(['warn', recordMessages[enforcement], true]);
+    expect([level, msg, String(time) >= lastSeen]).toEqual([
+      'warn',
+      violationLogMessageByEnforcement[enforcement],
+      true,
+    ]);
     expect(explained([], { lock, state: heldFor(600) }).takeover?.messages).toEqual([detail]);
   });
 

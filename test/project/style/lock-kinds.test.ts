@@ -2,12 +2,12 @@ import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import type { Role } from '../../../src/api-server/objects.ts';
-import { kindTraits, lockKinds } from '../../../src/core/lock.ts';
+import { lockKindApiInfo, lockKinds } from '../../../src/core/lock.ts';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 
 it.each(lockKinds)('lets lockwarden watch the kind %s, and register its webhook for it', (kind) => {
-  const { group, resource } = kindTraits[kind];
+  const { group, resource } = lockKindApiInfo[kind];
   const role = parseAllDocuments(read('manifests/base/cluster-role.yaml'))[0]?.toJS() as Role;
   const rules = role.rules?.filter(
     (rule) => rule.apiGroups?.includes(group) && rule.resources?.includes(resource),

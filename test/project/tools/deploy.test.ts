@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../src/api-server/paths.ts';
-import { bindingPlace } from '../../../src/commands/inspect/cluster/own-namespace.ts';
-import { configurationPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
-import { webhooksFor } from '../../../src/commands/policy-tests/model/webhooks.ts';
+import { clusterRoleBindingApiLocation } from '../../../src/commands/inspect/cluster/own-namespace.ts';
+import { ownWebhookConfigurationApiPath } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { webhooksForPolicies } from '../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 import { deployOptionsOf } from '../../../tools/deploy/flags.ts';
 import { chooseNamespace } from '../../../tools/deploy/namespace.ts';
@@ -63,17 +63,19 @@ describe('the namespace of `npm run deploy`', () => {
   });
 
   it('is that of the first of two installations, which so gets its permissions back', async () => {
-    cluster.objects.set(objectPath(bindingPlace), {
+    cluster.objects.set(objectPath(clusterRoleBindingApiLocation), {
       subjects: [{ kind: 'ServiceAccount', namespace: 'second' }],
     });
-    cluster.objects.set(configurationPath, { webhooks: webhooksFor(new PolicyStore('first'), 'first') });
+    cluster.objects.set(ownWebhookConfigurationApiPath, {
+      webhooks: webhooksForPolicies(new PolicyStore('first'), 'first'),
+    });
     cluster.objects.set('/api/v1/namespaces/first', {});
     expect([await choose(null), await choose('first')]).toEqual(['first', 'first']);
     await expect(choose('second')).rejects.toThrow('runs in `first`');
   });
 
   it('stays that of an existing installation', async () => {
-    cluster.objects.set(objectPath(bindingPlace), {
+    cluster.objects.set(objectPath(clusterRoleBindingApiLocation), {
       subjects: [{ kind: 'ServiceAccount', namespace: 'guard' }],
     });
     expect(await choose(null)).toBe('guard');

@@ -1,8 +1,8 @@
 /** Validating admission: first the stored admission policies, then the stored webhooks. Their CEL expressions are really evaluated. */
 import { labelsOf } from '../../../src/api-server/resource.ts';
-import { suspensionName } from '../../../src/enforcement/cel/suspension.ts';
+import { suspensionRoleBindingName } from '../../../src/enforcement/cel/suspension.ts';
 import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
-import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
 import type { Admitted, Attempt } from './api-server.ts';
 import type { Cache } from './cache.ts';
@@ -71,10 +71,14 @@ export function rejectionByPolicies(
     const name = textAt(binding, 'spec', 'policyName');
     const policy = configuration.policies.find((each) => textAt(each, 'metadata', 'name') === name);
     if (policy === undefined || !listAt(binding, 'spec', 'validationActions').includes('Deny')) continue;
-    if (!matches(at(policy, 'spec', 'matchConstraints')) || !matches(at(binding, 'spec', 'matchResources')))
+    if (
+      !matches(jsonValueAt(policy, 'spec', 'matchConstraints')) ||
+      !matches(jsonValueAt(binding, 'spec', 'matchResources'))
+    )
       continue;
     const isReplaced =
-      instead !== undefined && at(binding, 'spec', 'paramRef', 'name') === at(instead, 'metadata', 'name');
+      instead !== undefined &&
+      jsonValueAt(binding, 'spec', 'paramRef', 'name') === jsonValueAt(instead, 'metadata', 'name');
     const params = isReplaced ? instead : paramsOf(policy, binding, cache);
     const message = params === undefined ? null : rejectionBy(policy, { ...scope(), params: forCel(params) });
     if (message === null) continue;
@@ -94,7 +98,7 @@ function matcherOf(attempt: Attempt, cache: Cache) {
   // This stands for RBAC, which lockwarden's expressions ask about this one binding.
   const isSuspended = cache
     .list('RoleBinding')
-    .some((each) => textAt(each, 'metadata', 'name') === suspensionName);
+    .some((each) => textAt(each, 'metadata', 'name') === suspensionRoleBindingName);
   const labels = labelsOf(cache.get('Namespace', '', attempt.namespace));
   return {
     request,

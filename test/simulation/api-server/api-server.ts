@@ -4,7 +4,7 @@
  * It has no RBAC, no schemas for custom resources, no finalizers and no server-side apply.
  */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { at, isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, isObject, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
 import { mergePatch } from '../../../src/core/locks/merge-patch.ts';
 import { ApiRejection } from '../../../src/commands/policy-tests/model/typed.ts';
 import { Cache } from './cache.ts';
@@ -226,7 +226,7 @@ export class ApiServer {
     const body = method === 'PATCH' ? mergePatch(old ?? {}, sent) : sent;
     const expected = objectAt(body, method === 'DELETE' ? 'preconditions' : 'metadata');
     const differs = (key: string): boolean =>
-      (expected[key] ?? '') !== '' && expected[key] !== at(old, 'metadata', key);
+      (expected[key] ?? '') !== '' && expected[key] !== jsonValueAt(old, 'metadata', key);
     if (old !== null && (differs('uid') || differs('resourceVersion')))
       return isStale ? null : conflict(resource, name);
 

@@ -1,21 +1,24 @@
 /** The behaviour of an API server that lockwarden relies on. The same tests run against the model and against a real one, so the model cannot drift. */
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { KubeClient, KubeRequest } from '../../../src/api-server/client.ts';
-import { isUnserved, type KubeError } from '../../../src/api-server/errors.ts';
+import { isPathNotServedError, type KubeError } from '../../../src/api-server/errors.ts';
 import { messageOf } from '../../../src/runtime/errors.ts';
-import { jsonLines } from '../../../src/api-server/json-lines.ts';
+import { parseJsonLineStream } from '../../../src/api-server/json-lines.ts';
 import { acceptHeaderFor } from '../../../src/api-server/resource.ts';
-import { admissionCollectionOf, admissionPathOf } from '../../../src/enforcement/cel/admission-paths.ts';
+import {
+  admissionCollectionPathOf,
+  admissionObjectPathOf,
+} from '../../../src/enforcement/cel/admission-paths.ts';
 import {
   admissionBinding,
   admissionPolicy,
-  leaseKind,
+  leaseParamKind,
   leaseParamRef,
   selectNamespaces,
 } from '../../../src/enforcement/cel/admission-objects.ts';
 import type { AdmissionReviewResponse } from '../../../src/enforcement/judge/response.ts';
-import { at, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { microTime } from '../../../src/core/locks/recorded-time.ts';
+import { jsonValueAt, listAt, objectAt, textAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from './resources.ts';
 
@@ -58,9 +61,9 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
       (error: unknown) => error,
     );
   const lease = (leaseName: string, holderIdentity = 'a'): JsonObject => ({
-    ...leaseKind,
+    ...leaseParamKind,
     metadata: { name: leaseName },
-    spec: { holderIdentity, leaseDurationSeconds: 15, renewTime: microTime(0) },
+    spec: { holderIdentity, leaseDurationSeconds: 15, renewTime: formatMicroTime(0) },
   });
   const hand = (leaseName: string, holderIdentity: string, query = {}): Promise<JsonObject> =>
     send('PATCH', `${leases}/${leaseName}`, { spec: { holderIdentity } }, query);
@@ -75,7 +78,8 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
     const stream = await subject.client.stream({ method: 'GET', path, query: { watch: 'true', ...query } });
     const events: unknown[] = [];
     await act?.();
-    for await (const event of jsonLines(stream.chunks, 1e6)) if (events.push(event) === count) break;
+    for await (const event of parseJsonLineStream(stream.chunks, 1e6))
+      if (events.push(event) === count) break;
     stream.close();
     return events;
   }
@@ -95,7 +99,7 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
       const versions = [created, other, changed].map((each) => BigInt(versionOf(each)));
       expect([versions[0]! < versions[1]!, versions[1]! < versions[2]!]).toEqual([true, true]);
       expect(await send('PUT', `${leases}/versions`, changed)).toEqual(changed);
-      expect(at(changed, 'metadata', 'uid')).toBe(at(created, 'metadata', 'uid'));
+      expect(jsonValueAt(changed, 'metadata', 'uid')).toBe(jsonValueAt(created, 'metadata', 'uid'));
     });
 
     test('a write with an old version or another uid is a conflict, and one without a version is not', async () => {
@@ -145,14 +149,14 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
     ] as const)('%s %s says what is missing', async ([method, path, message, unserved]) => {
       const error = await failureOf(send(method, path, method === 'POST' ? lease('a') : undefined));
       expect(error).toMatchObject({ kind: 'not-found', message });
-      expect(isUnserved(error)).toBe(unserved);
+      expect(isPathNotServedError(error)).toBe(unserved);
     });
 
     test('an unknown group is not served', async () => {
       const error = await failureOf(send('GET', '/apis/missing.example/v1/things'));
       // The answer is plain text up to Kubernetes 1.37, and a Status from 1.38 on.
       expect(['the API server answered with status 404', '404 page not found']).toContain(messageOf(error));
-      expect(isUnserved(error)).toBe(true);
+      expect(isPathNotServedError(error)).toBe(true);
     });
 
     test('a writer takes over the stamps of the fields that it changes', async () => {
@@ -188,7 +192,9 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
         accept,
       });
       const items = [first, second].flatMap((page) => listAt(page, 'items'));
-      expect(items.map((each) => [textAt(each, 'metadata', 'name'), at(each, 'data', 'key')])).toEqual([
+      expect(
+        items.map((each) => [textAt(each, 'metadata', 'name'), jsonValueAt(each, 'data', 'key')]),
+      ).toEqual([
         ['page-a', 'value'],
         ['page-b', 'value'],
         ['page-c', undefined],
@@ -205,7 +211,7 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
         { type: 'MODIFIED', object: changed },
         { type: 'DELETED', object: { spec: changed['spec'] } },
       ]);
-      expect(BigInt(versionOf(at(events[1], 'object')))).toBeGreaterThan(BigInt(versionOf(changed)));
+      expect(BigInt(versionOf(jsonValueAt(events[1], 'object')))).toBeGreaterThan(BigInt(versionOf(changed)));
     });
 
     test('a watch without a version begins with what exists, and follows its label selector', async () => {
@@ -303,7 +309,7 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
       const metadata = { name: 'contract' };
       const policy = admissionPolicy(metadata, {
         failurePolicy: 'Fail',
-        paramKind: leaseKind,
+        paramKind: leaseParamKind,
         matchConstraints: { resourceRules: [{ ...rule, resourceNames: ['ruled'] }] },
         variables: [
           { name: 'unused', expression: 'object.spec.missing' },
@@ -327,9 +333,9 @@ export function describeContract(name: string, connect: () => Promise<Subject>):
       await send('POST', leases, lease('ruled'));
       await send('POST', leases, lease('parameter', 'b'));
       for (const object of [policy, binding]) {
-        await send('POST', admissionCollectionOf(object), object);
+        await send('POST', admissionCollectionPathOf(object), object);
         onTestFinished(async () => {
-          await send('DELETE', admissionPathOf(object));
+          await send('DELETE', admissionObjectPathOf(object));
         });
       }
       const attempt = (): Promise<unknown> => failureOf(hand('ruled', 'b', { dryRun: 'All' }));

@@ -1,12 +1,12 @@
 /** How the API server turns the body of a write into the object that it stores. Pure. */
 import { isDeepStrictEqual } from 'node:util';
 import { lockKinds } from '../../../src/core/lock.ts';
-import { at, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { secondTime } from '../../../src/core/locks/recorded-time.ts';
+import { jsonValueAt, listAt, objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
+import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
-import { managedFieldsFor } from '../../../src/commands/policy-tests/model/managed-fields.ts';
-import { typedObject } from '../../../src/commands/policy-tests/model/typed.ts';
-import { nameLabel } from '../../../src/policy/selector.ts';
+import { managedFieldsAfterWrite } from '../../../src/commands/policy-tests/model/managed-fields.ts';
+import { decodeLikeApiServer } from '../../../src/commands/policy-tests/model/typed.ts';
+import { namespaceNameLabel } from '../../../src/policy/selector.ts';
 import type { Resource } from './resources.ts';
 
 export interface Write {
@@ -31,24 +31,29 @@ export function objectToStore(body: JsonObject, old: JsonObject | null, write: W
   const { kind, apiVersion } = resource;
   const lockKind = lockKinds.find((each) => each === kind);
   const given = { kind, apiVersion, ...withOwnStatus(body, old, write) };
-  const typed = lockKind === undefined ? given : typedObject(lockKind, given);
+  const typed = lockKind === undefined ? given : decodeLikeApiServer(lockKind, given);
   const own: JsonObject =
-    old === null ? { uid: write.newUid(), creationTimestamp: secondTime(nowMs) } : objectAt(old, 'metadata');
+    old === null
+      ? { uid: write.newUid(), creationTimestamp: formatMetaV1Time(nowMs) }
+      : objectAt(old, 'metadata');
   const object = withMetadata(typed, {
     namespace: resource.isNamespaced ? namespace : undefined,
     uid: own['uid'],
     creationTimestamp: own['creationTimestamp'],
-    resourceVersion: at(own, 'resourceVersion'),
-    deletionTimestamp: at(own, 'deletionTimestamp'),
+    resourceVersion: jsonValueAt(own, 'resourceVersion'),
+    deletionTimestamp: jsonValueAt(own, 'deletionTimestamp'),
     generation: withGeneration.test(kind) ? generationOf(typed, old) : undefined,
     ...(kind === 'Namespace' && {
-      labels: { ...objectAt(typed, 'metadata', 'labels'), [nameLabel]: at(typed, 'metadata', 'name') },
+      labels: {
+        ...objectAt(typed, 'metadata', 'labels'),
+        [namespaceNameLabel]: jsonValueAt(typed, 'metadata', 'name'),
+      },
     }),
   });
   const stamps =
     lockKind === undefined && kind !== 'Secret' && kind !== 'ValidatingWebhookConfiguration'
       ? []
-      : managedFieldsFor(old, object, { manager, apiVersion, nowMs });
+      : managedFieldsAfterWrite(old, object, { manager, apiVersion, nowMs });
   const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
   return old !== null && isSame(old, stamped) ? old : stamped;
 }
@@ -67,12 +72,12 @@ function withOwnStatus(
 
 function generationOf(object: JsonObject, old: JsonObject | null): number {
   const isChanged = ['spec', 'webhooks'].some((key) => !isDeepStrictEqual(object[key], old?.[key]));
-  return old === null ? 1 : Number(at(old, 'metadata', 'generation')) + Number(isChanged);
+  return old === null ? 1 : Number(jsonValueAt(old, 'metadata', 'generation')) + Number(isChanged);
 }
 
 /** A write that changes only the times of stamps changes nothing. */
 function isSame(old: JsonObject, object: JsonObject): boolean {
-  if (at(old, 'spec', 'renewTime') !== at(object, 'spec', 'renewTime')) return false;
+  if (jsonValueAt(old, 'spec', 'renewTime') !== jsonValueAt(object, 'spec', 'renewTime')) return false;
   const withoutTimes = (each: JsonObject): JsonObject =>
     withMetadata(each, {
       managedFields: listAt(each, 'metadata', 'managedFields').map((stamp) => ({

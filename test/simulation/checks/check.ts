@@ -1,7 +1,7 @@
 /** The events that a check can follow. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { probeWarning } from '../../../src/core/canary.ts';
-import { at, listAt, textAt } from '../../../src/core/locks/json.ts';
+import { canaryWouldRejectWarning } from '../../../src/core/canary.ts';
+import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
 import type { ApiNode } from '../api-node.ts';
 import type { Verdict } from '../api-server/admission.ts';
 import type { Attempt } from '../api-server/api-server.ts';
@@ -54,8 +54,8 @@ export function isStamped({ attempt }: Write): boolean {
 /** Whether the stand-in counts from the holder's own renew time, and that is behind. */
 export function misleadsStandIn(lease: unknown, { latest }: Ledger): boolean {
   const ownsBoth = (entry: unknown): boolean =>
-    at(entry, 'fieldsV1', 'f:metadata') !== undefined &&
-    at(entry, 'fieldsV1', 'f:spec', 'f:renewTime') !== undefined;
+    jsonValueAt(entry, 'fieldsV1', 'f:metadata') !== undefined &&
+    jsonValueAt(entry, 'fieldsV1', 'f:spec', 'f:renewTime') !== undefined;
   return (latest?.clockErrorMs ?? 0) < -1_000 && listAt(lease, 'metadata', 'managedFields').some(ownsBoth);
 }
 
@@ -73,7 +73,8 @@ export function isProof({ attempt, actor, verdict }: Write): boolean {
   return (
     isCanary &&
     verdict.calls.some(
-      (each) => typeof each !== 'string' && (!each.allowed || each.warnings?.includes(probeWarning)),
+      (each) =>
+        typeof each !== 'string' && (!each.allowed || each.warnings?.includes(canaryWouldRejectWarning)),
     )
   );
 }

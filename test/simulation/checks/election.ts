@@ -1,6 +1,6 @@
 /** The election of the replicas is an honest one, and only its winner acts as the leader. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { electionName } from '../../../src/stored/names.ts';
+import { ownElectionLeaseName } from '../../../src/stored/names.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -25,7 +25,11 @@ export class Election implements Check {
 
   stored({ attempt, actor }: Write): void {
     const { trace, scheduler, invariants } = this.#cluster;
-    if (attempt.name !== electionName || attempt.resource.kind !== 'Lease' || actor.role !== 'lockwarden')
+    if (
+      attempt.name !== ownElectionLeaseName ||
+      attempt.resource.kind !== 'Lease' ||
+      actor.role !== 'lockwarden'
+    )
       return;
     const [before, after] = [readingOf(attempt.oldObject), readingOf(attempt.object)];
     const ageMs = Math.round(scheduler.now - this.#storedAt);
@@ -75,7 +79,7 @@ export class Election implements Check {
       'a replica is out of reach': !process.isInReachFor(tookMs + leaseMs),
       'etcd was restored': scheduler.now - invariants.restoredAt < 60_000,
     });
-    const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, electionName));
+    const { holder } = readingOf(api.etcd.get('Lease', ownNamespace, ownElectionLeaseName));
     const isDone = !holder.startsWith(`${name}_`) || !this.#renewedAt.has(process);
     trace.check(
       'a replica that stops hands over',

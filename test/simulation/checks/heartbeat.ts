@@ -1,7 +1,7 @@
 /** The heartbeat keeps the stand-in asleep for exactly as long as the API server calls lockwarden. */
-import { standInActiveUntilIn } from '../../../src/enforcement/stand-in/failed-calls.ts';
+import { readStandInActiveUntilMs } from '../../../src/enforcement/stand-in/failed-calls.ts';
 import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
-import { apiServerReportIn } from '../../../src/enforcement/stand-in/server-report.ts';
+import { readApiServerReportAnnotation } from '../../../src/enforcement/stand-in/server-report.ts';
 import type { Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -42,8 +42,8 @@ export class Heartbeat implements Check {
     if (holder === before.holder && renewedMs === before.renewedMs) return;
     if (holder === '') {
       const hasFinding =
-        standInActiveUntilIn(attempt.object, node.api.nowMs()) > 0 ||
-        (apiServerReportIn(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
+        readStandInActiveUntilMs(attempt.object, node.api.nowMs()) > 0 ||
+        (readApiServerReportAnnotation(attempt.object, node.api.nowMs())?.uncalled.length ?? 0) > 0;
       const other = replicas.find((each) => each.isAtWork && each.process.isInReachFor(20_000));
       trace.check(
         wakes,

@@ -1,6 +1,6 @@
 /** A leader that is lost while all is well gets an incident, with its times, at every replica (docs/diagnose.md). */
 import { describeLock } from '../../../src/core/lock.ts';
-import { incidentMessage } from '../../../src/reports/diagnosis/incident-record.ts';
+import { leaderLostLogMessage } from '../../../src/reports/diagnosis/incident-record.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
@@ -50,7 +50,9 @@ export class Losses implements Check {
 
   #check({ name, log }: Replica, { lock, latest, renewedMs, takenMs, hasDied, workload }: Loss): void {
     const { trace } = this.#cluster;
-    const lines = log.filter(({ message, fields }) => message === incidentMessage && fields['lock'] === lock);
+    const lines = log.filter(
+      ({ message, fields }) => message === leaderLostLogMessage && fields['lock'] === lock,
+    );
     if (lines.length >= linesMax) return;
     const isAbout = ({ fields }: LogLine): boolean => {
       const sinceMs = Date.parse(textAt(fields, 'since'));

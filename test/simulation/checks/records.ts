@@ -1,7 +1,11 @@
 /** The log, the counts and the summary have what has happened, and nothing else (docs/review.md). */
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
-import { changeMessage, recordMessages, rejectionMessage } from '../../../src/reports/records/record.ts';
-import { summaryKey, summaryName } from '../../../src/stored/summary.ts';
+import {
+  holderChangedLogMessage,
+  violationLogMessageByEnforcement,
+  writeRejectedLogMessage,
+} from '../../../src/reports/records/record.ts';
+import { summaryConfigMapDataKey, summaryConfigMapName } from '../../../src/stored/summary.ts';
 import type { Cluster } from '../cluster.ts';
 import { excuseAmong } from '../excuses.ts';
 import { ownNamespace, type LogLine, type Replica } from '../replica.ts';
@@ -38,7 +42,7 @@ export class Records implements Check {
     if (reason === undefined && attempt.oldObject === null && this.#mayStillShow(write)) return;
     if (reason !== undefined) this.#firstRejectionAt = Math.min(this.#firstRejectionAt, scheduler.now);
     const [pod = null] = listAt(actor.userInfo, 'extra', 'authentication.kubernetes.io/pod-name');
-    const message = reason === undefined ? changeMessage : rejectionMessage;
+    const message = reason === undefined ? holderChangedLogMessage : writeRejectedLogMessage;
     scheduler.after(100, () => {
       if (!judge.process.isInReachFor(100)) return;
       const lines = judge.log.filter(
@@ -69,10 +73,18 @@ export class Records implements Check {
 
   logged({ name }: Replica, { message, fields }: LogLine): void {
     const { service, trace } = this.#cluster;
-    if (message !== changeMessage && !Object.values(recordMessages).includes(message)) return;
+    if (
+      message !== holderChangedLogMessage &&
+      !Object.values(violationLogMessageByEnforcement).includes(message)
+    )
+      return;
     this.#cluster.scheduler.after(0, () => {
       const isAllowed = service.answers.get(textAt(fields, 'reviewUid'));
-      trace.check(logged, isAllowed === (message !== rejectionMessage), `${name} has made up "${message}"`);
+      trace.check(
+        logged,
+        isAllowed === (message !== writeRejectedLogMessage),
+        `${name} has made up "${message}"`,
+      );
     });
   }
 
@@ -82,7 +94,7 @@ export class Records implements Check {
       const [count, rejections] = [rejectionsIn(object), service.rejectionsIn(namespace).length];
       trace.check(counted, count <= rejections, `the policy in ${namespace} has ${count} of ${rejections}`);
     }
-    if (name !== summaryName) return;
+    if (name !== summaryConfigMapName) return;
     const jumpMs = Math.abs(invariants.clockJump.ms);
     for (const period of listAt(summaryIn(object), 'watched')) {
       const { fromMs, toMs } = objectAt(period) as { fromMs: number; toMs: number };
@@ -114,7 +126,10 @@ export class Records implements Check {
       const due = olderThan(noticesMs, lock.namespace);
       trace.check(counted, count >= due, `the policy in ${lock.namespace} has ${count} of ${due}`);
     }
-    const violations = listAt(summaryIn(api.etcd.get('ConfigMap', ownNamespace, summaryName)), 'violations');
+    const violations = listAt(
+      summaryIn(api.etcd.get('ConfigMap', ownNamespace, summaryConfigMapName)),
+      'violations',
+    );
     if (this.#firstRejectionAt < scheduler.now - 70_000)
       trace.check(counted, violations.length > 0, 'the summary has none');
   }
@@ -125,5 +140,5 @@ function rejectionsIn(policy: unknown): number {
 }
 
 function summaryIn(configMap: unknown): unknown {
-  return parseJson(textAt(configMap, 'data', summaryKey));
+  return parseJson(textAt(configMap, 'data', summaryConfigMapDataKey));
 }

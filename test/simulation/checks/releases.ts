@@ -1,6 +1,6 @@
 /** Early releases: of no living leader, only where they are allowed, and of a dead leader in time (docs/failover.md). */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
-import { releaseStopNameOf } from '../../../src/enforcement/failover/stop.ts';
+import { earlyReleaseStopConfigMapName } from '../../../src/enforcement/failover/stop.ts';
 import type { Actor, Cluster } from '../cluster.ts';
 import { readingOf } from '../dialects.ts';
 import { excuseAmong, type Excuse } from '../excuses.ts';
@@ -231,7 +231,10 @@ export class Releases implements Check {
   }
 
   #isStopped({ lock }: Workload): boolean {
-    return this.#cluster.api.etcd.get('ConfigMap', ownNamespace, releaseStopNameOf(lock.namespace)) !== null;
+    return (
+      this.#cluster.api.etcd.get('ConfigMap', ownNamespace, earlyReleaseStopConfigMapName(lock.namespace)) !==
+      null
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 /** lockwarden's reports about itself are true: the canary, readiness, the gauges and the log. Without a fault it is quiet. */
 import type { KubeRequest } from '../../../src/api-server/client.ts';
 import { textAt } from '../../../src/core/locks/json.ts';
-import { rejectionMessage } from '../../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../../src/reports/records/record.ts';
 import { lockoutMessage } from '../../../src/enforcement/judge/lockout.ts';
 import { heartbeatLeaseName } from '../../../src/enforcement/stand-in/policies.ts';
 import type { Actor, Cluster } from '../cluster.ts';
@@ -20,7 +20,7 @@ const requestsPerSecondMax = 160;
 
 /** The warnings that are about what users do. */
 const ofUsers: readonly string[] = [
-  rejectionMessage,
+  writeRejectedLogMessage,
   lockoutMessage,
   'lockwarden suspended',
   'lock in lockwarden’s namespace',

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { configurationName } from '../../../src/enforcement/cel/webhook-configuration.ts';
-import { readAuthority } from '../../../src/certificates/read-authority.ts';
+import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { authoritySecretName } from '../../../src/certificates/secret-store.ts';
 import { listAt, objectAt, parseJson, textAt } from '../../../src/core/locks/json.ts';
 import { replicasConfigMapName } from '../../../src/stored/presence.ts';
@@ -161,7 +161,7 @@ export class Rotations implements Check {
 
 /** lockwarden replaces such a Secret as if it were lost. */
 function isDamaged(secret: unknown, nowMs: number): boolean {
-  return readAuthority(objectAt(secret, 'data'), nowMs).kind !== 'state';
+  return parseCaSecret(objectAt(secret, 'data'), nowMs).kind !== 'state';
 }
 
 function authoritiesIn(secret: unknown, ...keys: readonly string[]): readonly string[] {

@@ -1,5 +1,5 @@
 /** lockwarden stops early releases in a namespace if a holder that it has declared dead writes again, and only then (docs/failover.md). */
-import { releaseStopNameOf } from '../../../src/enforcement/failover/stop.ts';
+import { earlyReleaseStopConfigMapName } from '../../../src/enforcement/failover/stop.ts';
 import type { Cluster } from '../cluster.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Workload } from '../workload.ts';
@@ -21,7 +21,9 @@ export class SelfCheck implements Check {
 
   stored({ attempt, actor }: Write): void {
     const { workloads, trace } = this.#cluster;
-    const workload = workloads.find(({ lock }) => attempt.name === releaseStopNameOf(lock.namespace));
+    const workload = workloads.find(
+      ({ lock }) => attempt.name === earlyReleaseStopConfigMapName(lock.namespace),
+    );
     if (workload !== undefined && actor.role === 'lockwarden')
       trace.check(
         invariant,
@@ -49,7 +51,7 @@ export class SelfCheck implements Check {
     scheduler.after(stopsMs, () => {
       const since = releasedAt - 12_000;
       if (protection.wasDisturbedAfter(since) || workload.policyChangedAt > since) return;
-      const stop = api.etcd.get('ConfigMap', ownNamespace, releaseStopNameOf(namespace));
+      const stop = api.etcd.get('ConfigMap', ownNamespace, earlyReleaseStopConfigMapName(namespace));
       trace.check(invariant, stop !== null, `the dead holder of ${name} is back`);
     });
   }

@@ -1,6 +1,6 @@
 /** Habits of those who write policies. */
 import { lockoutsConfigMapName } from '../../../src/enforcement/judge/lockout.ts';
-import { at, listAt, textAt } from '../../../src/core/locks/json.ts';
+import { jsonValueAt, listAt, textAt } from '../../../src/core/locks/json.ts';
 import { readingOf } from '../dialects.ts';
 import { ownNamespace } from '../replica.ts';
 import type { Habits } from './habits.ts';
@@ -92,7 +92,11 @@ export const ofPolicies: Habits = {
   },
   'a policy is made invalid': async (stage) => {
     const observed = () =>
-      at(stage.cluster.api.etcd.get('LockPolicy', stage.namespace, 'rules'), 'status', 'observedGeneration');
+      jsonValueAt(
+        stage.cluster.api.etcd.get('LockPolicy', stage.namespace, 'rules'),
+        'status',
+        'observedGeneration',
+      );
     for (const [index, enforcement] of ['Deny', 'Warn'].entries()) {
       await stage.applyPolicy({ enforcement });
       await stage.expectSoon('the observed generation', observed, index + 1);

@@ -1,6 +1,6 @@
 /** Habits that differ in what is written. */
 import { listAt, objectAt } from '../../../src/core/locks/json.ts';
-import { secondTime } from '../../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { annotationDialects, leaseDialects } from '../dialects.ts';
 import type { Habits } from './habits.ts';
 
@@ -103,7 +103,7 @@ export const ofRecords: Habits = {
     const stamps = listAt(stage.stored, 'metadata', 'managedFields').map((each) => ({
       ...objectAt(each),
       manager: 'controller',
-      time: secondTime(Date.parse(longAgo)),
+      time: formatMetaV1Time(Date.parse(longAgo)),
     }));
     await stage.setStamps(stage.pod(), stamps, 'rejects for EvidenceTampered');
     await stage.setStamps(tool, stamps, 'passes');

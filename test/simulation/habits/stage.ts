@@ -3,7 +3,7 @@ import type { KubeRequest } from '../../../src/api-server/client.ts';
 import type { KubeError } from '../../../src/api-server/errors.ts';
 import type { ProtectionState } from '../../../src/enforcement/claims/protection.ts';
 import { textAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { secondTime } from '../../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../../src/core/locks/recorded-time.ts';
 import { withMetadata } from '../../../src/commands/policy-tests/model/json.ts';
 import { collectionPath } from '../api-server/resources.ts';
 import type { Actor, Cluster } from '../cluster.ts';
@@ -228,7 +228,7 @@ export class Stage {
   }
 
   get #time(): string {
-    return secondTime(this.cluster.api.nowMs());
+    return formatMetaV1Time(this.cluster.api.nowMs());
   }
 
   #write(writer: Writer, record: JsonObject, answer: Answer, what: string): Promise<void> {

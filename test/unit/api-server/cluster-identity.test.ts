@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { clusterIdentity } from '../../../src/api-server/cluster-identity.ts';
+import { readClusterUid } from '../../../src/api-server/cluster-identity.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 
 let server: FakeApiServer;
@@ -15,7 +15,7 @@ describe('the cluster identity', () => {
     ['unknown while there is none', 200, { items: [] }, null],
     ['unknown if that is forbidden', 403, failure(403, 'Forbidden'), null],
   ] as const)('is %s', async (_, status, body, identity) => {
-    const found = clusterIdentity(server.client, new AbortController().signal);
+    const found = readClusterUid(server.client, new AbortController().signal);
     const asked = await server.next();
     expect(`${asked.url.pathname}${decodeURIComponent(asked.url.search)}`).toBe(
       '/api/v1/namespaces?fieldSelector=metadata.name=kube-system',
@@ -25,7 +25,7 @@ describe('the cluster identity', () => {
   });
 
   it('rejects if the API server fails', async () => {
-    const found = clusterIdentity(server.client, new AbortController().signal);
+    const found = readClusterUid(server.client, new AbortController().signal);
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(found).rejects.toMatchObject({ kind: 'server-error' });
   });

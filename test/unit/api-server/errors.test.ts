@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 
 import {
   asLockwardenError,
-  errorOfEvent,
-  errorOfStatus,
-  errorOfTransport,
-  isMissing,
-  isUnserved,
+  kubeErrorFromWatchEvent,
+  kubeErrorFromStatus,
+  kubeErrorFromNetworkError,
+  isObjectNotFoundError,
+  isPathNotServedError,
 } from '../../../src/api-server/errors.ts';
 import { failure } from './support/fake-api-server.ts';
 
@@ -22,8 +22,8 @@ describe('errors of the API server', () => {
     ['a missing object', failure(404, 'NotFound', 'leases.coordination.k8s.io "a" not found'), false],
     ['a missing namespace', failure(404, 'NotFound', 'namespaces "a" not found'), false],
   ] as const)('the 404 for %s tells whether the path is served', ([, body, expected]) => {
-    expect(isUnserved(errorOfStatus(404, body))).toBe(expected);
-    expect(isMissing(errorOfStatus(404, body))).toBe(!expected);
+    expect(isPathNotServedError(kubeErrorFromStatus(404, body))).toBe(expected);
+    expect(isObjectNotFoundError(kubeErrorFromStatus(404, body))).toBe(!expected);
   });
 
   test.for([
@@ -40,7 +40,7 @@ describe('errors of the API server', () => {
     [504, 'Timeout', 'server-error'],
     [302, '', 'malformed'],
   ] as const)('status %d %s is %s', ([status, reason, kind]) => {
-    const error = errorOfStatus(status, failure(status, reason, 'said so'));
+    const error = kubeErrorFromStatus(status, failure(status, reason, 'said so'));
     expect(error).toMatchObject({ kind, status, reason });
     expect(error.message).toContain('said so');
     expect(error.message).not.toMatch(/\n|\.$/u);
@@ -49,8 +49,8 @@ describe('errors of the API server', () => {
   test.for([undefined, null, 'text', [], {}, { message: 1, reason: [] }])(
     'a body of %j still makes a sentence',
     (body) => {
-      expect(errorOfStatus(503, body).message).toBe('the API server failed (status 503)');
-      expect(errorOfStatus(404, body).message).toBe('the API server answered with status 404');
+      expect(kubeErrorFromStatus(503, body).message).toBe('the API server failed (status 503)');
+      expect(kubeErrorFromStatus(404, body).message).toBe('the API server answered with status 404');
     },
   );
 
@@ -65,29 +65,33 @@ describe('errors of the API server', () => {
     ['a.io', null, 'at the cluster scope', 'the whole cluster', 'API group `a.io`'],
   ] as const)('names a missing permission in group %j', ([apiGroup, namespace, scope, place, group]) => {
     const said = `pods "a" is forbidden: User "s:u" cannot get resource "pods" in API group "${apiGroup}" ${scope}`;
-    const error = errorOfStatus(403, failure(403, 'Forbidden', said));
+    const error = kubeErrorFromStatus(403, failure(403, 'Forbidden', said));
     expect(error.missing).toEqual({ user: 's:u', verb: 'get', apiGroup, resource: 'pods', namespace });
     const message = `\`s:u\` may not get pods in ${place}; grant it the verb \`get\` on \`pods\` of the ${group}`;
     expect(asLockwardenError(error)).toMatchObject({ code: 'PermissionMissing', message });
   });
 
   test('hides the password of a proxy', () => {
-    const { message } = errorOfTransport(new Error('no'), 'https://host', 'http://jane:se@cret@proxy:3128');
+    const { message } = kubeErrorFromNetworkError(
+      new Error('no'),
+      'https://host',
+      'http://jane:se@cret@proxy:3128',
+    );
     expect(message).toContain('through the proxy `http://…@proxy:3128`: no');
   });
 
   test('an admission rejection is not a missing permission', () => {
     const said = 'admission webhook "leases.lockwarden.dev" denied the request: no';
-    const error = errorOfStatus(403, failure(403, 'Forbidden', said));
+    const error = kubeErrorFromStatus(403, failure(403, 'Forbidden', said));
     expect(error.missing).toBeNull();
     expect(error.message).toBe(`the API server rejects the request: ${said}`);
   });
 
   test('the Status of an ERROR event is read like an answer', () => {
-    expect(errorOfEvent(failure(410, 'Expired'))).toMatchObject({ kind: 'gone', status: 410 });
+    expect(kubeErrorFromWatchEvent(failure(410, 'Expired'))).toMatchObject({ kind: 'gone', status: 410 });
     const busy = { ...failure(429, 'TooManyRequests'), details: { retryAfterSeconds: 3 } };
-    expect(errorOfEvent(busy)).toMatchObject({ kind: 'throttled', retryAfterMs: 3000 });
-    expect(errorOfEvent('odd')).toMatchObject({ kind: 'server-error' });
+    expect(kubeErrorFromWatchEvent(busy)).toMatchObject({ kind: 'throttled', retryAfterMs: 3000 });
+    expect(kubeErrorFromWatchEvent('odd')).toMatchObject({ kind: 'server-error' });
   });
 
   test.for([
@@ -101,7 +105,7 @@ describe('errors of the API server', () => {
     ],
     ['EODD', 'connect EODD'],
   ])('the system error %s is one sentence', ([code = '', sentence = '']) => {
-    const error = errorOfTransport(
+    const error = kubeErrorFromNetworkError(
       Object.assign(new Error(`connect ${code}`), { code }),
       'https://host:6443',
     );
@@ -116,7 +120,7 @@ test.each([
   ['update', '`update`'],
 ])('the advice for a rejected %s of one Secret grants no other Secret', (verb, verbs) => {
   const message = `secrets "tls" is forbidden: User "u" cannot ${verb} resource "secrets" in API group "" in the namespace "own"`;
-  expect(errorOfStatus(403, failure(403, 'Forbidden', message)).message).toBe(
+  expect(kubeErrorFromStatus(403, failure(403, 'Forbidden', message)).message).toBe(
     `\`u\` may not ${verb} secrets in the namespace \`own\`; grant it ${verbs} on \`secrets\` with \`resourceNames: [tls]\``,
   );
 });

@@ -2,10 +2,10 @@ import { describe, expect, test } from 'vitest';
 
 import {
   eventName,
-  eventOf,
-  eventsFor,
+  buildEventObject,
+  eventCollectionFor,
   eventSeriesKey,
-  seriesPatchOf,
+  buildEventSeriesPatch,
   type EventContent,
 } from '../../../src/api-server/event.ts';
 import { collectionPath } from '../../../src/api-server/paths.ts';
@@ -37,7 +37,7 @@ const about = (name: string, namespace = ''): EventContent => ({
 
 describe('an Event', () => {
   test('says what happened to which object, by whom, and when', () =>
-    expect(eventOf(series, 'lockwarden-0')).toEqual({
+    expect(buildEventObject(series, 'lockwarden-0')).toEqual({
       apiVersion: 'events.k8s.io/v1',
       kind: 'Event',
       metadata: { name: 'lock.0123456789abcdef', namespace: 'team' },
@@ -54,14 +54,19 @@ describe('an Event', () => {
   test('that repeats has a count and a last time', () => {
     const often = { ...series, count: 3, lastMs: series.firstMs + 1_000 };
     const patch = { series: { count: 3, lastObservedTime: '2026-03-01T12:00:01.250000Z' } };
-    expect(seriesPatchOf(often)).toEqual(patch);
-    expect(eventOf(often, 'x')).toMatchObject({ ...patch, eventTime: '2026-03-01T12:00:00.250000Z' });
+    expect(buildEventSeriesPatch(often)).toEqual(patch);
+    expect(buildEventObject(often, 'x')).toMatchObject({
+      ...patch,
+      eventTime: '2026-03-01T12:00:00.250000Z',
+    });
   });
 
   test('about an object of the whole cluster goes into the namespace `default`', () => {
-    expect(collectionPath(eventsFor(content))).toBe('/apis/events.k8s.io/v1/namespaces/team/events');
-    expect(collectionPath(eventsFor(about('x')))).toBe('/apis/events.k8s.io/v1/namespaces/default/events');
-    expect(eventOf({ ...series, content: about('x') }, 'x').metadata).toMatchObject({
+    expect(collectionPath(eventCollectionFor(content))).toBe('/apis/events.k8s.io/v1/namespaces/team/events');
+    expect(collectionPath(eventCollectionFor(about('x')))).toBe(
+      '/apis/events.k8s.io/v1/namespaces/default/events',
+    );
+    expect(buildEventObject({ ...series, content: about('x') }, 'x').metadata).toMatchObject({
       namespace: 'default',
     });
   });
@@ -73,14 +78,14 @@ describe('an Event', () => {
     ['é'.repeat(600), `${'é'.repeat(510)}…`],
     ['🔒'.repeat(300), `${'🔒'.repeat(255)}…`],
   ] as const)('has a note of at most 1 KiB, in whole characters', ([note, kept]) => {
-    const cut = eventOf({ ...series, content: { ...content, note } }, 'x').note;
+    const cut = buildEventObject({ ...series, content: { ...content, note } }, 'x').note;
     expect(cut).toBe(kept);
     expect(Buffer.byteLength(kept)).toBeLessThanOrEqual(1024);
   });
 
   test('truncates reason, action and instance', () => {
     const long = { ...content, reason: 'R'.repeat(200), action: 'A'.repeat(200) };
-    expect(eventOf({ ...series, content: long }, 'i'.repeat(200))).toMatchObject({
+    expect(buildEventObject({ ...series, content: long }, 'i'.repeat(200))).toMatchObject({
       reason: 'R'.repeat(128),
       action: 'A'.repeat(128),
       reportingInstance: 'i'.repeat(128),

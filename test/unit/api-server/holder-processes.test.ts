@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import type { ProcessLookup } from '../../../src/core/facts.ts';
-import { HolderProcesses } from '../../../src/api-server/holder-processes.ts';
+import type { HolderProcessLookup } from '../../../src/core/facts.ts';
+import { HolderProcessChecker } from '../../../src/api-server/holder-processes.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 
 let server: FakeApiServer;
@@ -12,7 +12,7 @@ beforeEach(async () => {
 
 afterEach(() => server.close());
 
-const about = (uid = 'uid-1', name = 'a', namespace = 'ns'): ProcessLookup => ({
+const about = (uid = 'uid-1', name = 'a', namespace = 'ns'): HolderProcessLookup => ({
   pod: { namespace, name, uid },
   tenancy: { holder: 'a', acquiredAt: null, renewedAt: null },
   version: 42,
@@ -30,7 +30,7 @@ const longDeadlineMs = 15_000;
 
 describe('the process that holds a lock', () => {
   test('runs while its pod is there', async () => {
-    const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
+    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     const asked = await server.next();
     expect(asked.url.pathname).toBe('/api/v1/namespaces/ns/pods/a');
     asked.reply(200, pod('uid-1'));
@@ -39,7 +39,7 @@ describe('the process that holds a lock', () => {
 
   test('runs if the next pod of its StatefulSet has renewed under the same name', async () => {
     const tenancy = { holder: 'a', acquiredAt: 0, renewedAt: Date.parse('2026-01-01T00:00:05Z') };
-    const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
+    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp({ ...about(), tenancy });
     const metadata = { name: 'a', uid: 'uid-2', creationTimestamp: '2026-01-01T00:00:00Z' };
     (await server.next()).reply(200, { ...pod('uid-2'), metadata });
     expect(await soon).toBe('running');
@@ -53,7 +53,7 @@ describe('the process that holds a lock', () => {
       [404, notFound],
       [200, pod('uid-of-the-next')],
     ] as const) {
-      const { soon } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
+      const { soon } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
       (await server.next()).reply(status, body);
       const replay = await server.next();
       expect(Object.fromEntries(replay.url.searchParams)).toEqual({
@@ -76,7 +76,7 @@ describe('the process that holds a lock', () => {
     const deadline = Promise.withResolvers<undefined>();
     const sleep = (ms: number): Promise<void> =>
       ms === longDeadlineMs ? deadline.promise : new Promise(() => undefined);
-    const { soon } = new HolderProcesses(server.client, longDeadlineMs, sleep).lookUp({
+    const { soon } = new HolderProcessChecker(server.client, longDeadlineMs, sleep).lookUp({
       ...about(),
       ...more,
     });
@@ -88,13 +88,13 @@ describe('the process that holds a lock', () => {
   });
 
   test('is unknown if the watch history has expired or is forbidden', async () => {
-    const forgotten = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
+    const forgotten = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(404, notFound);
     const stream = (await server.next()).stream();
     stream.event('ERROR', failure(410, 'Expired'));
     stream.end();
     expect(await forgotten.soon).toBe('unknown');
-    const forbidden = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
+    const forbidden = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(404, notFound);
     (await server.next()).reply(403, failure(403, 'Forbidden'));
     expect(await forbidden.soon).toBe('unknown');
@@ -108,20 +108,20 @@ describe('the process that holds a lock', () => {
     [200, { kind: 'PodList', items: [] }],
     [200, 'garbage'],
   ] as const)('is unknown after an answer of %d %j', async ([status, body]) => {
-    const { soon, late } = new HolderProcesses(server.client, longDeadlineMs).lookUp(about());
+    const { soon, late } = new HolderProcessChecker(server.client, longDeadlineMs).lookUp(about());
     (await server.next()).reply(status, body);
     expect(await Promise.all([soon, late])).toEqual(['unknown', 'unknown']);
   });
 
   test('is unknown at the deadline, and known when the answer comes at last', async () => {
-    const { soon, late } = new HolderProcesses(server.client, 20).lookUp(about());
+    const { soon, late } = new HolderProcessChecker(server.client, 20).lookUp(about());
     expect(await soon).toBe('unknown');
     (await server.next()).reply(200, pod('uid-1'));
     expect(await late).toBe('running');
   });
 
   test('is not looked up under an empty name, and names are escaped', async () => {
-    const processes = new HolderProcesses(server.client, longDeadlineMs);
+    const processes = new HolderProcessChecker(server.client, longDeadlineMs);
     for (const question of [about('uid-1', ''), about('uid-1', 'a', ''), about('')])
       expect(await processes.lookUp(question).soon).toBe('unknown');
     expect(server.waiting).toBe(0);
@@ -133,7 +133,7 @@ describe('the process that holds a lock', () => {
   });
 
   test('is looked up once for concurrent callers', async () => {
-    const processes = new HolderProcesses(server.client, longDeadlineMs);
+    const processes = new HolderProcessChecker(server.client, longDeadlineMs);
     const asking = [about(), about()].map((question) => processes.lookUp(question).soon);
     (await server.next()).reply(200, pod('uid-1'));
     expect(await Promise.all(asking)).toEqual(['running', 'running']);
@@ -141,7 +141,7 @@ describe('the process that holds a lock', () => {
   });
 
   test('is unknown while 64 lookups are in flight', async () => {
-    const processes = new HolderProcesses(server.client, longDeadlineMs);
+    const processes = new HolderProcessChecker(server.client, longDeadlineMs);
     const pending = Array.from({ length: 64 }, (_, index) => processes.lookUp(about(`uid-${index}`)).soon);
     expect(await processes.lookUp(about('uid-64')).soon).toBe('unknown');
     for (let answers = 0; answers < 64; answers += 1) (await server.next()).reply(500, {});

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { KubeError } from '../../../src/api-server/errors.ts';
-import { jsonLines } from '../../../src/api-server/json-lines.ts';
+import { parseJsonLineStream } from '../../../src/api-server/json-lines.ts';
 
 async function* chunksOf(bytes: Buffer, sizes: readonly number[]): AsyncGenerator<Buffer> {
   let start = 0;
@@ -15,7 +15,8 @@ async function* chunksOf(bytes: Buffer, sizes: readonly number[]): AsyncGenerato
 
 async function read(text: string, sizes: readonly number[] = [], lineBytesMax = 1000): Promise<unknown[]> {
   const values: unknown[] = [];
-  for await (const value of jsonLines(chunksOf(Buffer.from(text), sizes), lineBytesMax)) values.push(value);
+  for await (const value of parseJsonLineStream(chunksOf(Buffer.from(text), sizes), lineBytesMax))
+    values.push(value);
   return values;
 }
 
@@ -46,14 +47,15 @@ describe('lines of JSON', () => {
         yield Buffer.alloc(100, 'x');
       }
     }
-    const reading = jsonLines(endless(), 1000).next();
+    const reading = parseJsonLineStream(endless(), 1000).next();
     await expect(reading).rejects.toMatchObject({ kind: 'too-large' });
   });
 
   test('what is not JSON is an error, after the values before it', async () => {
     const values: unknown[] = [];
     const reading = async (): Promise<void> => {
-      for await (const value of jsonLines(chunksOf(Buffer.from('1\n{\n'), []), 10)) values.push(value);
+      for await (const value of parseJsonLineStream(chunksOf(Buffer.from('1\n{\n'), []), 10))
+        values.push(value);
     };
     await expect(reading()).rejects.toThrow(new KubeError('malformed', 'a watch event is not JSON'));
     expect(values).toEqual([1]);

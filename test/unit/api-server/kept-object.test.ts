@@ -1,8 +1,12 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
-import { KeptObject, type KeepResult, type WriteConditions } from '../../../src/api-server/kept-object.ts';
-import { configurationPlace } from '../../../src/enforcement/cel/webhook-configuration.ts';
-import { specDrift } from '../../../src/enforcement/cel/webhook-drift.ts';
+import {
+  ObjectReconciler,
+  type ObjectReconcileResult,
+  type ReconcileWriteOptions,
+} from '../../../src/api-server/kept-object.ts';
+import { webhookConfigurationPlace } from '../../../src/enforcement/cel/webhook-configuration.ts';
+import { driftedSpecFieldPaths } from '../../../src/enforcement/cel/webhook-drift.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 import { Store } from './support/store.ts';
@@ -10,7 +14,7 @@ import { Store } from './support/store.ts';
 let server: FakeApiServer;
 let store: Store;
 let time: ManualTime;
-let kept: KeptObject<JsonObject>;
+let kept: ObjectReconciler<JsonObject>;
 
 const wanted = (size = 1): JsonObject => ({
   metadata: { name: 'lockwarden', labels: { ours: 'yes' } },
@@ -24,18 +28,21 @@ beforeEach(async () => {
   server = await startFakeApiServer();
   store = new Store(server);
   time = new ManualTime();
-  kept = new KeptObject({
+  kept = new ObjectReconciler({
     client: server.client,
     clock: time,
-    place: configurationPlace,
-    drift: specDrift,
+    place: webhookConfigurationPlace,
+    drift: driftedSpecFieldPaths,
     backoff: { random: () => 0 },
   });
 });
 
 afterEach(() => server.close());
 
-function keep(desired = wanted(), terms: Partial<WriteConditions> = {}): Promise<KeepResult> {
+function keep(
+  desired = wanted(),
+  terms: Partial<ReconcileWriteOptions> = {},
+): Promise<ObjectReconcileResult> {
   const { signal } = new AbortController();
   return kept.keep(desired, { signal, writeTimeoutMs: () => 1_000, mayCreate: true, ...terms });
 }

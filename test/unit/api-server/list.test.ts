@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { KubeClient } from '../../../src/api-server/client.ts';
-import { listPages, presentVersion } from '../../../src/api-server/list.ts';
+import { listPages, readCurrentResourceVersion } from '../../../src/api-server/list.ts';
 import { configMaps } from '../../../src/api-server/resources.ts';
 
 const maps = { ...configMaps, namespace: 'team' };
@@ -8,7 +8,7 @@ const { signal } = new AbortController();
 const ignore = (): void => undefined;
 
 test.each<[string, number, (client: KubeClient) => Promise<unknown>]>([
-  ['the present version', 10_000, (client) => presentVersion(client, maps, signal)],
+  ['the present version', 10_000, (client) => readCurrentResourceVersion(client, maps, signal)],
   [
     'one object',
     10_000,

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Secret } from '../../../src/api-server/objects.ts';
-import { ObservedObject } from '../../../src/api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../../src/api-server/observed-object.ts';
 import { secrets } from '../../../src/api-server/resources.ts';
 import { startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
@@ -10,7 +10,7 @@ let server: FakeApiServer;
 let time: ManualTime;
 let logger: RecordingLogger;
 let changes: Recorded;
-let observed: ObservedObject<Secret>;
+let observed: SingleObjectWatch<Secret>;
 
 const object = (version: string, uid = 'u'): object => ({
   metadata: { namespace: 'guards', name: 'it', uid, resourceVersion: version },
@@ -21,7 +21,7 @@ beforeEach(async () => {
   time = new ManualTime();
   logger = new RecordingLogger();
   changes = new Recorded();
-  observed = new ObservedObject(
+  observed = new SingleObjectWatch(
     { ...secrets, namespace: 'guards', name: 'it' },
     {
       client: server.client,

@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 
-import { ServerTimeSamples, type ServerTimeSample } from '../../../src/api-server/server-time.ts';
+import { ServerTimeSampler, type ServerTimeSample } from '../../../src/api-server/server-time.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from './support/fake-api-server.ts';
 import { ManualTime } from './support/manual-time.ts';
 
 let server: FakeApiServer;
 let time: ManualTime;
-let samples: ServerTimeSamples;
+let samples: ServerTimeSampler;
 let taken: ServerTimeSample[];
 
 beforeEach(async () => {
@@ -16,7 +16,7 @@ beforeEach(async () => {
   const onSample = (sample: ServerTimeSample): void => {
     taken.push(sample);
   };
-  samples = new ServerTimeSamples(server.client, { clock: time, sleep: time.sleep, onSample });
+  samples = new ServerTimeSampler(server.client, { clock: time, sleep: time.sleep, onSample });
   samples.start();
 });
 

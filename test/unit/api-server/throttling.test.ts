@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { withRetryAfter } from '../../../src/api-server/client.ts';
-import { errorOfStatus, type KubeError } from '../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus, type KubeError } from '../../../src/api-server/errors.ts';
 import { retryThrottled } from '../../../src/api-server/throttling.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 
@@ -23,32 +23,32 @@ async function attempts(error: KubeError, timeoutMs: number, signal?: AbortSigna
 }
 
 test('all attempts together keep to the timeout of the request', async () => {
-  expect(await attempts(errorOfStatus(429, {}, 2_000), 6_000)).toEqual({
+  expect(await attempts(kubeErrorFromStatus(429, {}, 2_000), 6_000)).toEqual({
     timeouts: [6_000, 4_000, 2_000],
     kind: 'throttled',
   });
 });
 
 test('a request is repeated ten times at most', async () => {
-  expect((await attempts(errorOfStatus(429, {}, 1_000), 60_000)).timeouts).toHaveLength(11);
+  expect((await attempts(kubeErrorFromStatus(429, {}, 1_000), 60_000)).timeouts).toHaveLength(11);
 });
 
 test.each([
-  ['a 429 without Retry-After', errorOfStatus(429, {})],
-  ['a 500, which may have been stored', errorOfStatus(500, {}, 1_000)],
+  ['a 429 without Retry-After', kubeErrorFromStatus(429, {})],
+  ['a 500, which may have been stored', kubeErrorFromStatus(500, {}, 1_000)],
 ])('a request is not repeated after %s', async (_, error) => {
   expect((await attempts(error, 10_000)).timeouts).toEqual([10_000]);
 });
 
 test('a request that is aborted while it waits is not repeated', async () => {
-  expect(await attempts(errorOfStatus(429, {}, 1_000), 10_000, AbortSignal.abort())).toEqual({
+  expect(await attempts(kubeErrorFromStatus(429, {}, 1_000), 10_000, AbortSignal.abort())).toEqual({
     timeouts: [10_000],
     kind: 'aborted',
   });
 });
 
 test('a request that must not be repeated is sent once', async () => {
-  const send = vi.fn(() => Promise.reject(errorOfStatus(429, {}, 1_000)));
+  const send = vi.fn(() => Promise.reject(kubeErrorFromStatus(429, {}, 1_000)));
   const time = { clock: { monotonicMs: () => monotonicMs(0) }, sleep: () => Promise.resolve() };
   const client = withRetryAfter({ server: '', request: send, stream: send, close: () => undefined }, time);
   await expect(client.request({ method: 'PATCH', path: '/', isRepeated: false })).rejects.toThrow();

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { KubeClient } from '../../../src/api-server/client.ts';
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { leases } from '../../../src/api-server/resources.ts';
-import { changeSink, Watch } from '../../../src/api-server/watch.ts';
+import { handlerForAnyChange, Watch } from '../../../src/api-server/watch.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 
 it('a burst of events leaves time for other work', async () => {
@@ -23,7 +23,7 @@ it('a burst of events leaves time for other work', async () => {
   const watch = new Watch(
     client,
     leases,
-    { ...changeSink(ignore, ignore), modified },
+    { ...handlerForAnyChange(ignore, ignore), modified },
     {
       clock: { monotonicMs: () => monotonicMs(events) },
       logger: { info: ignore, warn: ignore, error: ignore },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { bundleFor } from '../../../src/certificates/authority-state.ts';
-import { bundleToPublish, splitBundle, trustsAll } from '../../../src/certificates/bundle.ts';
-import { readChain } from '../../../src/certificates/certificate.ts';
+import { caBundleOfSecretState } from '../../../src/certificates/authority-state.ts';
+import { bundleToPublish, splitBundle, bundleContainsAllCas } from '../../../src/certificates/bundle.ts';
+import { parseCertificateChain } from '../../../src/certificates/certificate.ts';
 import { bundle, day, factsOf, hour, offer, stable, step, t0 } from './support/rotation.ts';
 
 const prepared = await step(await stable(), 'prepare', t0 + hour);
@@ -25,23 +25,23 @@ describe('a bundle', () => {
     const state = await step(switched, 'prepare', t0 + 2 * day);
     const next = state.next!.certificate.pem;
     expect(bundle({ ...state, retired: [...state.retired, ...state.retired] })).toBe(newCa + next + oldCa);
-    expect(bundleFor(state, t0 + 365 * day)).toBe(newCa + next);
-    expect(bundleFor(state, t0 + 999 * day)).toBe('');
+    expect(caBundleOfSecretState(state, t0 + 365 * day)).toBe(newCa + next);
+    expect(caBundleOfSecretState(state, t0 + 999 * day)).toBe('');
   });
 
   it('is compared by its certificates, not by its text', () => {
     const shuffled = `# comment\r\n${oldCa.replaceAll('\n', '\r\n')}\n\n${newCa}${newCa}trailing`;
     expect(splitBundle(shuffled).map(({ pem }) => pem)).toEqual([oldCa, newCa]);
-    expect([trustsAll(shuffled, after), trustsAll(newCa, after), trustsAll('', '')]).toEqual([
-      true,
-      false,
-      true,
-    ]);
+    expect([
+      bundleContainsAllCas(shuffled, after),
+      bundleContainsAllCas(newCa, after),
+      bundleContainsAllCas('', ''),
+    ]).toEqual([true, false, true]);
   });
 
   it('may contain invalid certificates, unlike a chain', () => {
     const junk = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';
     expect(splitBundle(junk + oldCa)).toHaveLength(1);
-    expect([junk, oldCa + junk, ''].map(readChain)).toEqual([null, null, null]);
+    expect([junk, oldCa + junk, ''].map(parseCertificateChain)).toEqual([null, null, null]);
   });
 });

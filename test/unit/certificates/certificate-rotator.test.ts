@@ -2,10 +2,14 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 
 import { timerSleep } from '../../../src/runtime/ports.ts';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
 import { objectAt, type JsonObject } from '../../../src/core/locks/json.ts';
-import { secretData } from '../../../src/certificates/authority-state.ts';
+import { encodeCaSecretData } from '../../../src/certificates/authority-state.ts';
 import { CertificateRotator } from '../../../src/certificates/certificate-rotator.ts';
-import { ClusterView } from '../../../src/certificates/observed-bundle.ts';
-import { fenceAnnotationIn, rotationRequestIn, SecretStore } from '../../../src/certificates/secret-store.ts';
+import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
+import {
+  leaseTransitionsAnnotatedOn,
+  rotationRequestIn,
+  CaSecretStore,
+} from '../../../src/certificates/secret-store.ts';
 import type { Term } from '../../../src/election/term.ts';
 import { failure, startFakeApiServer, type FakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
@@ -21,7 +25,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-function secret(request: string, data = secretData(first)): JsonObject {
+function secret(request: string, data = encodeCaSecretData(first)): JsonObject {
   const annotations = { 'lockwarden.dev/rotate': request };
   return {
     metadata: { name: 'lockwarden-certs', resourceVersion: '7', labels: { a: 'b' }, annotations },
@@ -39,9 +43,15 @@ function lead(term: Partial<Term> = {}, isStandalone = false, nowMs: number | nu
   const logger = new RecordingLogger();
   const hooks = { onPlan: vi.fn(), onStep: vi.fn(), onFailure: vi.fn(), onChange: vi.fn() };
   const options = { ...hooks, client: server.client, namespace: 'own', clock, sleep: timerSleep, logger };
-  const store = new SecretStore({ ...options, isStandalone, identity: { cluster: 'here' } });
+  const store = new CaSecretStore({ ...options, isStandalone, identity: { cluster: 'here' } });
   const { replicas } = serving(first);
-  const view = new ClusterView({ clock, hosts, lifetimes, nowMs: () => nowMs, replicas: () => replicas });
+  const view = new TrustStateObserver({
+    clock,
+    hosts,
+    lifetimes,
+    nowMs: () => nowMs,
+    replicas: () => replicas,
+  });
   view.observe(configuration(bundle(first)));
   const rotator = new CertificateRotator({
     ...hooks,
@@ -90,7 +100,7 @@ describe('the rotator', () => {
     const { method, url, body } = await acceptWrite();
     await idle();
     expect([method, url.pathname, body]).toMatchObject(['POST', collection, { type: 'Opaque' }]);
-    expect([fenceAnnotationIn(null), fenceAnnotationIn(store.secret!)]).toEqual([-1, 3]);
+    expect([leaseTransitionsAnnotatedOn(null), leaseTransitionsAnnotatedOn(store.secret!)]).toEqual([-1, 3]);
     expect(store.authority(t0)).toMatchObject({ state: { cluster: 'here' } });
     expect([logger.lines, logger.fields]).toMatchObject([
       ['info authority step'],
@@ -100,7 +110,11 @@ describe('the rotator', () => {
 
   it('replaces the version that it read, keeps foreign fields, and drops its own stale keys', async () => {
     lead();
-    const before = secret('leaf:1', { ...secretData(first), 'next-ca-cross.crt': 'b2xk', theirs: 'eA==' });
+    const before = secret('leaf:1', {
+      ...encodeCaSecretData(first),
+      'next-ca-cross.crt': 'b2xk',
+      theirs: 'eA==',
+    });
     await answerRead({ ...before, type: 'kubernetes.io/tls' });
     const { method, body } = await acceptWrite();
     expect([method, body]).toMatchObject([
@@ -108,7 +122,10 @@ describe('the rotator', () => {
       { type: 'kubernetes.io/tls', metadata: before['metadata'] },
     ]);
     expect(body).toHaveProperty(['metadata', 'labels', 'app.kubernetes.io/managed-by'], 'lockwarden');
-    expect(Object.keys(objectAt(body, 'data'))).toEqual([...Object.keys(secretData(first)), 'theirs']);
+    expect(Object.keys(objectAt(body, 'data'))).toEqual([
+      ...Object.keys(encodeCaSecretData(first)),
+      'theirs',
+    ]);
   });
 
   it('replaces the fence of an earlier term, and reports the read and the write', async () => {
@@ -116,7 +133,7 @@ describe('the rotator', () => {
     await answerRead(fenced('2'));
     await acceptWrite();
     await idle();
-    expect(fenceAnnotationIn(store.secret!)).toBe(3);
+    expect(leaseTransitionsAnnotatedOn(store.secret!)).toBe(3);
     expect(onChange).toHaveBeenCalledTimes(2);
   });
 
@@ -169,7 +186,7 @@ describe('the rotator', () => {
 
   it.each([
     ['garbage', { 'state.json': btoa('{') }],
-    ['the CA of another cluster', secretData({ ...first, cluster: 'there' })],
+    ['the CA of another cluster', encodeCaSecretData({ ...first, cluster: 'there' })],
   ])('replaces %s, and issues no leaf before the new CA is trusted', async (_, data) => {
     const { store, logger, idle } = lead();
     await answerRead(secret('', data));
@@ -197,7 +214,7 @@ it('parses rotation requests', () => {
 });
 
 it('parses fences', () => {
-  expect(fenceAnnotationIn(fenced('0'))).toBe(0);
+  expect(leaseTransitionsAnnotatedOn(fenced('0'))).toBe(0);
   for (const fence of [undefined, 'twelve', '-3', '9'.repeat(20), 12])
-    expect(fenceAnnotationIn(fenced(fence))).toBe(-1);
+    expect(leaseTransitionsAnnotatedOn(fenced(fence))).toBe(-1);
 });

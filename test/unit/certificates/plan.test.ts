@@ -1,8 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { bundleFor, secretData, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { splitBundle, trustsAll } from '../../../src/certificates/bundle.ts';
-import { planRotation, type AuthorityFacts } from '../../../src/certificates/plan.ts';
-import { readAuthority } from '../../../src/certificates/read-authority.ts';
+import {
+  caBundleOfSecretState,
+  encodeCaSecretData,
+  type CaSecretState,
+} from '../../../src/certificates/authority-state.ts';
+import { splitBundle, bundleContainsAllCas } from '../../../src/certificates/bundle.ts';
+import { planRotation, type RotationPlanInput } from '../../../src/certificates/plan.ts';
+import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { day, factsOf, hosts, hour, rotated, second, serving, stable, step, t0 } from './support/rotation.ts';
 
 const prepareAt = t0 + (365 * day * 2) / 3;
@@ -17,14 +21,14 @@ const confirmed = await step(switched, 'confirm', switchAt + second);
 const retired = await step(confirmed, 'retire', retireAt);
 const other = await stable(prepareAt);
 
-const kinds = (facts: AuthorityFacts) => planRotation(facts).actions.map(({ kind }) => kind);
+const kinds = (facts: RotationPlanInput) => planRotation(facts).actions.map(({ kind }) => kind);
 /** One webhook entry for each state. Null gives an empty bundle. */
-const trusting = (...states: (AuthorityState | null)[]) => ({
-  bundles: states.map((state) => (state === null ? '' : bundleFor(state, t0))),
+const trusting = (...states: (CaSecretState | null)[]) => ({
+  bundles: states.map((state) => (state === null ? '' : caBundleOfSecretState(state, t0))),
 });
 
 /** `expected`: the phase, followed by the actions that are due. */
-function expectPlan(facts: AuthorityFacts, expected: string, why = '', atMs?: number | null): void {
+function expectPlan(facts: RotationPlanInput, expected: string, why = '', atMs?: number | null): void {
   const { phase, actions, next } = planRotation(facts);
   expect([phase, ...kinds(facts)].join(' ')).toBe(expected);
   expect(next.why).toContain(why);
@@ -69,7 +73,7 @@ describe('the plan of a rotation', () => {
     expectPlan({ ...facts, ...serving() }, 'Confirmed', 'no live replica');
     expectPlan({ ...facts, ...serving(retired, null) }, 'Confirmed', 'waits for b', null);
     expectPlan(facts, 'Confirmed narrow', 'an authority that nobody needs');
-    expect(planRotation(facts).actions).toMatchObject([{ bundle: bundleFor(retired, retireAt) }]);
+    expect(planRotation(facts).actions).toMatchObject([{ bundle: caBundleOfSecretState(retired, retireAt) }]);
     expectPlan(factsOf(retired, retireAt), 'Stable', 'the leaf is renewed');
   });
 
@@ -82,25 +86,34 @@ describe('the plan of a rotation', () => {
   it('removes no CA while a replica may still use it', () => {
     // As when the Secret was restored from a backup: it was confirmed long ago, and replicas serve what came after.
     const { replicas } = serving(prepared, other);
-    const bundles = [bundleFor(other, prepareAt), 'not a certificate', bundleFor(start, prepareAt)];
+    const bundles = [
+      caBundleOfSecretState(other, prepareAt),
+      'not a certificate',
+      caBundleOfSecretState(start, prepareAt),
+    ];
     const [publish] = planRotation(factsOf(prepared, prepareAt, { bundles, replicas })).actions;
     const written = publish?.writes === 'bundle' ? publish.bundle : '';
-    expect(trustsAll(written, bundleFor(prepared, prepareAt) + bundleFor(other, prepareAt))).toBe(true);
+    expect(
+      bundleContainsAllCas(
+        written,
+        caBundleOfSecretState(prepared, prepareAt) + caBundleOfSecretState(other, prepareAt),
+      ),
+    ).toBe(true);
     expect(splitBundle(written)).toHaveLength(3);
     // The order says which is in use.
-    expect(written.startsWith(bundleFor(start, prepareAt))).toBe(true);
+    expect(written.startsWith(caBundleOfSecretState(start, prepareAt))).toBe(true);
   });
 
   it('does not spread a manual edit once all replicas serve the stored leaf', () => {
     const { replicas } = serving(prepared, prepared);
-    const bundles = [bundleFor(other, prepareAt), bundleFor(start, prepareAt)];
+    const bundles = [caBundleOfSecretState(other, prepareAt), caBundleOfSecretState(start, prepareAt)];
     const [publish] = planRotation(factsOf(prepared, prepareAt, { bundles, replicas })).actions;
-    expect(publish).toMatchObject({ kind: 'publish', bundle: bundleFor(prepared, prepareAt) });
+    expect(publish).toMatchObject({ kind: 'publish', bundle: caBundleOfSecretState(prepared, prepareAt) });
   });
 
   it('has states that the Secret stores without loss', () => {
     for (const state of [start, prepared, switched, confirmed, retired])
-      expect(readAuthority(secretData(state), retireAt)).toEqual({ kind: 'state', state });
+      expect(parseCaSecret(encodeCaSecretData(state), retireAt)).toEqual({ kind: 'state', state });
   });
 });
 
@@ -110,7 +123,7 @@ describe('a leaf', () => {
     expect(kinds(factsOf(fresh, t0 + 20 * day - 1000))).toEqual([]);
     expect(kinds(factsOf(fresh, t0 + 20 * day))).toEqual(['renewLeaf']);
     const renewed = await step(fresh, 'renewLeaf', t0 + 20 * day);
-    expect(bundleFor(renewed, t0)).toBe(bundleFor(fresh, t0));
+    expect(caBundleOfSecretState(renewed, t0)).toBe(caBundleOfSecretState(fresh, t0));
     expect(renewed.leaf).not.toEqual(fresh.leaf);
     expect(kinds(factsOf(renewed, t0 + 20 * day))).toEqual([]);
   });
@@ -124,7 +137,7 @@ describe('a leaf', () => {
 
   it('is renewed in the middle of a rotation that cannot go on', () => {
     const nowMs = prepareAt + 25 * day;
-    const facts = factsOf(prepared, nowMs, { bundles: [bundleFor(start, nowMs)] });
+    const facts = factsOf(prepared, nowMs, { bundles: [caBundleOfSecretState(start, nowMs)] });
     expect(kinds(facts)).toEqual(['publish', 'renewLeaf']);
   });
 
@@ -133,7 +146,9 @@ describe('a leaf', () => {
     const last = await step(prepared, 'renewLeaf', nowMs);
     expect(last.leaf?.certificate.notAfterMs).toBe(last.current?.certificate.notAfterMs);
     const late = nowMs + 20 * hour;
-    expect(kinds(factsOf(last, late, { bundles: [bundleFor(start, late)] }))).not.toContain('renewLeaf');
+    expect(kinds(factsOf(last, late, { bundles: [caBundleOfSecretState(start, late)] }))).not.toContain(
+      'renewLeaf',
+    );
   });
 });
 
@@ -186,7 +201,7 @@ describe('a request', () => {
       why: 'the new authority that was asked for waits until earlier ones have retired',
     });
     // And it can still be read: the bounds of reading are not tighter than those of writing.
-    expect(readAuthority(secretData(state), nowMs)).toEqual({ kind: 'state', state });
+    expect(parseCaSecret(encodeCaSecretData(state), nowMs)).toEqual({ kind: 'state', state });
   });
 });
 
@@ -221,7 +236,12 @@ describe('an authority that is lost', () => {
     const before = { replicas, bundles: facts.bundles };
     const [publish] = planRotation(factsOf(created, nowMs, before)).actions;
     const bundle = publish?.writes === 'bundle' ? publish.bundle : '';
-    expect(trustsAll(bundle, bundleFor(start, nowMs) + bundleFor(created, nowMs))).toBe(true);
+    expect(
+      bundleContainsAllCas(
+        bundle,
+        caBundleOfSecretState(start, nowMs) + caBundleOfSecretState(created, nowMs),
+      ),
+    ).toBe(true);
     const published = { replicas, bundles: [bundle], bundleSinceMs: nowMs };
     expect(kinds(factsOf(created, nowMs + second, published))).toEqual([]);
     expect(kinds(factsOf(created, nowMs + 30 * second, published))).toEqual(['switch']);
@@ -251,7 +271,7 @@ describe('a long outage', () => {
   it('is recovered from without a wait: everything expired', async () => {
     const nowMs = t0 + 800 * day;
     let state = await stable();
-    const bundles = [bundleFor(state, t0)];
+    const bundles = [caBundleOfSecretState(state, t0)];
     const { replicas } = serving(state, null, null);
     const gone = { bundles, replicas, bundleSinceMs: nowMs };
     expect(planRotation(factsOf(state, nowMs, gone)).actions).toMatchObject([
@@ -260,7 +280,7 @@ describe('a long outage', () => {
     state = await step(state, 'prepare', nowMs);
     expect(state.next?.cross).toBeNull();
     expect(kinds(factsOf(state, nowMs, gone))).toEqual(['publish']);
-    const published = { ...gone, bundles: [bundleFor(state, nowMs)] };
+    const published = { ...gone, bundles: [caBundleOfSecretState(state, nowMs)] };
     expect(kinds(factsOf(state, nowMs, published))).toEqual(['switch']);
     expect(planRotation(factsOf(state, nowMs, published)).next.why).toMatch(
       /^the authority in use has expired/,

@@ -1,16 +1,16 @@
 import { createPrivateKey } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { secretData, secretKeys } from '../../../src/certificates/authority-state.ts';
-import { readAuthority } from '../../../src/certificates/read-authority.ts';
+import { encodeCaSecretData, caSecretDataKeys } from '../../../src/certificates/authority-state.ts';
+import { parseCaSecret } from '../../../src/certificates/read-authority.ts';
 import { day, hour, rotated, stable, step, t0 } from './support/rotation.ts';
 
 type Data = Record<string, string>;
 
 const confirmed = await step(await rotated(await stable()), 'confirm', t0);
 const full = await step(confirmed, 'prepare', t0, { token: 'asked' });
-const data = secretData(full);
-const other = secretData(await step(await stable(), 'prepare', t0));
+const data = encodeCaSecretData(full);
+const other = encodeCaSecretData(await step(await stable(), 'prepare', t0));
 
 const encode = (text: string): string => Buffer.from(text).toString('base64');
 const decode = (key: string): string => Buffer.from(data[key] ?? '', 'base64').toString();
@@ -36,27 +36,27 @@ const inAnHour = new Date(t0 + hour).toISOString();
 
 describe('a Secret', () => {
   it('stores every part of a state', () => {
-    expect(Object.keys(data).sort()).toEqual(secretKeys.toSorted());
+    expect(Object.keys(data).sort()).toEqual(caSecretDataKeys.toSorted());
     expect(full.rotatedFor).toBe('asked');
-    expect(readAuthority(data, t0)).toEqual({ kind: 'state', state: full });
+    expect(parseCaSecret(data, t0)).toEqual({ kind: 'state', state: full });
   });
 
   it.each([{}, { 'somebody-elses': 'eA==' }])('%j is missing: there is nothing of ours in it', (each) =>
-    expect(readAuthority(each, t0)).toEqual({ kind: 'missing' }),
+    expect(parseCaSecret(each, t0)).toEqual({ kind: 'missing' }),
   );
 
   it('is readable after it has expired', () =>
-    expect(readAuthority(data, t0 + 3000 * day)).toEqual({ kind: 'state', state: full }));
+    expect(parseCaSecret(data, t0 + 3000 * day)).toEqual({ kind: 'state', state: full }));
 
   it('is readable if the clock of its writer was slightly ahead', () =>
-    expect(readAuthority(data, t0 - 60_000)).toEqual({ kind: 'state', state: full }));
+    expect(parseCaSecret(data, t0 - 60_000)).toEqual({ kind: 'state', state: full }));
 
   it.each([
     ['here', 'here'],
     [null, 'here'],
     ['there', null],
   ])('of the cluster %s is accepted in the cluster %s', (cluster, own) =>
-    expect(readAuthority(withState({ cluster }), t0, own)).toMatchObject({ state: { cluster } }),
+    expect(parseCaSecret(withState({ cluster }), t0, own)).toMatchObject({ state: { cluster } }),
   );
 
   const required = ['ca.crt', 'ca.key', 'tls.crt', 'tls.key', 'next-ca.crt', 'next-ca.key'];
@@ -96,23 +96,23 @@ describe('a Secret', () => {
       withState({ [field]: inAnHour }),
     ]),
   ])('is broken if %s', (why, broken) =>
-    expect(readAuthority(broken, t0, 'here')).toEqual({ kind: 'broken', why }),
+    expect(parseCaSecret(broken, t0, 'here')).toEqual({ kind: 'broken', why }),
   );
 
-  it.each(secretKeys)('is broken if %s is truncated', (key) =>
-    expect(readAuthority(cut(key), t0)).toHaveProperty(
+  it.each(caSecretDataKeys)('is broken if %s is truncated', (key) =>
+    expect(parseCaSecret(cut(key), t0)).toHaveProperty(
       'why',
       expect.stringMatching(`^\`${key}\` is cut short`),
     ),
   );
 
   it('is broken if its certificates are from the future', async () => {
-    const ahead = secretData(await stable(t0 + 30 * day));
+    const ahead = encodeCaSecretData(await stable(t0 + 30 * day));
     const moved = {
       ...ahead,
       'state.json': encode(JSON.stringify({ version: 1, created: new Date(t0).toISOString() })),
     };
-    expect(readAuthority(moved, t0)).toMatchObject({
+    expect(parseCaSecret(moved, t0)).toMatchObject({
       kind: 'broken',
       why: '`ca.crt` is valid only from 2026-02-01T02:04:05.000Z, which is in the future',
     });
@@ -126,14 +126,14 @@ describe('a Secret', () => {
       fc.json().map(encode),
     );
     const any = fc.oneof(
-      fc.record(Object.fromEntries(secretKeys.map((key) => [key, value])), {
+      fc.record(Object.fromEntries(caSecretDataKeys.map((key) => [key, value])), {
         requiredKeys: [],
       }),
-      fc.tuple(fc.constantFrom(...secretKeys), value).map(([key, each]) => ({ ...data, [key]: each })),
+      fc.tuple(fc.constantFrom(...caSecretDataKeys), value).map(([key, each]) => ({ ...data, [key]: each })),
     );
     fc.assert(
       fc.property(any, (each) => {
-        const reading = readAuthority(each, t0);
+        const reading = parseCaSecret(each, t0);
         expect(['missing', 'broken', 'state']).toContain(reading.kind);
       }),
       { numRuns: 300 },

@@ -7,10 +7,16 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { timerSleep } from '../../../src/runtime/ports.ts';
-import { readExternal, type ExternalFiles } from '../../../src/certificates/read-external.ts';
-import { noOffer } from '../../../src/certificates/source.ts';
-import { secretData } from '../../../src/certificates/authority-state.ts';
-import { folderSource, secretSource } from '../../../src/certificates/external-source.ts';
+import {
+  parseExternalCertificate,
+  type ExternalCertificateFiles,
+} from '../../../src/certificates/read-external.ts';
+import { unusableCertificateSource } from '../../../src/certificates/source.ts';
+import { encodeCaSecretData } from '../../../src/certificates/authority-state.ts';
+import {
+  certificateSourceFromFolder,
+  certificateSourceFromSecret,
+} from '../../../src/certificates/external-source.ts';
 import { startFakeApiServer } from '../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
@@ -29,7 +35,7 @@ const key = createPrivateKey(keyPem);
 function read(changed: Record<string, string | Buffer | null>, handshake = { hosts, nowMs: t0 }) {
   const all: typeof changed = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem, ...changed };
   const files = Object.entries(all).map(([name, file]) => [name, file ? Buffer.from(file) : undefined]);
-  return readExternal(Object.fromEntries(files) as ExternalFiles, handshake);
+  return parseExternalCertificate(Object.fromEntries(files) as ExternalCertificateFiles, handshake);
 }
 
 describe('an external certificate', () => {
@@ -62,7 +68,7 @@ describe('an external certificate', () => {
     const root = chains.authority('root', null);
     const middle = chains.authority('middle', root, ofMiddle);
     const files = chains.filesOf([chains.leaf(middle, ofLeaf), middle], [root]);
-    expect(readExternal(files, { hosts, nowMs: chains.nowMs }).problem).toContain(problem);
+    expect(parseExternalCertificate(files, { hosts, nowMs: chains.nowMs }).problem).toContain(problem);
   });
 
   it('stays on offer, with the problem, while its folder is incomplete or cannot be read', async () => {
@@ -70,7 +76,7 @@ describe('an external certificate', () => {
     const files = { 'tls.crt': certificate.pem, 'tls.key': keyPem, 'ca.crt': caPem };
     for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), text);
     const time = new ManualTime();
-    const source = folderSource(folder, {
+    const source = certificateSourceFromFolder(folder, {
       sleep: time.sleep,
       logger: new RecordingLogger(),
       onChange: vi.fn(),
@@ -120,14 +126,16 @@ describe('an external certificate', () => {
     ['`tls.key` is not the key of `tls.crt`', { 'tls.key': other.leaf!.keyPem }],
     ['`ca.crt` is cut short or is not a certificate', { 'ca.crt': caPem.slice(0, 200) }],
     ['`tls.crt` was not signed by what is in `ca.crt`', { 'ca.crt': bundle(other) }],
-  ])('is rejected: %s', (problem, changed) => expect(read(changed)).toEqual(noOffer(problem)));
+  ])('is rejected: %s', (problem, changed) =>
+    expect(read(changed)).toEqual(unusableCertificateSource(problem)),
+  );
 
   it('is rejected if it has expired or does not name the host', () => {
     expect(read({}, { hosts, nowMs: t0 + 30 * day }).problem).toContain('expired at 2026-02-01T03:04:05Z');
     expect(read({}, { hosts: ['b.svc'], nowMs: t0 }).problem).toBe('the certificate does not name b.svc');
   });
 
-  const data = secretData(own);
+  const data = encodeCaSecretData(own);
   it.each([
     ['is complete', [data], undefined],
     ['has an empty value', [{ ...data, 'tls.key': '' }], '`tls.key` missing'],
@@ -143,13 +151,15 @@ describe('an external certificate', () => {
       onChange: vi.fn(),
       onRejected: vi.fn(),
     };
-    const source = secretSource('tls', { ...options, namespace: 'own' });
+    const source = certificateSourceFromSecret('tls', { ...options, namespace: 'own' });
     onTestFinished(() => source.stop().then(() => server.close()));
     source.start();
     const metadata = { name: 'tls', resourceVersion: '1' };
     (await server.next()).reply(200, { metadata, items: secrets.map((data) => ({ metadata, data })) });
     await vi.waitUntil(() => source.read(factsOf(own, t0)), patience);
-    expect(source.read(factsOf(own, t0))).toEqual(reason ? noOffer(reason) : { leaf: own.leaf, caPem });
+    expect(source.read(factsOf(own, t0))).toEqual(
+      reason ? unusableCertificateSource(reason) : { leaf: own.leaf, caPem },
+    );
     expect(logger.fields).toEqual(reason ? [{ reason }] : []);
     expect(options.onRejected).toHaveBeenCalledTimes(reason ? 1 : 0);
   });

@@ -1,10 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { webCryptoIssuer } from '../../../src/certificates/issuer.ts';
-import { chainOf } from '../../../src/certificates/certificate.ts';
-import { ClusterView } from '../../../src/certificates/observed-bundle.ts';
+import { chainPemOfLeaf } from '../../../src/certificates/certificate.ts';
+import { TrustStateObserver } from '../../../src/certificates/observed-bundle.ts';
 import { ServingCertificate, type CertificateServer } from '../../../src/certificates/serving-certificate.ts';
-import { noOffer, type CertificateOffer } from '../../../src/certificates/source.ts';
-import { readExternal } from '../../../src/certificates/read-external.ts';
+import {
+  unusableCertificateSource,
+  type CertificateSourceContent,
+} from '../../../src/certificates/source.ts';
+import { parseExternalCertificate } from '../../../src/certificates/read-external.ts';
 import * as chains from '../../support/chains.ts';
 import { ManualTime } from '../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
@@ -26,20 +29,20 @@ const switched = await rotated(first);
 const replacement = await step(null, 'replaceBroken', t0, { serveAtOnce: false });
 const problemLine = 'error serving certificate not in order';
 const reload = vi.fn<CertificateServer['reload']>();
-const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => CertificateOffer | null>() };
+const source = { start: vi.fn(), stop: vi.fn(), read: vi.fn<() => CertificateSourceContent | null>() };
 const time = new ManualTime();
 
 let events: string[];
 let nowMs: number;
 let logger: RecordingLogger;
-let view: ClusterView;
+let view: TrustStateObserver;
 let serving: ServingCertificate;
 
 beforeEach(async () => {
   events = [];
   nowMs = t0;
   logger = new RecordingLogger();
-  view = new ClusterView({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
+  view = new TrustStateObserver({ clock: time, hosts, lifetimes, nowMs: () => nowMs, replicas: () => [] });
   serving = new ServingCertificate({
     issuer: webCryptoIssuer,
     source,
@@ -58,7 +61,7 @@ beforeEach(async () => {
 afterEach(() => serving.stop());
 
 async function check(
-  offered: CertificateOffer | null,
+  offered: CertificateSourceContent | null,
   bundles = [bundle(first)],
 ): Promise<readonly string[]> {
   source.read.mockReturnValue(offered);
@@ -75,7 +78,7 @@ describe('the serving certificate', () => {
     expect(await check(offer(first))).toEqual(['ok']);
     expect(await check(offer(switched))).toEqual(['reload', 'ok']);
     expect(reload).toHaveBeenLastCalledWith({
-      certPem: chainOf(switched.leaf!),
+      certPem: chainPemOfLeaf(switched.leaf!),
       keyPem: switched.leaf!.keyPem,
     });
     expect(logger.lines).toEqual(['info serving certificate loaded', 'info serving certificate replaced']);
@@ -90,7 +93,7 @@ describe('the serving certificate', () => {
       [chains.leaf(intermediate, { days: [-1, 90], extensions }), intermediate],
       [root],
     );
-    await check(readExternal(files, { hosts: [chains.calledHost], nowMs }), [root.pem]);
+    await check(parseExternalCertificate(files, { hosts: [chains.calledHost], nowMs }), [root.pem]);
     expect(logger.fields).toMatchObject([{ notAfter: new Date(nowMs + day).toISOString() }]);
   });
 
@@ -155,7 +158,7 @@ it.each([
     bundle(replacement, first),
   ],
   ['stays while the Secret cannot be read', null, ['published', 'published'], 'published'],
-  ['stays while the source has no CA', noOffer('junk'), ['published'], 'published'],
+  ['stays while the source has no CA', unusableCertificateSource('junk'), ['published'], 'published'],
   ['is unknown if the entries differ too', null, ['published', 'edited'], null],
   ['is unknown without Secret and entries', null, [], null],
 ])('the CA bundle %s', async (_, offered, bundles, expected) => {

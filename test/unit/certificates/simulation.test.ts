@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { carryOutRotationStep } from '../../../src/certificates/carry-out.ts';
-import { bundleFor, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import type { chooseLeaf } from '../../../src/certificates/choose-leaf.ts';
-import { lifetimesProblem } from '../../../src/certificates/lifetimes.ts';
+import { caBundleOfSecretState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
+import type { chooseServingCertificate } from '../../../src/certificates/choose-leaf.ts';
+import { whyLifetimesAreInvalid } from '../../../src/certificates/lifetimes.ts';
 import { planRotation, type RotationPlan } from '../../../src/certificates/plan.ts';
 import { ClusterModel, quick, type Event, type Parts } from './support/cluster-model.ts';
 import { second } from './support/rotation.ts';
@@ -75,7 +75,7 @@ const families = {
 };
 
 describe('a rotation', () => {
-  it('is simulated with lifetimes that can work', () => expect(lifetimesProblem(quick)).toBeNull());
+  it('is simulated with lifetimes that can work', () => expect(whyLifetimesAreInvalid(quick)).toBeNull());
 
   it.each(Object.entries(families))(
     'never fails a call, serves nothing expired and comes to rest when %s',
@@ -108,7 +108,7 @@ describe('a rotation', () => {
 
 /** A faulty planner. */
 function shortCut(
-  change: (planned: RotationPlan, facts: AuthorityState | null) => RotationPlan['actions'],
+  change: (planned: RotationPlan, facts: CaSecretState | null) => RotationPlan['actions'],
 ): typeof planRotation {
   return (facts) => {
     const planned = planRotation(facts);
@@ -118,7 +118,7 @@ function shortCut(
 }
 
 /** A replica that serves what is in the Secret and looks at nothing else. */
-const withoutChecks: typeof chooseLeaf = ({ leaf }, served) => ({
+const withoutChecks: typeof chooseServingCertificate = ({ leaf }, served) => ({
   leaf: leaf ?? served,
   why: '',
   problem: null,
@@ -162,7 +162,7 @@ describe('the simulation', () => {
               writes: 'bundle',
               kind: 'narrow',
               why: 'a short cut',
-              bundle: bundleFor({ ...state, retired: [] }, state.switchedAtMs ?? 0),
+              bundle: caBundleOfSecretState({ ...state, retired: [] }, state.switchedAtMs ?? 0),
             },
           ];
         }),
@@ -175,7 +175,7 @@ describe('the simulation', () => {
           const planned = planRotation(facts);
           const { authority, nowMs } = facts;
           if (authority.kind !== 'state') return planned;
-          const bundle = bundleFor(authority.state, nowMs);
+          const bundle = caBundleOfSecretState(authority.state, nowMs);
           const actions = planned.actions.map((each) =>
             each.kind === 'publish' ? { ...each, bundle } : each,
           );

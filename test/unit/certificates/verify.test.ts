@@ -21,13 +21,21 @@ import {
   SubjectAlternativeNameExtension,
 } from '@peculiar/x509';
 import { describe, expect, it } from 'vitest';
-import { generateIdentity, sign, type CertificateIdentity } from '../../../src/certificates/authority.ts';
-import { bundleFor, type AuthorityState } from '../../../src/certificates/authority-state.ts';
-import { chainOf, type Leaf } from '../../../src/certificates/certificate.ts';
-import { anchorsOf, untrustedMessage, whyNotServable } from '../../../src/certificates/verify.ts';
+import {
+  generateNamedKeyPair,
+  signCertificate,
+  type NamedKeyPair,
+} from '../../../src/certificates/authority.ts';
+import { caBundleOfSecretState, type CaSecretState } from '../../../src/certificates/authority-state.ts';
+import { chainPemOfLeaf, type LeafCertificate } from '../../../src/certificates/certificate.ts';
+import {
+  fingerprintsOfVerifyingCas,
+  untrustedCertificateMessage,
+  whyLeafWouldBeRejected,
+} from '../../../src/certificates/verify.ts';
 import { bundle, day, hosts, hour, rotated, stable, t0 } from './support/rotation.ts';
 
-type Issued = CertificateIdentity & Leaf & { readonly pem: string };
+type Issued = NamedKeyPair & LeafCertificate & { readonly pem: string };
 
 const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 
@@ -35,10 +43,10 @@ const validity = { notBeforeMs: t0 - hour, notAfterMs: t0 + day };
 async function make(
   name: string,
   extensions: readonly Extension[],
-  by: CertificateIdentity | null,
+  by: NamedKeyPair | null,
 ): Promise<Issued> {
-  const identity = await generateIdentity(`CN=${name}`);
-  const certificate = await sign(identity, by ?? identity, validity, extensions);
+  const identity = await generateNamedKeyPair(`CN=${name}`);
+  const certificate = await signCertificate(identity, by ?? identity, validity, extensions);
   return { ...identity, certificate, pem: certificate.pem, intermediates: [] };
 }
 
@@ -71,8 +79,8 @@ function nameConstraints({ permitted, excluded }: Subtrees): Extension {
   return new Extension(id_ce_nameConstraints, true, AsnConvert.serialize(constraints));
 }
 
-const verify = (leaf: Leaf, trusted: string, nowMs = t0) =>
-  whyNotServable(leaf, trusted, { hosts: ['a.svc'], nowMs });
+const verify = (leaf: LeafCertificate, trusted: string, nowMs = t0) =>
+  whyLeafWouldBeRejected(leaf, trusted, { hosts: ['a.svc'], nowMs });
 
 /** A leaf below an intermediate below `root`. */
 async function below(root: Issued, middle: readonly Extension[], leaf: readonly Extension[] = [san()]) {
@@ -84,7 +92,7 @@ describe('a leaf', () => {
   it('must be valid, name the hosts, and be trusted', async () => {
     const [state, other] = [await stable(), await stable()];
     const why = (changed: object, trusted: string | null = bundle(state)) =>
-      whyNotServable(state.leaf!, trusted, { hosts, nowMs: t0, ...changed });
+      whyLeafWouldBeRejected(state.leaf!, trusted, { hosts, nowMs: t0, ...changed });
     const { notAfterMs, notBeforeMs } = state.leaf!.certificate;
     expect(why({ nowMs: notBeforeMs })).toBeNull();
     expect(why({ nowMs: notBeforeMs - 1 })).toBe('the certificate is valid only from 2026-01-02T02:04:05Z');
@@ -92,7 +100,7 @@ describe('a leaf', () => {
     expect(why({ nowMs: notAfterMs })).toBe('the certificate expired at 2026-02-01T03:04:05Z');
     expect(why({ hosts: [...hosts, 'b.svc', '::1'] })).toBe('the certificate does not name b.svc, ::1');
     expect(why({}, '')).toBe('the webhook configuration trusts no authority');
-    expect(why({}, bundle(other))).toBe(untrustedMessage);
+    expect(why({}, bundle(other))).toBe(untrustedCertificateMessage);
     expect(why({}, null)).toBeNull();
   });
 
@@ -101,7 +109,7 @@ describe('a leaf', () => {
     const short = generateKeyPairSync('rsa', { modulusLength: 1024 });
     const publicKey = new PublicKey(short.publicKey.export({ type: 'spki', format: 'der' }));
     const keyPem = short.privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
-    const certificate = await sign({ ...root, publicKey }, root, validity, [san()]);
+    const certificate = await signCertificate({ ...root, publicKey }, root, validity, [san()]);
     expect(verify({ ...root, certificate, keyPem }, root.pem)).toMatch(
       /^it cannot be served: .*key too small/,
     );
@@ -117,7 +125,7 @@ describe('a leaf', () => {
     const leaf = await below(root, ca(0));
     expect(verify(leaf, root.pem)).toBeNull();
     expect(verify(leaf, leaf.intermediates[0]!.pem)).toBeNull();
-    expect(verify({ ...leaf, intermediates: [] }, root.pem)).toBe(untrustedMessage);
+    expect(verify({ ...leaf, intermediates: [] }, root.pem)).toBe(untrustedCertificateMessage);
   });
 
   it('is rejected if the path is too long, an issuer is no CA, or a signature is forged', async () => {
@@ -135,12 +143,12 @@ describe('a leaf', () => {
     ];
     expect(verify(await below(room, cannotSign), room.pem)).toBe(noSigner);
     const impostor = await make('root', ca(1), null);
-    expect(verify(await below(impostor, ca()), room.pem)).toBe(untrustedMessage);
+    expect(verify(await below(impostor, ca()), room.pem)).toBe(untrustedCertificateMessage);
   });
 
   it('is not verified by an authority that has expired', async () => {
-    const root = await generateIdentity('CN=root');
-    const { pem } = await sign(root, root, { ...validity, notAfterMs: t0 }, ca());
+    const root = await generateNamedKeyPair('CN=root');
+    const { pem } = await signCertificate(root, root, { ...validity, notAfterMs: t0 }, ca());
     const leaf = await make('leaf', [san()], root);
     expect([verify(leaf, pem, t0 - 1000), verify(leaf, pem, t0)]).toEqual([
       null,
@@ -181,8 +189,8 @@ describe('a leaf', () => {
 
 describe('a handshake during a rotation', () => {
   /** Connects with what `trusted` trusts; resolves with null, or with the code of the rejection. */
-  async function handshake(served: AuthorityState, trusted: string): Promise<string | null> {
-    const server = createServer({ cert: chainOf(served.leaf!), key: served.leaf!.keyPem });
+  async function handshake(served: CaSecretState, trusted: string): Promise<string | null> {
+    const server = createServer({ cert: chainPemOfLeaf(served.leaf!), key: served.leaf!.keyPem });
     server.on('tlsClientError', () => undefined);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -203,7 +211,7 @@ describe('a handshake during a rotation', () => {
     const nowMs = Date.now();
     const before = await stable(nowMs);
     const after = await rotated(before, nowMs);
-    const old = bundleFor(before, nowMs);
+    const old = caBundleOfSecretState(before, nowMs);
     const now = after.current!.certificate.pem;
     expect(await handshake(before, old)).toBeNull();
     expect(await handshake(after, old)).toBeNull();
@@ -220,7 +228,9 @@ describe('a handshake during a rotation', () => {
     const first = await stable(nowMs);
     const last = await rotated(await rotated(first, nowMs), nowMs);
     expect(last.leaf!.intermediates).toHaveLength(2);
-    expect(await handshake(last, bundleFor(first, nowMs))).toBeNull();
-    expect(anchorsOf(chainOf(last.leaf!), bundleFor(last, nowMs), nowMs)).toHaveLength(3);
+    expect(await handshake(last, caBundleOfSecretState(first, nowMs))).toBeNull();
+    expect(
+      fingerprintsOfVerifyingCas(chainPemOfLeaf(last.leaf!), caBundleOfSecretState(last, nowMs), nowMs),
+    ).toHaveLength(3);
   });
 });

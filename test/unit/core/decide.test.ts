@@ -1,7 +1,7 @@
 /** The parts of a decision other than the outcome: violations, expiry, question and effect. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
-import type { Facts } from '../../../src/core/facts.ts';
+import type { DecisionFacts } from '../../../src/core/facts.ts';
 import type { LockWrite } from '../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import { clausesOf } from '../../support/decisions.ts';
@@ -113,7 +113,7 @@ describe('the expiry in a decision', () => {
 });
 
 describe('the question whether the holder’s process still runs', () => {
-  const bound = (ageMs: number, bindings: Partial<Facts['bindings']> = {}) =>
+  const bound = (ageMs: number, bindings: Partial<DecisionFacts['bindings']> = {}) =>
     facts({ observation: observedFor(ageMs), bindings: { holderPod, ...bindings } });
   const live = bound(2000);
   const expired = bound(15_000);
@@ -130,7 +130,7 @@ describe('the question whether the holder’s process still runs', () => {
   const createdFor = (holder: string, requester = pod('b')) =>
     create(stored(record({ holder, renewed: t0 + 2000 }), t0 + 2000, 'b'), requester);
   const releasedBy = (requester = pod('b')) => then({ holder: null }, untracked, requester);
-  const asked = (write: LockWrite, known: Facts, settings = builtInDefaults) =>
+  const asked = (write: LockWrite, known: DecisionFacts, settings = builtInDefaults) =>
     decide(write, known, settings).question?.pod ?? null;
 
   it.each([

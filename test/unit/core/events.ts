@@ -1,15 +1,19 @@
 /** Short ways to apply an event to a lock's memory. */
-import type { WriteEffect } from '../../../src/core/decision.ts';
-import { next, type LockMemory } from '../../../src/core/lock-memory.ts';
+import type { WriteEffectOnLockMemory } from '../../../src/core/decision.ts';
+import { nextLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../src/core/lock.ts';
-import type { LockFacts } from '../../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
 import type { Interval, MonotonicMs } from '../../../src/core/time.ts';
 
 /** The basis of a write whose object and version are not known. */
 export const anyBasis = { uid: '', replaces: null } as const;
 
-export function afterAdmission(memory: LockMemory, effect: WriteEffect, at: MonotonicMs): LockMemory {
-  return next(memory, { kind: 'admitted', effect, at });
+export function afterAdmission(
+  memory: LockMemory,
+  effect: WriteEffectOnLockMemory,
+  at: MonotonicMs,
+): LockMemory {
+  return nextLockMemory(memory, { kind: 'admitted', effect, at });
 }
 
 export function afterStored(
@@ -18,7 +22,13 @@ export function afterStored(
   at: MonotonicMs,
   isEvent: boolean,
 ): LockMemory {
-  return next(memory, { kind: 'shown', state, source: isEvent ? 'watch' : 'list', at, serverNow: null });
+  return nextLockMemory(memory, {
+    kind: 'shown',
+    state,
+    source: isEvent ? 'watch' : 'list',
+    at,
+    serverNow: null,
+  });
 }
 
 export function afterDeleted(
@@ -27,9 +37,9 @@ export function afterDeleted(
   at: MonotonicMs,
   serverNow: Interval | null = null,
 ): LockMemory {
-  return next(memory, { kind: 'gone', state, at, serverNow });
+  return nextLockMemory(memory, { kind: 'gone', state, at, serverNow });
 }
 
-export function afterFacts(memory: LockMemory, facts: LockFacts, at: MonotonicMs): LockMemory {
-  return next(memory, { kind: 'shared', facts, at });
+export function afterFacts(memory: LockMemory, facts: SharedLockFacts, at: MonotonicMs): LockMemory {
+  return nextLockMemory(memory, { kind: 'shared', facts, at });
 }

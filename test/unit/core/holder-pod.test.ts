@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { podNamesIn, resolvePod } from '../../../src/core/holder-pod.ts';
-import { hasNodeName, workloadOf } from '../../../src/core/pod-names.ts';
+import { possiblePodNamesInIdentity, resolveHolderPod } from '../../../src/core/holder-pod.ts';
+import { identityContainsNodeName, workloadOf } from '../../../src/core/pod-names.ts';
 import { lock } from '../../support/locks.ts';
 
 const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
@@ -18,17 +18,17 @@ describe('the pod behind an identity', () => {
     ['agent-x2k9p:8080', 'agent-x2k9p', 'likely'],
     [`laptop_${uuid}`, 'laptop', 'possible'],
   ])('of %s is guessed to be %s', (holder, name, certainty) =>
-    expect(resolvePod(lock, holder)).toEqual({ namespace: 'team', name, uid: '', certainty }),
+    expect(resolveHolderPod(lock, holder)).toEqual({ namespace: 'team', name, uid: '', certainty }),
   );
 
   it.each([uuid, '10.1.0.4', '10.1.0.4:8080', 'Jane Doe', '', `a-0_${'x'.repeat(60_000)}`])(
     'is not guessed from text that names none (%#)',
-    (holder) => expect(resolvePod(lock, holder)).toBeNull(),
+    (holder) => expect(resolveHolderPod(lock, holder)).toBeNull(),
   );
 
   it('is the static pod on that node for the control plane', () => {
     const scheduler = { namespace: 'kube-system', name: 'kube-scheduler' };
-    expect(resolvePod(scheduler, `cp-1.example_${uuid}`)).toMatchObject({
+    expect(resolveHolderPod(scheduler, `cp-1.example_${uuid}`)).toMatchObject({
       name: 'kube-scheduler-cp-1.example',
       certainty: 'possible',
     });
@@ -36,17 +36,17 @@ describe('the pod behind an identity', () => {
 
   it('is the one that replicas know, whatever the identity says', () => {
     const pod = { namespace: 'other', name: 'keeper', uid: 'u' };
-    expect(resolvePod(lock, replica, pod)).toEqual({ ...pod, certainty: 'seen' });
-    expect(resolvePod(lock, replica, { ...pod, isFound: true })?.certainty).toBe('found');
+    expect(resolveHolderPod(lock, replica, pod)).toEqual({ ...pod, certainty: 'seen' });
+    expect(resolveHolderPod(lock, replica, { ...pod, isFound: true })?.certainty).toBe('found');
   });
 
   it('may follow a prefix, or come before a suffix', () => {
-    expect(podNamesIn(`leader-${replica}`)).toContain(replica);
-    expect(podNamesIn('queue-1-controller')).toEqual(['queue-1-controller', 'queue-1']);
+    expect(possiblePodNamesInIdentity(`leader-${replica}`)).toContain(replica);
+    expect(possiblePodNamesInIdentity('queue-1-controller')).toEqual(['queue-1-controller', 'queue-1']);
   });
 
   it('has few possible names, however many parts the identity has', () =>
-    expect(podNamesIn('a-1-'.repeat(60))).toHaveLength(4));
+    expect(possiblePodNamesInIdentity('a-1-'.repeat(60))).toHaveLength(4));
 });
 
 it.each([
@@ -58,7 +58,7 @@ it.each([
 ])('the name %s shows its workload', (name, workload) => expect(workloadOf(name)).toEqual(workload));
 
 it('a node is named by its first label, unless that is a part of an address', () => {
-  expect(hasNodeName(`ip-10-0-0-1_${uuid}`, 'ip-10-0-0-1.ec2.internal')).toBe(true);
-  expect(hasNodeName('10.0.0.2', '10.0.0.1')).toBe(false);
-  expect(hasNodeName('node-1', '')).toBe(false);
+  expect(identityContainsNodeName(`ip-10-0-0-1_${uuid}`, 'ip-10-0-0-1.ec2.internal')).toBe(true);
+  expect(identityContainsNodeName('10.0.0.2', '10.0.0.1')).toBe(false);
+  expect(identityContainsNodeName('node-1', '')).toBe(false);
 });

@@ -1,27 +1,27 @@
 import { describe, expect, it } from 'vitest';
-import type { HolderBindings } from '../../../src/core/facts.ts';
-import { emptyFacts } from '../../../src/core/facts.ts';
+import type { KnownHolderPods } from '../../../src/core/facts.ts';
+import { emptyDecisionFacts } from '../../../src/core/facts.ts';
 import { isIdentityOfOnePod, requesterPodOf, relationToHolder } from '../../../src/core/identity.ts';
 import type { Requester } from '../../../src/core/lock.ts';
 import { holderPod, pod, user } from '../../support/locks.ts';
 
 /** Bindings in which `holderPod` is bound to the holder. */
 const boundWhile = (
-  holderProcess: HolderBindings['holderProcess'],
+  holderProcess: KnownHolderPods['holderProcess'],
   requesterAsserted: string | null = null,
-): HolderBindings => ({
-  ...emptyFacts.bindings,
+): KnownHolderPods => ({
+  ...emptyDecisionFacts.bindings,
   holderPod,
   holderProcess,
   requesterAsserted,
 });
-const asserted = (requesterAsserted: string): HolderBindings => ({
-  ...emptyFacts.bindings,
+const asserted = (requesterAsserted: string): KnownHolderPods => ({
+  ...emptyDecisionFacts.bindings,
   requesterAsserted,
 });
 
 describe('a requester and the holder `a`', () => {
-  it.each<[string, Requester, HolderBindings, ReturnType<typeof relationToHolder>]>([
+  it.each<[string, Requester, KnownHolderPods, ReturnType<typeof relationToHolder>]>([
     ['its own pod', pod('a'), boundWhile('unasked'), 'own'],
     ['its own pod, which used another identity before', pod('a'), boundWhile('unasked', 'b'), 'own'],
     ['its own pod, though a question about it was not answered', pod('a'), boundWhile('unknown'), 'own'],
@@ -48,7 +48,7 @@ describe('a requester and the holder `a`', () => {
     ['another pod, if the holder’s process has ended', pod('b'), boundWhile('ended'), 'unknown'],
     ['another pod, if the lookup was not answered', pod('b'), boundWhile('unknown'), 'unknown'],
     ['a pod that used the holder’s identity', pod('b'), asserted('a'), 'unknown'],
-    ['a pod of which nothing is known', pod('b'), emptyFacts.bindings, 'unknown'],
+    ['a pod of which nothing is known', pod('b'), emptyDecisionFacts.bindings, 'unknown'],
     // Assertions belong to pods, so they do not apply to a token without a pod.
     ['a person of whom nothing is known', user(), asserted('b'), 'unknown'],
   ])('%s', (_, requester, bindings, relation) =>
@@ -62,7 +62,7 @@ describe('a requester and the holder `a`', () => {
 describe('a holder identity', () => {
   const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
   const operator = { namespace: 'team', name: 'operator-7d4b9', uid: '1' };
-  const whileIt = (holderProcess: HolderBindings['holderProcess']): HolderBindings => ({
+  const whileIt = (holderProcess: KnownHolderPods['holderProcess']): KnownHolderPods => ({
     ...boundWhile(holderProcess, 'another'),
     holderPod: operator,
   });

@@ -1,12 +1,12 @@
 /** Shared facts, watch events and reviews reach a replica in any order. */
 import { describe, expect, it } from 'vitest';
-import type { EndAttribution, PendingAttribution } from '../../../src/core/decision.ts';
-import type { Facts, PodRef } from '../../../src/core/facts.ts';
-import { emptyMemory, next, type LockMemory } from '../../../src/core/lock-memory.ts';
+import type { LeaseEndedBy, LeaseEndedByOrSuspected } from '../../../src/core/decision.ts';
+import type { DecisionFacts, PodRef } from '../../../src/core/facts.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../../src/core/lock.ts';
-import { factsFor } from '../../../src/core/recall.ts';
-import { deletionFactOf, termMarksOf } from '../../../src/core/shared-facts.ts';
-import { recordOf } from '../../../src/core/stamps.ts';
+import { decisionFactsFromLockMemory } from '../../../src/core/recall.ts';
+import { deletionFactOf, acquireTimeAndTransitionsOf } from '../../../src/core/shared-facts.ts';
+import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { holderAndRenewTimeOf } from '../../../src/core/stored.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import {
@@ -42,20 +42,21 @@ function watched(state: LockState, live = true): Step {
 }
 const listed = (state: LockState): Step => watched(state, false);
 const disappeared: Step = (memory) => afterDeleted(memory, gone, now, at(t0));
-const namespaceDeleted: Step = (memory) => next(memory, { kind: 'namespace deleted' });
+const namespaceDeleted: Step = (memory) => nextLockMemory(memory, { kind: 'namespace deleted' });
 
 function admitted(state: LockState, by: PodRef | null): Step {
   const { holder, renewTime } = holderAndRenewTimeOf(state);
   return (memory) =>
     afterAdmission(memory, { kind: 'asserted', ...anyBasis, holder: holder!, renewTime, pod: by }, now);
 }
-function admittedDeletion(attribution: PendingAttribution): Step {
+function admittedDeletion(attribution: LeaseEndedByOrSuspected): Step {
   return (memory) => afterAdmission(memory, { kind: 'ended', state: held, attribution }, now);
 }
-function lookedUp(attribution: EndAttribution): Step {
-  return (memory) => next(memory, { kind: 'attributed', state: held, by: attribution, serverNow: at(t0) });
+function lookedUp(attribution: LeaseEndedBy): Step {
+  return (memory) =>
+    nextLockMemory(memory, { kind: 'attributed', state: held, by: attribution, serverNow: at(t0) });
 }
-function sharedDeletion(attribution: EndAttribution, state = gone): Step {
+function sharedDeletion(attribution: LeaseEndedBy, state = gone): Step {
   const deleted = deletionFactOf(state, attribution, holderPod, at(t0));
   return (memory) => afterFacts(memory, { asserted: [], deleted }, now);
 }
@@ -66,14 +67,14 @@ function sharedAuthor(state: LockState, by: PodRef): Step {
     version: version!,
     holder: holderAndRenewTimeOf(state).holder!,
     pod: by,
-    ...termMarksOf(recordOf(state)),
+    ...acquireTimeAndTransitionsOf(lockRecordOf(state)),
   };
   return (memory) => afterFacts(memory, { asserted: [fact], deleted: null }, now);
 }
 
-const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), emptyMemory);
-const factsAfter = (steps: readonly Step[], write: LockWrite, serverMs = t0): Facts =>
-  factsFor(after(steps), write, now, at(serverMs), null);
+const after = (steps: readonly Step[]) => steps.reduce((memory, step) => step(memory), emptyLockMemory);
+const factsAfter = (steps: readonly Step[], write: LockWrite, serverMs = t0): DecisionFacts =>
+  decisionFactsFromLockMemory(after(steps), write, now, at(serverMs), null);
 
 const theft = sharedDeletion('other');
 const acquired = [admitted(held, holderPod), watched(held)];
@@ -124,7 +125,7 @@ describe('a deletion that another replica reports', () => {
   it('protects the name until the lease has certainly expired', () => {
     expect(factsAfter([theft], recreation, t0 + 14_999).tombstone).not.toBeNull();
     expect(factsAfter([theft], recreation, t0 + 15_000).tombstone).toBeNull();
-    expect(factsFor(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
+    expect(decisionFactsFromLockMemory(after([theft]), recreation, now, null, null).tombstone).toMatchObject({
       observation: { ageMs: { min: 0, max: Infinity } },
     });
   });
@@ -140,8 +141,8 @@ describe('a deletion that another replica reports', () => {
   });
 
   it('survives the restore of a backup that contains it', () => {
-    expect(next(after([theft]), { kind: 'restored', version: 20 }).known.deleted?.version).toBe(20);
-    expect(next(after([theft]), { kind: 'restored', version: 19 }).known.deleted).toBeNull();
+    expect(nextLockMemory(after([theft]), { kind: 'restored', version: 20 }).known.deleted?.version).toBe(20);
+    expect(nextLockMemory(after([theft]), { kind: 'restored', version: 19 }).known.deleted).toBeNull();
   });
 
   it('lets the earlier identity of a requester count only if the holder’s pod is known', () => {

@@ -1,7 +1,7 @@
 /** The lookup of the holder's pod may finish after the review was answered. */
 import { describe, expect, it } from 'vitest';
-import { attributionAfterLookup, decide, processLookupFor } from '../../../src/core/decide.ts';
-import type { HolderBindings } from '../../../src/core/facts.ts';
+import { whoEndedLeaseAfterPodLookup, decide, holderProcessLookupFor } from '../../../src/core/decide.ts';
+import type { KnownHolderPods } from '../../../src/core/facts.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import {
   create,
@@ -23,7 +23,7 @@ import {
 const changed = (options: RecordOptions, requester = pod('b')) =>
   update(untracked, stored(record(options), t0, null), requester);
 const release = changed({ holder: null });
-const known = (holderProcess: HolderBindings['holderProcess'], ageMs = 2000) =>
+const known = (holderProcess: KnownHolderPods['holderProcess'], ageMs = 2000) =>
   facts({ observation: observedFor(ageMs), bindings: { holderPod, holderProcess } });
 
 describe('a write that passes before the lookup has finished', () => {
@@ -38,10 +38,12 @@ describe('a write that passes before the lookup has finished', () => {
       attribution: 'suspected',
       ...(write.operation === 'UPDATE' && { isEmptying: true }),
     });
-    expect(attributionAfterLookup(write, known('running'), builtInDefaults)).toBe('other');
-    expect(attributionAfterLookup(write, known('ended'), builtInDefaults)).toBe('system');
-    expect(attributionAfterLookup(write, known('unknown'), builtInDefaults)).toBeNull();
-    expect(attributionAfterLookup({ ...write, dryRun: true }, known('running'), builtInDefaults)).toBeNull();
+    expect(whoEndedLeaseAfterPodLookup(write, known('running'), builtInDefaults)).toBe('other');
+    expect(whoEndedLeaseAfterPodLookup(write, known('ended'), builtInDefaults)).toBe('system');
+    expect(whoEndedLeaseAfterPodLookup(write, known('unknown'), builtInDefaults)).toBeNull();
+    expect(
+      whoEndedLeaseAfterPodLookup({ ...write, dryRun: true }, known('running'), builtInDefaults),
+    ).toBeNull();
   });
 
   it.each([
@@ -83,4 +85,6 @@ it.each([
   ['the pod is unknown', null, untracked],
   ['the lock does not exist', holderPod, null],
   ['the lock is free', holderPod, release.after],
-])('there is nothing to look up if %s', (_, ref, state) => expect(processLookupFor(ref, state)).toBeNull());
+])('there is nothing to look up if %s', (_, ref, state) =>
+  expect(holderProcessLookupFor(ref, state)).toBeNull(),
+);

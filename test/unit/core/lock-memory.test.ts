@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { WriteEffect } from '../../../src/core/decision.ts';
-import { emptyFacts } from '../../../src/core/facts.ts';
-import { emptyMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
+import type { WriteEffectOnLockMemory } from '../../../src/core/decision.ts';
+import { emptyDecisionFacts } from '../../../src/core/facts.ts';
+import { emptyLockMemory, type LockMemory } from '../../../src/core/lock-memory.ts';
 import type { LockState, LockWrite } from '../../../src/core/lock.ts';
-import { factsFor } from '../../../src/core/recall.ts';
+import { decisionFactsFromLockMemory } from '../../../src/core/recall.ts';
 import { monotonicMs } from '../../../src/core/time.ts';
 import {
   create,
@@ -23,20 +23,23 @@ const ms = monotonicMs;
 const renewedByA = stored(record({ holder: 'a', renewed: t0 + 2000, acquired: t0 }), t0 + 2000, 'a', heldByA);
 const heldByB = stored(record({ holder: 'b', renewed: t0 + 20_000 }), t0 + 20_000, 'b', heldByA);
 
-const asserted = (state: LockState, podUid: string | null = null): WriteEffect => {
+const asserted = (state: LockState, podUid: string | null = null): WriteEffectOnLockMemory => {
   if (state.reading.kind !== 'record' || state.reading.record.holder === null)
     throw new Error('nothing asserted');
   const { holder, renewTime } = state.reading.record;
   const pod = podUid === null ? null : { namespace: 'team', name: podUid, uid: podUid };
   return { kind: 'asserted', ...anyBasis, holder, renewTime: renewTime?.raw ?? null, pod };
 };
-const deleted = (state: LockState, attribution: 'holder' | 'system' | 'other' | 'unknown'): WriteEffect => ({
+const deleted = (
+  state: LockState,
+  attribution: 'holder' | 'system' | 'other' | 'unknown',
+): WriteEffectOnLockMemory => ({
   kind: 'ended',
   state,
   attribution,
 });
 const known = (memory: LockMemory, write: LockWrite, at: number, voidBefore: number | null = null) =>
-  factsFor(memory, write, ms(at), null, voidBefore === null ? null : ms(voidBefore));
+  decisionFactsFromLockMemory(memory, write, ms(at), null, voidBefore === null ? null : ms(voidBefore));
 const takeover = (before: LockState) => update(before, heldByB);
 
 /** Admits a write by `podUid`, and then stores it as the watch would. */
@@ -58,7 +61,7 @@ function afterWrite(
 describe('a lock that was never seen', () => {
   it('has an empty memory', () => {
     const nothing = { asserted: [], deleted: null };
-    expect(emptyMemory).toEqual({
+    expect(emptyLockMemory).toEqual({
       stored: null,
       ending: null,
       deleter: null,
@@ -73,26 +76,28 @@ describe('a lock that was never seen', () => {
   });
 
   it('has no facts', () => {
-    expect(known(emptyMemory, takeover(heldByA), 1000)).toEqual(emptyFacts);
-    expect(emptyFacts.storedRenewTimes).toEqual([]);
+    expect(known(emptyLockMemory, takeover(heldByA), 1000)).toEqual(emptyDecisionFacts);
+    expect(emptyDecisionFacts.storedRenewTimes).toEqual([]);
   });
 
   it('leaves nothing behind when it is deleted', () => {
-    expect(afterDeleted(emptyMemory, null, ms(0))).toEqual(emptyMemory);
-    expect(afterDeleted(emptyMemory, { ...heldByA, reading: { kind: 'none' } }, ms(0))).toEqual(emptyMemory);
+    expect(afterDeleted(emptyLockMemory, null, ms(0))).toEqual(emptyLockMemory);
+    expect(afterDeleted(emptyLockMemory, { ...heldByA, reading: { kind: 'none' } }, ms(0))).toEqual(
+      emptyLockMemory,
+    );
   });
 });
 
 describe('the observed age of a lease', () => {
   it('nothing is known of a lock that was never seen', () =>
-    expect(known(emptyMemory, takeover(heldByA), 0)).toMatchObject({
+    expect(known(emptyLockMemory, takeover(heldByA), 0)).toMatchObject({
       observation: null,
       tombstone: null,
       storedRenewTimes: [],
     }));
 
   it('a state found in a list bounds the age from below only', () => {
-    const memory = afterStored(emptyMemory, heldByA, ms(100), false);
+    const memory = afterStored(emptyLockMemory, heldByA, ms(100), false);
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 1000, max: Infinity },
       stampedAt: null,
@@ -100,7 +105,7 @@ describe('the observed age of a lease', () => {
   });
 
   it('a watch event also provides the stamp', () => {
-    const memory = afterStored(emptyMemory, heldByA, ms(100), true);
+    const memory = afterStored(emptyLockMemory, heldByA, ms(100), true);
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 1000, max: Infinity },
       stampedAt: t0,
@@ -108,12 +113,12 @@ describe('the observed age of a lease', () => {
   });
 
   it('admission and watch together bound it on both sides', () => {
-    const memory = afterWrite(emptyMemory, heldByA, null, 100, 130);
+    const memory = afterWrite(emptyLockMemory, heldByA, null, 100, 130);
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
   it('an admitted write that appears as an old object was stored after its admission', () => {
-    const memory = afterAdmission(emptyMemory, asserted(heldByA), ms(100));
+    const memory = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
     expect(known(memory, takeover(heldByA), 1100).observation).toEqual({
       ageMs: { min: 0, max: 1000 },
       stampedAt: null,
@@ -121,20 +126,25 @@ describe('the observed age of a lease', () => {
   });
 
   it('the first attempt of a retried write counts', () => {
-    let memory = afterAdmission(emptyMemory, asserted(heldByA), ms(100));
+    let memory = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
     memory = afterAdmission(memory, asserted(heldByA), ms(500));
     expect(known(memory, takeover(heldByA), 1100).observation?.ageMs).toEqual({ min: 0, max: 1000 });
   });
 
   it('says nothing about another pair: a stale old object is judged by its own stamps', () => {
-    const memory = afterStored(afterStored(emptyMemory, heldByA, ms(0), true), renewedByA, ms(2000), true);
+    const memory = afterStored(
+      afterStored(emptyLockMemory, heldByA, ms(0), true),
+      renewedByA,
+      ms(2000),
+      true,
+    );
     expect(known(memory, takeover(heldByA), 3000).observation).toBeNull();
     expect(known(memory, takeover(renewedByA), 3000).observation).toMatchObject({ stampedAt: t0 + 2000 });
   });
 
   it('a later write that leaves the pair alone does not make the promise younger', () => {
     const labelled = { ...heldByA, stamps: { entries: [], count: 0 } };
-    const memory = afterStored(afterStored(emptyMemory, heldByA, ms(0), true), labelled, ms(5000), true);
+    const memory = afterStored(afterStored(emptyLockMemory, heldByA, ms(0), true), labelled, ms(5000), true);
     expect(known(memory, takeover(labelled), 6000).observation).toEqual({
       ageMs: { min: 6000, max: Infinity },
       stampedAt: t0,
@@ -142,24 +152,24 @@ describe('the observed age of a lease', () => {
   });
 
   it('what was measured before the clock stood still bounds the age from below only', () => {
-    const memory = afterWrite(emptyMemory, heldByA, null, 100, 130);
+    const memory = afterWrite(emptyLockMemory, heldByA, null, 100, 130);
     expect(known(memory, takeover(heldByA), 1100, 500).observation?.ageMs).toEqual({
       min: 970,
       max: Infinity,
     });
     expect(known(memory, takeover(heldByA), 1100, 100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
-    const pending = afterAdmission(emptyMemory, asserted(heldByA), ms(100));
+    const pending = afterAdmission(emptyLockMemory, asserted(heldByA), ms(100));
     expect(known(pending, takeover(heldByA), 1100, 500).observation?.ageMs.max).toBe(Infinity);
   });
 
   it('does not depend on the origin of the monotonic clock', () => {
-    const memory = afterWrite(emptyMemory, heldByA, null, -900, -870);
+    const memory = afterWrite(emptyLockMemory, heldByA, null, -900, -870);
     expect(known(memory, takeover(heldByA), 100).observation?.ageMs).toEqual({ min: 970, max: 1000 });
   });
 
   it('starts again if another holder writes the same renew time', () => {
     const sameTime = stored(record({ holder: 'b' }), t0, 'b', heldByA);
-    const memory = afterStored(emptyMemory, heldByA, ms(0), true);
+    const memory = afterStored(emptyLockMemory, heldByA, ms(0), true);
     expect(known(memory, update(sameTime, heldByA), 5000).observation).toBeNull();
     expect(
       known(afterStored(memory, sameTime, ms(4000), true), update(sameTime, heldByA), 5000).observation,
@@ -169,7 +179,7 @@ describe('the observed age of a lease', () => {
   it('is reset by a missing or unreadable record', () => {
     for (const reading of [{ kind: 'none' }, { kind: 'unreadable', why: 'odd' }] as const) {
       const memory = afterStored(
-        afterStored(emptyMemory, heldByA, ms(0), true),
+        afterStored(emptyLockMemory, heldByA, ms(0), true),
         { ...heldByA, reading },
         ms(10),
         true,
@@ -182,7 +192,7 @@ describe('the observed age of a lease', () => {
   });
 
   it('keeps no more than eight pending writes', () => {
-    let memory = emptyMemory;
+    let memory = emptyLockMemory;
     for (let i = 0; i < 20; i++)
       memory = afterAdmission(memory, asserted(stored(record({ renewed: t0 + i }), t0)), ms(i));
     expect(memory.admitted).toHaveLength(8);
@@ -191,7 +201,7 @@ describe('the observed age of a lease', () => {
 });
 
 describe('bindings between holders and pods', () => {
-  const boundToA = afterWrite(emptyMemory, heldByA, 'a', 0);
+  const boundToA = afterWrite(emptyLockMemory, heldByA, 'a', 0);
 
   it('a stored write binds its holder to its pod', () => {
     expect(known(boundToA, takeover(heldByA), 10).bindings).toMatchObject({
@@ -202,7 +212,7 @@ describe('bindings between holders and pods', () => {
   });
 
   it('a pending write binds as soon as it appears as an old object', () => {
-    const memory = afterAdmission(emptyMemory, asserted(heldByA, 'a'), ms(0));
+    const memory = afterAdmission(emptyLockMemory, asserted(heldByA, 'a'), ms(0));
     expect(known(memory, takeover(heldByA), 10).bindings.holderPod).toEqual(holderPod);
   });
 
@@ -239,7 +249,7 @@ describe('bindings between holders and pods', () => {
     expect(isSuperseded(renewedBy('a', ['a', 'a']), 'a')).toBe(false));
 
   it('the first pod that is seen supersedes nobody', () => {
-    const listed = afterStored(emptyMemory, heldByA, ms(0), false);
+    const listed = afterStored(emptyLockMemory, heldByA, ms(0), false);
     const memory = renewedBy('a', ['a2'], listed);
     expect(known(memory, takeover(heldByA), 3000).bindings.holderPod).toMatchObject({ uid: 'a2' });
     expect(isSuperseded(memory, 'a')).toBe(false);
@@ -309,7 +319,7 @@ describe('bindings between holders and pods', () => {
 
   it('a lost write asserts nothing', () => {
     const memory = afterStored(
-      afterAdmission(emptyMemory, asserted(heldByB, 'b'), ms(0)),
+      afterAdmission(emptyLockMemory, asserted(heldByB, 'b'), ms(0)),
       heldByA,
       ms(1),
       true,
@@ -330,7 +340,7 @@ describe('the list of stored renew times', () => {
     stored(record({ holder, renewed: t0 + seconds * 1000 }), t0 + seconds * 1000, holder);
   const time = (seconds: number): number => t0 + seconds * 1000;
   const after = (...states: LockState[]): LockMemory =>
-    states.reduce((memory, state, i) => afterStored(memory, state, ms(i), true), emptyMemory);
+    states.reduce((memory, state, i) => afterStored(memory, state, ms(i), true), emptyLockMemory);
   const storedBy = (memory: LockMemory, holder: string | null): readonly number[] =>
     known(memory, update(heldByA, stored(record({ holder }), t0)), 0).storedRenewTimes;
 
@@ -361,7 +371,7 @@ describe('the list of stored renew times', () => {
 });
 
 describe('the tombstone of a deleted lock', () => {
-  const live = afterWrite(emptyMemory, heldByA, 'a', 0);
+  const live = afterWrite(emptyLockMemory, heldByA, 'a', 0);
   const again = create(heldByB);
 
   it('keeps the observed age if another pod deleted the lock', () => {
@@ -384,7 +394,7 @@ describe('the tombstone of a deleted lock', () => {
 
   it('does not exist for an object that the watch never showed, because the review could be forged', () => {
     const invented = { ...heldByA, uid: 'invented' };
-    for (const memory of [emptyMemory, live]) {
+    for (const memory of [emptyLockMemory, live]) {
       const admitted = afterAdmission(memory, deleted(invented, 'other'), ms(1000));
       expect({ ...admitted, admitted: [] }).toEqual(memory);
       expect(known(admitted, again, 2000).tombstone).toBeNull();
@@ -502,7 +512,7 @@ describe('the tombstone of a deleted lock', () => {
   it('does not exist for a free lock, and does not apply to writes to the existing object', () => {
     const free = stored(record({ holder: null }), t0);
     expect(
-      known(afterDeleted(afterStored(emptyMemory, free, ms(0), true), free, ms(1)), again, 2).tombstone,
+      known(afterDeleted(afterStored(emptyLockMemory, free, ms(0), true), free, ms(1)), again, 2).tombstone,
     ).toBeNull();
     expect(
       known(afterAdmission(live, deleted(heldByA, 'other'), ms(5)), takeover(heldByA), 6).tombstone,

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import {
   parseLockRef,
   describeLock,
-  emptyRecord,
-  isElectionRecord,
+  emptyLockRecord,
+  hasAllElectionFields,
   lockKinds,
 } from '../../../src/core/lock.ts';
 import { serverMs } from '../../../src/core/time.ts';
@@ -17,8 +17,8 @@ it.each(lockKinds)('the text form of a %s gives back its reference', (kind) => {
 it('only a record with all five fields is an election', () => {
   const time = { raw: '1970-01-01T00:00:00Z', at: serverMs(0) };
   const full = { holder: 'a', leaseDurationMs: 15_000, renewTime: time, acquireTime: time, transitions: 0 };
-  expect(isElectionRecord(full)).toBe(true);
-  expect(isElectionRecord(null)).toBe(false);
-  for (const field of Object.keys(emptyRecord))
-    expect(isElectionRecord({ ...full, [field]: null })).toBe(false);
+  expect(hasAllElectionFields(full)).toBe(true);
+  expect(hasAllElectionFields(null)).toBe(false);
+  for (const field of Object.keys(emptyLockRecord))
+    expect(hasAllElectionFields({ ...full, [field]: null })).toBe(false);
 });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
-import type { Facts } from '../../../src/core/facts.ts';
-import { asReleaser } from '../../../src/core/identity.ts';
+import type { DecisionFacts } from '../../../src/core/facts.ts';
+import { withReleasersGroup } from '../../../src/core/identity.ts';
 import type { LockWrite } from '../../../src/core/lock.ts';
-import { quote } from '../../../src/core/message.ts';
+import { quoteUntrustedText } from '../../../src/core/message.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import {
   create,
@@ -23,7 +23,7 @@ import {
 
 const takenAfter = (ms: number) =>
   update(heldByA, stored(record({ holder: 'b', renewed: t0 + ms, transitions: 1 }), t0 + ms, 'b', heldByA));
-const messageOf = (write: LockWrite, known: Facts) =>
+const messageOf = (write: LockWrite, known: DecisionFacts) =>
   decide(write, known, builtInDefaults).violations[0]?.message ?? '';
 
 describe('the message of a violation', () => {
@@ -124,7 +124,7 @@ describe('the message of a violation', () => {
     expect(messageOf(update(heldByA, freed, user()), known)).toContain(`; to free it by hand: ${command}; [`);
     expect(messageOf(update(heldByA, freed), known)).not.toContain(command);
     const byCommand = { ...update(heldByA, freed, user()), releaseReason: 'it hangs' };
-    const byReleaser = asReleaser(update(heldByA, freed, user()));
+    const byReleaser = withReleasersGroup(update(heldByA, freed, user()));
     for (const write of [byCommand, byReleaser]) {
       expect(messageOf(write, known)).toContain('[lockwarden U11 ForeignRelease');
       expect(messageOf(write, known)).not.toContain(command);
@@ -143,7 +143,7 @@ describe('the message of a violation', () => {
 
   it('names the command that ends a lockout by a policy, but only while nobody leads', () => {
     const settings = { ...builtInDefaults, leaseDurationMs: { min: 20_000, max: null } };
-    const messages = (write: LockWrite, known: Facts) =>
+    const messages = (write: LockWrite, known: DecisionFacts) =>
       decide(write, known, settings).violations.map(({ message }) => message);
     expect(messages(create(stored(record({ holder: 'b' }), t0, 'b')), facts())).toEqual([
       expect.stringContaining(
@@ -200,10 +200,10 @@ describe('a text from a lock', () => {
     ['\u001b[31m', '`\\u{1b}[31m`'],
     ['\u202e', '`\\u{202e}`'],
     ['ä', '`ä`'],
-  ])('%j is shown as %s', (text, shown) => expect(quote(text)).toBe(shown));
+  ])('%j is shown as %s', (text, shown) => expect(quoteUntrustedText(text)).toBe(shown));
 
   it('is truncated to 300 characters', () => {
-    expect(quote('a'.repeat(300))).toBe(`\`${'a'.repeat(300)}\``);
-    expect(quote('a'.repeat(301))).toBe(`\`${'a'.repeat(300)}...\``);
+    expect(quoteUntrustedText('a'.repeat(300))).toBe(`\`${'a'.repeat(300)}\``);
+    expect(quoteUntrustedText('a'.repeat(301))).toBe(`\`${'a'.repeat(300)}...\``);
   });
 });

@@ -2,11 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import {
   isHolderPod,
-  processEnd,
-  processState,
-  holderTimesOf,
-  type ContainerReport,
-  type PodReport,
+  proveHolderProcessEnded,
+  holderProcessStateOf,
+  holderAcquireAndRenewTimesOf,
+  type ContainerRunStatus,
+  type PodProcessStatus,
 } from '../../../src/core/process.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
 
@@ -16,23 +16,26 @@ const ownUuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 const tenancy = { holder: `op-0_${ownUuid}`, acquiredAt: 10_000, renewedAt: 29_000 };
 const byPodName = { ...tenancy, holder: 'op-0' };
 
-const running = (since: number, endedAt: number | null = null, name = 'main'): ContainerReport => ({
+const running = (since: number, endedAt: number | null = null, name = 'main'): ContainerRunStatus => ({
   name,
   endedAt,
   isOver: false,
   runningSince: since,
 });
-const ended = (at: number, name = 'main'): ContainerReport => ({
+const ended = (at: number, name = 'main'): ContainerRunStatus => ({
   name,
   endedAt: at,
   isOver: true,
   runningSince: null,
 });
 /** It crashed, and waits to be started again. */
-const crashed = (at: number): ContainerReport => ({ ...ended(at), isOver: false });
-const noStatus: ContainerReport = { name: 'main', endedAt: null, isOver: false, runningSince: null };
+const crashed = (at: number): ContainerRunStatus => ({ ...ended(at), isOver: false });
+const noStatus: ContainerRunStatus = { name: 'main', endedAt: null, isOver: false, runningSince: null };
 
-const pod = (containers: readonly ContainerReport[], more: Partial<PodReport> = {}): PodReport => ({
+const pod = (
+  containers: readonly ContainerRunStatus[],
+  more: Partial<PodProcessStatus> = {},
+): PodProcessStatus => ({
   name: 'op-0',
   createdAt: 0,
   uid,
@@ -102,8 +105,8 @@ describe('the end of a process is proven', () =>
       'NeverStarted',
     ],
   ])('when %s', (_, report, known, proof) => {
-    expect(processEnd(report, known)).toEqual({ proof });
-    expect(processState(report, known)).toBe('ended');
+    expect(proveHolderProcessEnded(report, known)).toEqual({ proof });
+    expect(holderProcessStateOf(report, known)).toBe('ended');
   }));
 
 describe('the end of a process is not proven', () => {
@@ -161,8 +164,8 @@ describe('the end of a process is not proven', () => {
       'container mesh has not ended',
     ],
   ])('when %s', (_, report, known, why) => {
-    expect(processEnd(report, known)).toEqual({ proof: null, why });
-    expect(processState(report, known)).toBe('running');
+    expect(proveHolderProcessEnded(report, known)).toEqual({ proof: null, why });
+    expect(holderProcessStateOf(report, known)).toBe('running');
   });
 
   it.each([
@@ -170,11 +173,11 @@ describe('the end of a process is not proven', () => {
     ['a crashed container', pod([running(43_000, 42_000)]), tenancy],
   ])('when the identity of %s is still in use', (_, report, known) => {
     const renewed = { ...known, renewedAt: 44_000 };
-    expect(processEnd(report, renewed)).toEqual({
+    expect(proveHolderProcessEnded(report, renewed)).toEqual({
       proof: null,
       why: 'the lock was renewed after a container had ended',
     });
-    expect(processState(report, renewed)).toBe('outlived');
+    expect(holderProcessStateOf(report, renewed)).toBe('outlived');
   });
 
   it.each([
@@ -185,16 +188,16 @@ describe('the end of a process is not proven', () => {
     ['a process that another program renews for', { holder: ownUuid, isAppointed: true }, {}],
   ])('when a pod has ended that took the lock for %s', (_, known, more) => {
     const report = pod([ended(30_000)], { ...last, ...more });
-    expect(processEnd(report, { ...tenancy, ...known }).proof).toBeNull();
-    expect(processState(report, { ...tenancy, ...known })).toBe('unknown');
+    expect(proveHolderProcessEnded(report, { ...tenancy, ...known }).proof).toBeNull();
+    expect(holderProcessStateOf(report, { ...tenancy, ...known })).toBe('unknown');
   });
 
   it('when the pod was force-deleted while it was running', () => {
     const report = pod([running(0)], { ...last, isDeleted: true });
-    expect(processState(report, tenancy)).toBe('abandoned');
+    expect(holderProcessStateOf(report, tenancy)).toBe('abandoned');
   });
 
-  it('when there is no pod report', () => expect(processState(null, tenancy)).toBe('unknown'));
+  it('when there is no pod report', () => expect(holderProcessStateOf(null, tenancy)).toBe('unknown'));
 });
 
 describe('the times of a tenancy', () => {
@@ -207,7 +210,7 @@ describe('the times of a tenancy', () => {
     ['are moved forward if the holder writes local time west of UTC', -5 * hourMs, t0, 0],
     ['are never moved back, because the node’s clock may be ahead too', hourMs, t0 + hourMs, hourMs],
   ])('%s', (_, offsetMs, renewedAt, aheadMs) =>
-    expect(holderTimesOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
+    expect(holderAcquireAndRenewTimesOf(stored(writtenWith(offsetMs), t0 + 500))).toEqual({
       holder: 'a',
       acquiredAt: renewedAt - 60_000,
       renewedAt,
@@ -217,7 +220,7 @@ describe('the times of a tenancy', () => {
   );
 
   it('are unknown without a stamp', () =>
-    expect(holderTimesOf(stored(writtenWith(0), t0, null))).toMatchObject({
+    expect(holderAcquireAndRenewTimesOf(stored(writtenWith(0), t0, null))).toMatchObject({
       acquiredAt: null,
       renewedAt: null,
     }));
@@ -225,7 +228,7 @@ describe('the times of a tenancy', () => {
   it('take the renewal from the stamp if they have no zone, so the next pod of a StatefulSet is recognised', () => {
     const local = { raw: '2026-01-01 00:01:40.907000', at: null };
     const written = { ...writtenWith(0), holder: 'op-0', acquireTime: local, renewTime: local };
-    const found = holderTimesOf(stored(written, t0))!;
+    const found = holderAcquireAndRenewTimesOf(stored(written, t0))!;
     expect(found).toMatchObject({ acquiredAt: null, renewedAt: t0 });
     const isHolderIfCreated = (createdAt: number): boolean =>
       isHolderPod(pod([running(createdAt)], { createdAt }), { name: 'op-0', uid: 'its-predecessor' }, found);
@@ -234,6 +237,8 @@ describe('the times of a tenancy', () => {
 
   it('come from an appointed holder if another field manager renews', () => {
     const appointed = stored(writtenWith(0), t0, 'picker');
-    expect(holderTimesOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed).toBe(true);
+    expect(
+      holderAcquireAndRenewTimesOf(stored(writtenWith(2_000), t0 + 2_000, 'op', appointed))?.isAppointed,
+    ).toBe(true);
   });
 });

@@ -5,8 +5,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
-import type { Facts } from '../../../src/core/facts.ts';
-import type { LockRecord, LockState, LockWrite, StampEntry } from '../../../src/core/lock.ts';
+import type { DecisionFacts } from '../../../src/core/facts.ts';
+import type { LockRecord, LockState, LockWrite, ManagedFieldsStamp } from '../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import { facts, lock, observedFor, pod, record, stored, t0, update } from '../../support/locks.ts';
@@ -32,7 +32,7 @@ const election = fc.record({
 type Election = typeof election extends fc.Arbitrary<infer T> ? T : never;
 
 /** The takeover by `b` of a lock that `a` stored at `t0 + phase`, `ageMs` ago, as the API server would show it. */
-function takeoverOf(e: Election, tracked = e.tracked): { write: LockWrite; known: Facts } {
+function takeoverOf(e: Election, tracked = e.tracked): { write: LockWrite; known: DecisionFacts } {
   const storedAt = t0 + e.phaseMs;
   const now = storedAt + e.ageMs;
   const promise = record({
@@ -126,7 +126,7 @@ const anyRecord: fc.Arbitrary<LockRecord> = fc.record({
   acquireTime: recordedTime,
   transitions: fc.option(fc.integer()),
 });
-const anyEntry: fc.Arbitrary<StampEntry> = fc.record({
+const anyEntry: fc.Arbitrary<ManagedFieldsStamp> = fc.record({
   key: fc.string({ maxLength: 3 }),
   manager: fc.constantFrom('x', 'y', 'ancient-changes', 'before-first-apply'),
   at: fc.option(fc.integer().map(serverMs)),
@@ -162,7 +162,7 @@ const observation = fc.option(
 const podRef = fc.option(
   fc.record({ namespace: fc.constant('team'), name: fc.constant('a'), uid: fc.constantFrom('a', 'b') }),
 );
-const anyFacts: fc.Arbitrary<Facts> = fc.record({
+const anyFacts: fc.Arbitrary<DecisionFacts> = fc.record({
   serverNow: fc.option(interval),
   observation,
   tombstone: fc.option(
@@ -205,7 +205,7 @@ describe('for any input', () => {
         anyFacts,
         fc.constantFrom('running', 'ended', 'abandoned', 'unknown'),
         (write, known, holderProcess) => {
-          const answered = { ...known, bindings: { ...known.bindings, holderProcess } } as Facts;
+          const answered = { ...known, bindings: { ...known.bindings, holderProcess } } as DecisionFacts;
           expect(decide(write, answered, builtInDefaults).question).toBeNull();
         },
       ),

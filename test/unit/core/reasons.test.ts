@@ -1,9 +1,13 @@
 /** The default enforcement of each reason. */
 import { describe, expect, it } from 'vitest';
-import { compatibleProfile, reasons, type Reason } from '../../../src/core/reasons.ts';
+import {
+  compatibleEnforcementProfile,
+  violationReasonDescriptions,
+  type ViolationReason,
+} from '../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
 
-const rejected: readonly Reason[] = [
+const rejected: readonly ViolationReason[] = [
   'PrematureTakeover',
   'PrematureRecreation',
   'StaleRenewTime',
@@ -17,7 +21,7 @@ const rejected: readonly Reason[] = [
   'LiveLockDeleted',
 ];
 
-const warnedAbout: readonly Reason[] = [
+const warnedAbout: readonly ViolationReason[] = [
   'HandedOn',
   'DeadHolderTakeover',
   'LockOfAnotherKind',
@@ -32,7 +36,7 @@ const warnedAbout: readonly Reason[] = [
 ];
 
 /** These are only checked if a policy asks for it. */
-const askedForByPolicies: readonly Reason[] = [
+const askedForByPolicies: readonly ViolationReason[] = [
   'LeaseDurationOutOfBounds',
   'CandidateNotAllowed',
   'HolderMismatch',
@@ -41,25 +45,25 @@ const askedForByPolicies: readonly Reason[] = [
 
 describe('without a policy', () => {
   it.each(rejected)('%s, which needs proof, is rejected', (reason) =>
-    expect(compatibleProfile[reason]).toBe('Deny'),
+    expect(compatibleEnforcementProfile[reason]).toBe('Deny'),
   );
 
   it.each(warnedAbout)('%s, which doubt or an honest client may cause, is warned about', (reason) =>
-    expect(compatibleProfile[reason]).toBe('Warn'),
+    expect(compatibleEnforcementProfile[reason]).toBe('Warn'),
   );
 
   it.each(askedForByPolicies)('%s, which only a policy asks for, is rejected', (reason) =>
-    expect(compatibleProfile[reason]).toBe('Deny'),
+    expect(compatibleEnforcementProfile[reason]).toBe('Deny'),
   );
 
   it('these lists cover every reason', () => {
     const all = [...rejected, ...warnedAbout, ...askedForByPolicies];
-    expect(all.sort()).toEqual(Object.keys(reasons).sort());
+    expect(all.sort()).toEqual(Object.keys(violationReasonDescriptions).sort());
   });
 
   it('the compatible profile applies, nobody is exempt, and a deletion leaves a tombstone', () =>
     expect(builtInDefaults).toMatchObject({
-      enforcement: compatibleProfile,
+      enforcement: compatibleEnforcementProfile,
       exempt: { usernames: [], groups: [] },
       deletion: 'Tombstone',
     }));

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Decision } from '../../../src/core/decision.ts';
-import type { LockFacts } from '../../../src/core/shared-facts.ts';
-import { recordOf } from '../../../src/core/stamps.ts';
+import type { SharedLockFacts } from '../../../src/core/shared-facts.ts';
+import { lockRecordOf } from '../../../src/core/stamps.ts';
 import { pod, type record } from '../../support/locks.ts';
 import { World } from '../../support/world.ts';
 
@@ -96,23 +96,23 @@ class History {
   }
 
   #taking(who: 'web' | 'dep' | 'thief') {
-    const before = this.world.state === null ? null : recordOf(this.world.state);
+    const before = this.world.state === null ? null : lockRecordOf(this.world.state);
     return { holder: this.identity(who), transitions: before === null ? 0 : (before.transitions ?? 0) + 1 };
   }
 
   #renewal() {
-    const { holder = null, acquireTime, transitions = 0 } = recordOf(this.world.state) ?? {};
+    const { holder = null, acquireTime, transitions = 0 } = lockRecordOf(this.world.state) ?? {};
     return { holder, acquired: acquireTime?.at ?? null, transitions };
   }
 
   #holder(): string | null {
-    return this.world.state === null ? null : (recordOf(this.world.state)?.holder ?? null);
+    return this.world.state === null ? null : (lockRecordOf(this.world.state)?.holder ?? null);
   }
 }
 
 describe('replicas that share facts', () => {
   const deliveries = fc.array(fc.nat(100), { maxLength: 40 });
-  const some = (picks: readonly number[], facts: readonly LockFacts[]): readonly LockFacts[] =>
+  const some = (picks: readonly number[], facts: readonly SharedLockFacts[]): readonly SharedLockFacts[] =>
     facts.length === 0 ? [] : picks.map((each) => facts[each % facts.length]!);
 
   it('never reject what the reference replica allows, even if facts are late, repeated or lost', async () => {
@@ -172,7 +172,7 @@ describe('replicas that share facts', () => {
           world.join('C');
           world.join('D');
           world.share('C');
-          const shuffled = (facts: readonly LockFacts[]): readonly LockFacts[] =>
+          const shuffled = (facts: readonly SharedLockFacts[]): readonly SharedLockFacts[] =>
             [...facts, ...facts]
               .map((each, i) => ({ each, key: (i * 7919 + seed) % 101 }))
               .sort((a, b) => a.key - b.key)

@@ -1,7 +1,7 @@
 /** The clause, reason, enforcement and message of every violation. */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
-import type { Facts, Tombstone } from '../../../src/core/facts.ts';
+import type { DecisionFacts, LeaseTombstone } from '../../../src/core/facts.ts';
 import type { LockState, LockWrite } from '../../../src/core/lock.ts';
 import { builtInDefaults, type Settings } from '../../../src/core/settings.ts';
 import {
@@ -42,10 +42,12 @@ const taken = (options: RecordOptions = {}, before = heldByA, manager: string | 
 
 const live = facts({ observation: observedFor(3000) });
 const expired = facts({ observation: observedFor(15_000), serverNow: at(t0 + 15_000) });
-const liveWith = (bindings: Partial<Facts['bindings']>) =>
+const liveWith = (bindings: Partial<DecisionFacts['bindings']>) =>
   facts({ ...live, bindings: { holderPod, ...bindings } });
-const predecessor = (known: Partial<Tombstone> = {}, bindings: Partial<Facts['bindings']> = {}) =>
-  facts({ tombstone: { ...tombstone, ...known }, bindings });
+const predecessor = (
+  known: Partial<LeaseTombstone> = {},
+  bindings: Partial<DecisionFacts['bindings']> = {},
+) => facts({ tombstone: { ...tombstone, ...known }, bindings });
 const created = (holder: string) => create(stored(record({ holder, renewed: t0 + 3000 }), t0 + 3000, 'b'));
 const strictDeletion: Settings = { ...builtInDefaults, deletion: 'Deny' };
 
@@ -55,7 +57,7 @@ interface Case {
   /** The part of the message between the lock’s name and the description of its lease. */
   readonly summary: string;
   readonly write: LockWrite;
-  readonly known?: Facts;
+  readonly known?: DecisionFacts;
   readonly settings?: Settings;
 }
 
@@ -367,7 +369,7 @@ describe('there is no violation', () => {
   const farAhead = stored(record({ holder: 'a', renewed: t0 + 120_000, acquired: t0 }), t0, 'a');
   const zeroTime = Date.parse('0001-01-01T00:00:00Z');
 
-  it.each<[string, LockWrite, Facts]>([
+  it.each<[string, LockWrite, DecisionFacts]>([
     [
       'when a lock is taken with a renew time that has no time zone',
       update(untracked, withoutInstant(then({ holder: 'b', transitions: 1 }, untracked, null))),

@@ -1,21 +1,21 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { EndAttribution } from '../../../src/core/decision.ts';
+import type { LeaseEndedBy } from '../../../src/core/decision.ts';
 import type { LockState } from '../../../src/core/lock.ts';
 import {
-  deletedState,
+  lockStateFromDeletionFact,
   deletionFactOf,
   mergeFacts,
   lastIdentityOfPod,
-  leastSuspicious,
-  noFacts,
+  leastSuspiciousDeleter,
+  noSharedLockFacts,
   holderPodFactsOfTerm,
   type HolderPodFact,
-  type DeletionFact,
-  type LockFacts,
-  type VersionSpan,
+  type LockDeletionFact,
+  type SharedLockFacts,
+  type HolderTermVersionRange,
 } from '../../../src/core/shared-facts.ts';
-import { recordOf, renewStamp } from '../../../src/core/stamps.ts';
+import { lockRecordOf, renewTimeManagedFieldsTime } from '../../../src/core/stamps.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import { record, stored, t0 } from '../../support/locks.ts';
 
@@ -36,7 +36,7 @@ const assertionOf = (
 });
 const heldByA: LockState = { ...stored(record({ holder: 'a' }), t0, 'a'), version: 7 };
 const now = { min: t0 + 1000, max: t0 + 2000 };
-const deleted = (attribution: EndAttribution, more: Partial<DeletionFact> = {}): DeletionFact => ({
+const deleted = (attribution: LeaseEndedBy, more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
   ...deletionFactOf(heldByA, attribution, null, now)!,
   ...more,
 });
@@ -49,7 +49,7 @@ const assertion: fc.Arbitrary<HolderPodFact> = fc.record({
   acquireTime: fc.constant(null),
   transitions: fc.constant(null),
 });
-const deletion: fc.Arbitrary<DeletionFact> = fc
+const deletion: fc.Arbitrary<LockDeletionFact> = fc
   .record({
     version: fc.integer({ min: 1, max: 4 }),
     attribution: fc.constantFrom('holder', 'system', 'other', 'unknown'),
@@ -57,13 +57,13 @@ const deletion: fc.Arbitrary<DeletionFact> = fc
     spentBy: fc.integer({ min: 0, max: 3 }).map(serverMs),
   })
   .map((each) => ({ ...deleted('other'), ...each, uid: `uid-${each.version}` }));
-const oneFact: fc.Arbitrary<LockFacts> = fc.oneof(
+const oneFact: fc.Arbitrary<SharedLockFacts> = fc.oneof(
   assertion.map((each) => ({ asserted: [each], deleted: null })),
   deletion.map((each) => ({ asserted: [], deleted: each })),
 );
 const someFacts = fc
   .array(oneFact, { maxLength: 30 })
-  .map((facts) => facts.reduce((a, b) => mergeFacts(a, b), noFacts));
+  .map((facts) => facts.reduce((a, b) => mergeFacts(a, b), noSharedLockFacts));
 
 describe('facts of one lock', () => {
   it('merge commutatively, associatively and idempotently', () =>
@@ -81,16 +81,16 @@ describe('facts of one lock', () => {
       asserted: Array.from({ length: 20 }, (_, i) => assertionOf(i + 1, 'a', `p${i}`)),
       deleted: null,
     };
-    expect(mergeFacts(noFacts, many).asserted.map(({ version }) => version)).toEqual(
+    expect(mergeFacts(noSharedLockFacts, many).asserted.map(({ version }) => version)).toEqual(
       Array.from({ length: 16 }, (_, i) => i + 5),
     );
-    expect(mergeFacts(noFacts, many, 2).asserted.map(({ version }) => version)).toEqual([19, 20]);
-    const full = mergeFacts(noFacts, many);
+    expect(mergeFacts(noSharedLockFacts, many, 2).asserted.map(({ version }) => version)).toEqual([19, 20]);
+    const full = mergeFacts(noSharedLockFacts, many);
     expect(mergeFacts(full, { asserted: [assertionOf(1, 'b', 'z')], deleted: null })).toBe(full);
   });
 
   it('keep the later of two deletions, and the less suspicious of two attempts', () => {
-    const at = (each: DeletionFact): LockFacts => ({ asserted: [], deleted: each });
+    const at = (each: LockDeletionFact): SharedLockFacts => ({ asserted: [], deleted: each });
     const later = deleted('other', { version: 9, uid: 'uid-2' });
     expect(mergeFacts(at(deleted('holder')), at(later)).deleted).toBe(later);
     expect(mergeFacts(at(later), at(deleted('holder'))).deleted).toBe(later);
@@ -108,8 +108,8 @@ describe('facts of one lock', () => {
     ['system', 'holder', 'holder'],
     ['other', 'other', 'other'],
   ] as const)('rank %s and %s, with %s as the less suspicious', (a, b, most) => {
-    expect(leastSuspicious(a, b)).toBe(most);
-    expect(leastSuspicious(b, a)).toBe(most);
+    expect(leastSuspiciousDeleter(a, b)).toBe(most);
+    expect(leastSuspiciousDeleter(b, a)).toBe(most);
   });
 
   it('give a pod’s last assertion', () => {
@@ -126,7 +126,7 @@ describe('facts of one lock', () => {
 });
 
 describe('the assertions of a term', () => {
-  const span = (more: Partial<VersionSpan> = {}): VersionSpan => ({
+  const span = (more: Partial<HolderTermVersionRange> = {}): HolderTermVersionRange => ({
     uid: 'uid-1',
     holder: 'a',
     after: 0,
@@ -139,7 +139,7 @@ describe('the assertions of a term', () => {
   const early = assertionOf(5, 'a', 'p', { acquireTime: 'then', transitions: 1 });
   const list = { seenFrom: 50 };
 
-  it.each<[string, readonly HolderPodFact[], Partial<VersionSpan>, readonly number[]]>([
+  it.each<[string, readonly HolderPodFact[], Partial<HolderTermVersionRange>, readonly number[]]>([
     ['are empty if nothing is known', [], {}, []],
     ['include an assertion of the holder', [assertionOf(5, 'a', 'p')], {}, [5]],
     ['are in order', [assertionOf(5, 'a', 'p'), assertionOf(6, 'a', 'q')], {}, [5, 6]],
@@ -209,11 +209,15 @@ describe('the fact of a deletion', () => {
   it('contains the lease and the time at which it expires', () => {
     const fact = deletionFactOf(heldByA, 'other', podRef('a'), now);
     expect(fact).toMatchObject({ uid: 'uid-1', version: 7, holderPod: podRef('a'), spentBy: t0 + 17_000 });
-    const state = deletedState(fact!);
-    expect(recordOf(state)).toMatchObject({ holder: 'a', leaseDurationMs: 15_000, renewTime: { at: t0 } });
-    expect(renewStamp(state.stamps)).toBe(renewStamp(heldByA.stamps));
+    const state = lockStateFromDeletionFact(fact!);
+    expect(lockRecordOf(state)).toMatchObject({
+      holder: 'a',
+      leaseDurationMs: 15_000,
+      renewTime: { at: t0 },
+    });
+    expect(renewTimeManagedFieldsTime(state.stamps)).toBe(renewTimeManagedFieldsTime(heldByA.stamps));
     const untracked = deletionFactOf({ ...heldByA, stamps: { entries: [], count: 0 } }, 'other', null, now);
-    expect(renewStamp(deletedState(untracked!).stamps)).toBeNull();
+    expect(renewTimeManagedFieldsTime(lockStateFromDeletionFact(untracked!).stamps)).toBeNull();
   });
 
   it('rounds that time up to whole milliseconds', () => {

@@ -1,7 +1,7 @@
 /** Transitions of records that are incomplete or missing. */
 import { describe, expect, it } from 'vitest';
 import type { LockState } from '../../../src/core/lock.ts';
-import { transitionOf, type Transition } from '../../../src/core/transition.ts';
+import { lockWriteKindOf, type LockWriteKind } from '../../../src/core/transition.ts';
 import { create, record, stored, t0, update, type RecordOptions } from '../../support/locks.ts';
 
 const holding = (options: RecordOptions = {}): LockState => stored(record({ holder: 'a', ...options }), t0);
@@ -10,7 +10,7 @@ const none: LockState = { ...held, reading: { kind: 'none' } };
 const unreadable: LockState = { ...held, reading: { kind: 'unreadable', why: 'odd' } };
 
 describe('an update', () => {
-  it.each<[string, LockState, LockState, Transition]>([
+  it.each<[string, LockState, LockState, LockWriteKind]>([
     ['of an object that never had a record', none, none, 'unheld'],
     ['that adds an unreadable record', none, unreadable, 'strip-record'],
     ['that leaves a record unreadable', unreadable, unreadable, 'strip-record'],
@@ -33,24 +33,24 @@ describe('an update', () => {
       holding({ durationS: null, renewed: null }),
       'unchanged',
     ],
-  ])('%s', (_, before, after, transition) => expect(transitionOf(update(before, after))).toBe(transition));
+  ])('%s', (_, before, after, transition) => expect(lockWriteKindOf(update(before, after))).toBe(transition));
 
   it('treats a missing old or new object as having no record', () => {
-    expect(transitionOf({ ...update(held, none), before: null })).toBe('unheld');
-    expect(transitionOf({ ...update(held, held), before: null })).toBe('acquire');
-    expect(transitionOf({ ...update(held, held), after: null })).toBe('strip-record');
-    expect(transitionOf({ ...update(none, held), after: null })).toBe('unheld');
+    expect(lockWriteKindOf({ ...update(held, none), before: null })).toBe('unheld');
+    expect(lockWriteKindOf({ ...update(held, held), before: null })).toBe('acquire');
+    expect(lockWriteKindOf({ ...update(held, held), after: null })).toBe('strip-record');
+    expect(lockWriteKindOf({ ...update(none, held), after: null })).toBe('unheld');
   });
 });
 
 describe('a creation', () => {
-  it.each<[string, LockState, Transition]>([
+  it.each<[string, LockState, LockWriteKind]>([
     ['without a record', none, 'create-free'],
     ['with one that cannot be read', unreadable, 'create-free'],
     ['without a holder', stored(record({ holder: null }), t0), 'create-free'],
     ['with a holder', held, 'create-held'],
-  ])('%s', (_, after, transition) => expect(transitionOf(create(after))).toBe(transition));
+  ])('%s', (_, after, transition) => expect(lockWriteKindOf(create(after))).toBe(transition));
 
   it('without an object counts as free', () =>
-    expect(transitionOf({ ...create(held), after: null })).toBe('create-free'));
+    expect(lockWriteKindOf({ ...create(held), after: null })).toBe('create-free'));
 });

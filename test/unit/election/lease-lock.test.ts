@@ -3,10 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { podDefaults } from '../../../src/election/pod.ts';
+import { inPodNamespaceAndIdentity } from '../../../src/election/pod.ts';
 import { LeaseConflict, leaseLock, type ElectionLock } from '../../../src/election/lease-lock.ts';
-import { microTime } from '../../../src/core/locks/recorded-time.ts';
-import { recordOf, specOf, type LeaseRecord } from '../../../src/election/record.ts';
+import { formatMicroTime } from '../../../src/core/locks/recorded-time.ts';
+import { leaseRecordFromSpec, leaseSpecFromRecord, type LeaseRecord } from '../../../src/election/record.ts';
 import { objectAt } from '../../../src/core/locks/json.ts';
 import {
   failure,
@@ -49,7 +49,7 @@ function lockWith(labels?: Readonly<Record<string, string>>): ElectionLock {
   });
 }
 
-function lease(metadata: object = {}, spec: object = { ...specOf(record), ...kept }): object {
+function lease(metadata: object = {}, spec: object = { ...leaseSpecFromRecord(record), ...kept }): object {
   return {
     kind: 'Lease',
     metadata: { name: 'test-name', uid: 'u', resourceVersion: '7', ...metadata },
@@ -95,7 +95,7 @@ describe('reading', () => {
 
   it('rejects a response that is not a valid Lease', async () => {
     const reading = lock.read(limits);
-    (await server.next()).reply(200, { kind: 'Lease', spec: specOf(record) });
+    (await server.next()).reply(200, { kind: 'Lease', spec: leaseSpecFromRecord(record) });
     await expect(reading).rejects.toMatchObject({ kind: 'malformed' });
   });
 
@@ -107,7 +107,7 @@ describe('reading', () => {
     ],
     [{ holderIdentity: 'a', leaseDurationSeconds: -3, leaseTransitions: -1 }, ['a', 0, '', '', 0]],
   ])('treats invalid fields as absent: %j', (spec, [holder, seconds, acquired, renewed, transitions]) =>
-    expect(recordOf(spec)).toEqual({
+    expect(leaseRecordFromSpec(spec)).toEqual({
       holder,
       durationSeconds: seconds,
       acquireTime: acquired,
@@ -129,7 +129,7 @@ describe('creating', () => {
         apiVersion: 'coordination.k8s.io/v1',
         kind: 'Lease',
         metadata: { namespace: 'test-namespace', name: 'test-name', labels: { app: 'x' } },
-        spec: specOf(record),
+        spec: leaseSpecFromRecord(record),
       },
     });
     request.reply(201, lease());
@@ -167,7 +167,7 @@ describe('replacing', () => {
     expect(sent).toEqual({
       kind: 'Lease',
       metadata: { name: 'test-name', uid: 'u', resourceVersion: '7', annotations: { a: 'b' } },
-      spec: { ...specOf({ ...record, transitions: 2 }), ...kept },
+      spec: { ...leaseSpecFromRecord({ ...record, transitions: 2 }), ...kept },
     });
   });
 
@@ -202,12 +202,14 @@ describe('replacing', () => {
 
 describe('a record', () => {
   it('TestLeaseSpecToLeaderElectionRecordRoundTrip', () => {
-    expect(recordOf(specOf(record))).toEqual(record);
-    expect(specOf(recordOf(specOf(record)))).toEqual(specOf(record));
+    expect(leaseRecordFromSpec(leaseSpecFromRecord(record))).toEqual(record);
+    expect(leaseSpecFromRecord(leaseRecordFromSpec(leaseSpecFromRecord(record)))).toEqual(
+      leaseSpecFromRecord(record),
+    );
   });
 
   it('TestLeaseConversion', () =>
-    expect(specOf(record)).toEqual({
+    expect(leaseSpecFromRecord(record)).toEqual({
       holderIdentity: 'test-identity',
       leaseDurationSeconds: 15,
       acquireTime: '2026-03-01T12:00:00.123456Z',
@@ -216,15 +218,19 @@ describe('a record', () => {
     }));
 
   it('omits empty times', () => {
-    expect(specOf({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty('acquireTime');
-    expect(specOf({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty('renewTime');
+    expect(leaseSpecFromRecord({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty(
+      'acquireTime',
+    );
+    expect(leaseSpecFromRecord({ ...record, acquireTime: '', renewTime: '' })).not.toHaveProperty(
+      'renewTime',
+    );
   });
 
   it.each([
     [0, '1970-01-01T00:00:00.000000Z'],
     [1_772_366_400_005, '2026-03-01T12:00:00.005000Z'],
     [1_772_366_400_005.75, '2026-03-01T12:00:00.005000Z'],
-  ])('writes %d as a MicroTime of six digits', (ms, text) => expect(microTime(ms)).toBe(text));
+  ])('writes %d as a MicroTime of six digits', (ms, text) => expect(formatMicroTime(ms)).toBe(text));
 });
 
 describe('the lock', () => {
@@ -239,9 +245,9 @@ describe('the lock', () => {
     const create = (): ElectionLock => leaseLock({ api: server.client, namespace: 'a', name: 'b' });
     expect(create).toThrow('another one for each process');
     const folder = await mkdtemp(join(tmpdir(), 'pod-'));
-    expect(podDefaults(folder)).toEqual({});
+    expect(inPodNamespaceAndIdentity(folder)).toEqual({});
     await writeFile(join(folder, 'namespace'), 'team\n');
-    const [one, other] = [podDefaults(folder), podDefaults(folder)];
+    const [one, other] = [inPodNamespaceAndIdentity(folder), inPodNamespaceAndIdentity(folder)];
     await rm(folder, { recursive: true });
     expect(one.namespace).toBe('team');
     expect(one.identity).toMatch(new RegExp(`^${hostname()}_[0-9a-f-]{36}$`));

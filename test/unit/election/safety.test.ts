@@ -1,13 +1,13 @@
 /** At most one candidate acts at any time. On failure, fast-check prints the seed and the smallest counterexample. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { timingDefault } from '../../../src/election/timing.ts';
+import { defaultElectionTiming } from '../../../src/election/timing.ts';
 import { Simulation, type Defect, type Disturbance, type Scenario } from './support/simulation.ts';
 
 type Kind = Disturbance['kind'];
 
 const timing = fc.constantFrom(
-  timingDefault,
+  defaultElectionTiming,
   { leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPeriodMs: 500 },
   // Kyverno's proportions, which leave no room for a slow answer.
   { leaseDurationMs: 6_000, renewDeadlineMs: 5_000, retryPeriodMs: 1_000 },

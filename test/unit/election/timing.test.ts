@@ -1,7 +1,11 @@
 /** Validation of an election's durations, and the values derived from them. */
 import { describe, expect, it } from 'vitest';
 import { Elector, type ElectorOptions } from '../../../src/election/elector.ts';
-import { timingWarningOf, rulesOf, timingDefault } from '../../../src/election/timing.ts';
+import {
+  riskyTimingWarning,
+  deriveStateMachineConfig,
+  defaultElectionTiming,
+} from '../../../src/election/timing.ts';
 import { LockwardenError } from '../../../src/runtime/errors.ts';
 import { RecordingLogger } from '../api-server/support/recorder.ts';
 import { MemoryLock } from './support/memory-lock.ts';
@@ -78,7 +82,7 @@ describe('the rules', () => {
   const who = { identity: 'baz', releases: true };
 
   it('are client-go’s by default', () =>
-    expect(rulesOf(timingDefault, who)).toEqual({
+    expect(deriveStateMachineConfig(defaultElectionTiming, who)).toEqual({
       identity: 'baz',
       releases: true,
       leaseDurationSeconds: 15,
@@ -93,23 +97,23 @@ describe('the rules', () => {
     [{ leaseDurationMs: 4_900, renewDeadlineMs: 3_900, retryPeriodMs: 500 }, 3_755],
     [{ leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPeriodMs: 500 }, 3_000],
   ])('leave a margin of the lease as written: %j', (timing, certainMs) =>
-    expect(rulesOf(timing, who).certainMs).toBe(certainMs),
+    expect(deriveStateMachineConfig(timing, who).certainMs).toBe(certainMs),
   );
 
   it('never let a request time out in less than a second', () => {
     const timing = { leaseDurationMs: 3_000, renewDeadlineMs: 1_500, retryPeriodMs: 250 };
-    expect(rulesOf(timing, who).requestTimeoutMs).toBe(1_000);
+    expect(deriveStateMachineConfig(timing, who).requestTimeoutMs).toBe(1_000);
   });
 });
 
 describe('a risk', () => {
   it('is a lease that leaves no room for a slow answer', () => {
-    expect(timingWarningOf(timingDefault)).toBeNull();
+    expect(riskyTimingWarning(defaultElectionTiming)).toBeNull();
     expect(
-      timingWarningOf({ leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPeriodMs: 500 }),
+      riskyTimingWarning({ leaseDurationMs: 4_000, renewDeadlineMs: 2_500, retryPeriodMs: 500 }),
     ).toBeNull();
     expect(
-      timingWarningOf({ leaseDurationMs: 12_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 }),
+      riskyTimingWarning({ leaseDurationMs: 12_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 }),
     ).toContain('at least 13 s');
   });
 

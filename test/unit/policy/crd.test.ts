@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { clusterLockPolicy, lockPolicy } from '../../../src/policy/api.ts';
+import { clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../../src/policy/api.ts';
 import { crdOf } from '../../../src/policy/crd.ts';
 import type { JsonSchema } from '../../../src/text/input/json-schema.ts';
 import { editorSchemaOf, structuralSchemaOf } from '../../../src/policy/json-schema.ts';
@@ -11,7 +11,7 @@ import { files, read } from '../../project/style/tree.ts';
 import { cluster, lock, storeWith, team } from './policies.ts';
 import { rejections } from './rejections.ts';
 
-const kinds = [lockPolicy, clusterLockPolicy];
+const kinds = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition];
 
 /** Every schema below `schema`, with its path. */
 function* walk(schema: JsonSchema, path: string): Generator<readonly [string, JsonSchema]> {
@@ -113,7 +113,7 @@ it('the defaults of the CRD do not change the meaning of a policy', () => {
     const overruled = effective?.overruled?.map((each) => ({ ...each, policy: each.policy.ref }));
     return { ...effective, overruled };
   };
-  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterLockPolicy), '')) {
+  for (const [path, { default: value }] of walk(structuralSchemaOf(clusterLockPolicyKindDefinition), '')) {
     const [parent = '', child = ''] = path.split('.').slice(-2);
     if (value !== undefined)
       expect(meaning({ [parent]: { [child]: value } })).toEqual(meaning({ [parent]: {} }));
@@ -150,8 +150,8 @@ describe('the schema for editors', () => {
   });
 
   it('accepts a policy', () => {
-    expect(accepts(lockPolicy, policy())).toBe(true);
-    expect(accepts(clusterLockPolicy, policy({ kind: 'ClusterLockPolicy' }))).toBe(true);
+    expect(accepts(lockPolicyKindDefinition, policy())).toBe(true);
+    expect(accepts(clusterLockPolicyKindDefinition, policy({ kind: 'ClusterLockPolicy' }))).toBe(true);
   });
 
   it.each<[string, object]>([
@@ -165,5 +165,5 @@ describe('the schema for editors', () => {
     ['an unknown enum value', { spec: { enforcement: 'Block' } }],
     ['no duration', { spec: { tolerance: '1 s' } }],
     ['no spec', { spec: undefined }],
-  ])('marks %s', (_, change) => expect(accepts(lockPolicy, policy(change))).toBe(false));
+  ])('marks %s', (_, change) => expect(accepts(lockPolicyKindDefinition, policy(change))).toBe(false));
 });

@@ -3,20 +3,20 @@ import { describe, expect, it } from 'vitest';
 import { decide } from '../../../src/core/decide.ts';
 import type { Decision } from '../../../src/core/decision.ts';
 import { isExempt } from '../../../src/core/identity.ts';
-import { milderEnforcement, enforcementSeverity, type Reason } from '../../../src/core/reasons.ts';
+import { milderEnforcement, enforcementSeverity, type ViolationReason } from '../../../src/core/reasons.ts';
 import { suspendedSettings } from '../../../src/enforcement/judge/suspension.ts';
 import {
-  clusterLockPolicy,
+  clusterLockPolicyKindDefinition,
   deadHolderActions,
-  lockPolicy,
+  lockPolicyKindDefinition,
   type ClusterLockPolicySpec,
   type LockPolicySpec,
 } from '../../../src/policy/api.ts';
-import { webhookCallClasses } from '../../../src/policy/classes.ts';
-import { durationMs } from '../../../src/policy/duration.ts';
+import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
+import { parseDurationToMs } from '../../../src/policy/duration.ts';
 import type { FloorSpec } from '../../../src/policy/floor.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../src/enforcement/stand-in/scope.ts';
 import {
   at,
@@ -34,7 +34,7 @@ import {
   update,
   user,
 } from '../../support/locks.ts';
-import { combinationsInStore } from '../../../src/policy/lint/combinations.ts';
+import { lintAgainstPoliciesInCluster } from '../../../src/policy/lint/combinations.ts';
 import { generated } from './generated.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from './policies.ts';
 
@@ -72,18 +72,21 @@ function caseOf(changes: Partial<Write>) {
 }
 
 const effectiveOf = (...policies: Policy[]) => storeWith(...policies).effectiveFor(lock)!;
-const levelOf = ({ rules, enforcement = 'Audit' }: FloorSpec, reason: Reason) =>
+const levelOf = ({ rules, enforcement = 'Audit' }: FloorSpec, reason: ViolationReason) =>
   rules?.findLast((rule) => rule.reason === reason)?.enforcement ?? enforcement;
 const severityOf = ({ violations: [first] }: Decision) =>
   first === undefined ? -1 : enforcementSeverity[first.enforcement];
 
 describe('for generated policies', () => {
-  const floors = generated(clusterLockPolicy.spec.shape.floor.unwrap());
+  const floors = generated(clusterLockPolicyKindDefinition.spec.shape.floor.unwrap());
   const worlds = (without: readonly string[], floor = floors) =>
     fc.record({
       floor,
-      ofCluster: fc.array(generated(clusterLockPolicy.spec, without), { minLength: 1, maxLength: 2 }),
-      ofTeam: fc.array(generated(lockPolicy.spec), { minLength: 1, maxLength: 3 }),
+      ofCluster: fc.array(generated(clusterLockPolicyKindDefinition.spec, without), {
+        minLength: 1,
+        maxLength: 2,
+      }),
+      ofTeam: fc.array(generated(lockPolicyKindDefinition.spec), { minLength: 1, maxLength: 3 }),
     });
   function storesOf(floor: FloorSpec, ofCluster: ClusterLockPolicySpec[], ofTeam: LockPolicySpec[]) {
     const inherited = ofCluster.map((spec, index) =>
@@ -104,14 +107,14 @@ describe('for generated policies', () => {
   });
 
   it('a write gets at least the enforcement of the ClusterLockPolicies, up to the floor', () => {
-    const rejectedFor = new Set<Reason>();
+    const rejectedFor = new Set<ViolationReason>();
     const property = fc.property(
       worlds(['match']),
       fc.array(writes, { minLength: 30, maxLength: 30 }),
       ({ floor, ofCluster, ofTeam }, tried) => {
         const { alone, both } = storesOf(floor, ofCluster, ofTeam);
         const [inherited, actual] = [alone.effectiveFor(lock)!.settings, both.effectiveFor(lock)!.settings];
-        const allowedMs = Math.min(actual.toleranceMs, durationMs(floor.toleranceMax ?? '') ?? 0);
+        const allowedMs = Math.min(actual.toleranceMs, parseDurationToMs(floor.toleranceMax ?? '') ?? 0);
         const reference = { ...inherited, toleranceMs: Math.max(inherited.toleranceMs, allowedMs) };
         for (const [write, known] of tried.map(caseOf)) {
           if (floor.exemptions === 'Allowed' && isExempt(write.requester, actual.exempt)) continue;
@@ -121,7 +124,7 @@ describe('for generated policies', () => {
           for (const { clause, reason, enforcement } of violations) {
             const isSpared = isOwnRenewal && clause.startsWith('W');
             // These rules decide together what an early takeover is, so the floor's entry for any of them can allow it.
-            const early: Reason[] = ['PrematureTakeover', 'DeadHolderTakeover', 'HandedOn'];
+            const early: ViolationReason[] = ['PrematureTakeover', 'DeadHolderTakeover', 'HandedOn'];
             const least = (early.includes(reason) ? early : [reason])
               .map((each) => levelOf(floor, each))
               .reduce(milderEnforcement, isSpared ? milderEnforcement(enforcement, 'Warn') : enforcement);
@@ -145,7 +148,7 @@ describe('for generated policies', () => {
   it('a floor of Deny keeps the calls of the webhook, and allows no earlier release', () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
-      const [calls] = webhookCallClasses(both, ['Lease'], ownNamespace).special;
+      const [calls] = groupNamespacesByWebhookSettings(both, ['Lease'], ownNamespace).special;
       for (const each of locks.filter(({ name }) => floorScope.nameRank(name) !== null)) {
         const [inherited, { deadHolder }] = [alone.effectiveFor(each)!, both.effectiveFor(each)!];
         if (inherited.renewals === 'inspect') expect(calls?.renewals).toBe('inspect');
@@ -167,7 +170,7 @@ describe('for generated policies', () => {
   it('a floor of Deny keeps the stand-in, which still allows what the floor allows', () => {
     const property = fc.property(named, ({ floor, ofCluster, ofTeam }) => {
       const { alone, both, floorScope } = storesOf(floor, ofCluster, ofTeam);
-      const scopes = [alone, both].map((store) => standInScope(store, ownNamespace));
+      const scopes = [alone, both].map((store) => standInScopeFromPolicies(store, ownNamespace));
       for (const each of locks.filter(({ name }) => floorScope.nameRank(name) !== null)) {
         const [inherited, actual] = scopes.map((scope) => standInSettingsFor(scope, each));
         if (inherited == null) continue;
@@ -177,7 +180,7 @@ describe('for generated policies', () => {
         });
         const { toleranceMs, exempt } = actual!;
         expect(toleranceMs, each.name).toBeLessThanOrEqual(
-          Math.max(inherited.toleranceMs, durationMs(floor.toleranceMax ?? '') ?? 0),
+          Math.max(inherited.toleranceMs, parseDurationToMs(floor.toleranceMax ?? '') ?? 0),
         );
         expect(toleranceMs, each.name).toBeGreaterThanOrEqual(both.effectiveFor(each)!.settings.toleranceMs);
         if (floor.exemptions !== 'Allowed')
@@ -205,7 +208,7 @@ const floor = cluster('floor', { floor: { enforcement: 'Deny' } });
 const note = team({ match: { names: ['orders'] }, message: 'ask us' }, 'note');
 const theft = { ageMs: 2_000 };
 
-describe.each<[Reason, LockPolicySpec, LockPolicySpec, Partial<Write>]>([
+describe.each<[ViolationReason, LockPolicySpec, LockPolicySpec, Partial<Write>]>([
   ['LiveLockDeleted', { deletion: 'Deny' }, { deletion: 'Tombstone' }, { ...theft, operation: 'delete' }],
   [
     'LeaseDurationOutOfBounds',
@@ -270,7 +273,7 @@ it('the stand-in does not enforce a lock that each enforcing policy excludes', (
   const enforcing = ['o*', '*s'].map((name, i) =>
     team({ enforcement: 'Deny', match: { excludeNames: [name] } }, `p${i}`),
   );
-  const scope = standInScope(
+  const scope = standInScopeFromPolicies(
     storeWith(cluster('audit', { enforcement: 'Audit' }), ...enforcing),
     ownNamespace,
   );
@@ -297,7 +300,7 @@ describe('under a floor', () => {
       verdictOf({ ...theft, holder: 'a', requester: pod('a'), transitions: 0 }, ...bounds),
     ).not.toContain('Deny'));
 
-  describe.each<[Reason, LockPolicySpec, Partial<Write>]>([
+  describe.each<[ViolationReason, LockPolicySpec, Partial<Write>]>([
     ['RenewTimeSkewed', { profile: 'Compatible' }, { skewMs: 300_000 }],
     ['RenewTimeBackward', { enforcement: 'Audit' }, { skewMs: -5_000 }],
     ['AcquireTimeChanged', { rules: [{ reason: 'AcquireTimeChanged', enforcement: 'Warn' }] }, {}],
@@ -344,7 +347,10 @@ describe('under a floor', () => {
     const audit = cluster('audit', { enforcement: 'Audit' });
     const orders = cluster('orders', { match: { names: ['orders'] }, enforcement: 'Deny' });
     const standIn = (...more: Policy[]) =>
-      standInSettingsFor(standInScope(storeWith(audit, orders, ...long, ...more), ownNamespace), lock);
+      standInSettingsFor(
+        standInScopeFromPolicies(storeWith(audit, orders, ...long, ...more), ownNamespace),
+        lock,
+      );
     expect(standIn()).toBeNull();
     expect(standIn(floor)).toMatchObject({ toleranceMs: 1_000 });
   });
@@ -376,5 +382,7 @@ describe('without a floor, a rejection names the team only if the cluster would 
 it('a cancelled value is reported although the floor excludes the shortest name of its pattern', () => {
   const lax = team({ match: { names: ['orders*'] }, enforcement: 'Audit' });
   const store = storeWith(cluster('floor', { ...floor.spec, match: { excludeNames: ['orders'] } }), lax);
-  expect([...combinationsInStore(lax, store, ownNamespace)].flat()).toMatchObject([{ rule: 'BelowFloor' }]);
+  expect([...lintAgainstPoliciesInCluster(lax, store, ownNamespace)].flat()).toMatchObject([
+    { rule: 'BelowFloor' },
+  ]);
 });

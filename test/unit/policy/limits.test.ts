@@ -1,14 +1,14 @@
 /** A tenant's objects have a bounded cost, and those beyond a limit are reported. */
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { webhookCallClasses } from '../../../src/policy/classes.ts';
+import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import { compileExpression } from '../../../src/policy/expression.ts';
-import type { PolicyObject } from '../../../src/policy/policy.ts';
+import type { UnvalidatedPolicy } from '../../../src/policy/policy.ts';
 import { whyNotInForce } from '../../../src/policy/status.ts';
 import { local, lock, ownNamespace, storeWith, team } from './policies.ts';
 
 const range = (length: number): number[] => Array.from({ length }, (_, index) => index);
-const policyOf = (index: number, spec: unknown, namespace = 'team'): PolicyObject => ({
+const policyOf = (index: number, spec: unknown, namespace = 'team'): UnvalidatedPolicy => ({
   ref: { kind: 'LockPolicy', namespace, name: `p${999 - index}` },
   generation: 1,
   spec,
@@ -81,12 +81,12 @@ describe('the LockPolicies of a namespace', () => {
     const store = storeWith(
       team({ inspectRenewals: true, match: { ...manyNames.match, excludeNames: ['*'] } }),
     );
-    const classes = webhookCallClasses(store, ['Lease'], ownNamespace);
+    const classes = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
     const effective = store.effectiveFor(lock);
     const resolve = vi.spyOn(store, 'resolve');
-    expect(webhookCallClasses(store, ['Lease'], ownNamespace)).toBe(classes);
+    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace)).toBe(classes);
     store.put(local('other', 'p', { inspectRenewals: true }));
-    expect(webhookCallClasses(store, ['Lease'], ownNamespace).special).toMatchObject([
+    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special).toMatchObject([
       { namespaces: ['other'] },
     ]);
     expect(resolve.mock.calls.map(([{ namespace }]) => namespace)).toEqual(['other']);

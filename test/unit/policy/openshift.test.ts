@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { lint } from '../../../src/policy/lint/lint.ts';
 import { whyExcluded } from '../../../src/policy/built-in.ts';
-import { webhookCallClasses } from '../../../src/policy/classes.ts';
+import { groupNamespacesByWebhookSettings } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
-import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { standInSettingsFor } from '../../../src/enforcement/stand-in/scope.ts';
 import { cluster, local, ownNamespace, storeWith } from './policies.ts';
 
@@ -15,11 +15,11 @@ function treatmentOf(namespace: string, ...policies: readonly Policy[]): object 
   const store = storeWith(...policies);
   store.putNamespace(namespace, {});
   const lock = { kind: 'Lease', namespace, name: 'leader' } as const;
-  const { unguarded, special } = webhookCallClasses(store, ['Lease'], ownNamespace);
+  const { unguarded, special } = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
   return {
     isJudged: store.effectiveFor(lock) !== null,
     isSent: !unguarded.includes(namespace),
-    hasStandIn: standInSettingsFor(standInScope(store, ownNamespace), lock) !== null,
+    hasStandIn: standInSettingsFor(standInScopeFromPolicies(store, ownNamespace), lock) !== null,
     failsClosed: special.some(({ namespaces }) => namespaces.includes(namespace)),
   };
 }
@@ -42,7 +42,7 @@ describe('a namespace of OpenShift', () => {
 
   it('is spared by a stand-in that has never seen it', () => {
     const lock = { kind: 'Lease', namespace: scheduler, name: 'leader' } as const;
-    expect(standInSettingsFor(standInScope(storeWith(), ownNamespace), lock)).toBeNull();
+    expect(standInSettingsFor(standInScopeFromPolicies(storeWith(), ownNamespace), lock)).toBeNull();
     expect(whyExcluded(lock, ownNamespace)).toContain('ClusterLockPolicy');
   });
 

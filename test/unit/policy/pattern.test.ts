@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { durationMs } from '../../../src/policy/duration.ts';
-import { matchesPattern, narrownessOf } from '../../../src/policy/pattern.ts';
+import { parseDurationToMs } from '../../../src/policy/duration.ts';
+import { matchesPattern, patternSpecificity } from '../../../src/policy/pattern.ts';
 import { selectorMatches } from '../../../src/policy/selector.ts';
 
 describe('matchesPattern', () => {
@@ -39,7 +39,7 @@ describe('matchesPattern', () => {
 
   it('counts a name narrower than any pattern, and a longer pattern narrower than a shorter', () => {
     const order = ['*', 'a*', 'a*b', `${'a'.repeat(252)}*`, 'a'];
-    expect(order.toSorted((a, b) => narrownessOf(a) - narrownessOf(b))).toEqual(order);
+    expect(order.toSorted((a, b) => patternSpecificity(a) - patternSpecificity(b))).toEqual(order);
   });
 });
 
@@ -58,7 +58,7 @@ describe('durationMs', () =>
     ['-1s', null],
     ['1 s', null],
     ['', null],
-  ])('%s is %s', (text, expected) => expect(durationMs(text)).toBe(expected)));
+  ])('%s is %s', (text, expected) => expect(parseDurationToMs(text)).toBe(expected)));
 
 describe('selectorMatches', () => {
   const labels = { team: 'a', tier: 'gold' };

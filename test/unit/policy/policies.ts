@@ -1,13 +1,13 @@
 /** Policies for tests. */
 import type { LockRef } from '../../../src/core/lock.ts';
 import type { ClusterLockPolicySpec, LockPolicySpec } from '../../../src/policy/api.ts';
-import { parsePolicy, type Policy, type PolicyObject } from '../../../src/policy/policy.ts';
+import { parsePolicy, type Policy, type UnvalidatedPolicy } from '../../../src/policy/policy.ts';
 import { PolicyStore } from '../../../src/policy/store.ts';
 
 export const ownNamespace = 'lockwarden-system';
 export const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
 
-export function storeWith(...policies: readonly PolicyObject[]): PolicyStore {
+export function storeWith(...policies: readonly UnvalidatedPolicy[]): PolicyStore {
   const store = new PolicyStore(ownNamespace);
   for (const policy of policies) store.put(policy);
   return store;

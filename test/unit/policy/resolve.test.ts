@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../src/core/lock.ts';
 import {
-  compatibleProfile,
-  enforcements,
+  compatibleEnforcementProfile,
+  enforcementActions,
   enforcementSeverity,
-  strictProfile,
+  strictEnforcementProfile,
   type Enforcement,
 } from '../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../src/core/settings.ts';
@@ -89,10 +89,10 @@ describe('the built-in defaults', () => {
     const relaxed = { PrematureTakeover: 'Warn', ForeignRelease: 'Warn', PrematureRecreation: 'Warn' };
     const named = cluster('p', { match: { names: [istio.name] }, enforcement: 'Deny' });
     expect(effectiveFor(istio, everywhere)?.settings.enforcement).toEqual({
-      ...compatibleProfile,
+      ...compatibleEnforcementProfile,
       ...relaxed,
     });
-    expect(effectiveFor(istio, named)?.settings.enforcement).toEqual(compatibleProfile);
+    expect(effectiveFor(istio, named)?.settings.enforcement).toEqual(compatibleEnforcementProfile);
   });
 });
 
@@ -142,7 +142,7 @@ describe('the more specific policy', () => {
       candidates: { usernames: ['system:serviceaccount:team:orders'], holder: 'PodName' },
       conditions: [{ name: 'clusterlockpolicy/wide: a' }, { name: 'lockpolicy/team/p: b' }],
       note: 'ask the platform team',
-      enforcement: strictProfile,
+      enforcement: strictEnforcementProfile,
     });
     expect([renewals, failurePolicy]).toEqual(['inspect', 'Fail']);
     expect(sources.get('tolerance')).toBe('lockpolicy/team/p');
@@ -159,7 +159,7 @@ it('a ServiceAccount without a namespace is in the policy’s namespace', () => 
 
 describe('enforcement', () => {
   it('is a ceiling, and raises no warning', () => {
-    expect(settingsOf(team({ enforcement: 'Deny' })).enforcement).toEqual(compatibleProfile);
+    expect(settingsOf(team({ enforcement: 'Deny' })).enforcement).toEqual(compatibleEnforcementProfile);
     const { enforcement } = settingsOf(team({ enforcement: 'Audit' }));
     expect(new Set(Object.values(enforcement))).toEqual(new Set(['Audit']));
   });
@@ -220,7 +220,7 @@ describe('a floor', () => {
 
   it('lowers nothing', () => {
     const settings = settingsOf(floor, team({ profile: 'Strict', tolerance: '0s' }));
-    expect(settings).toMatchObject({ enforcement: strictProfile, toleranceMs: 0 });
+    expect(settings).toMatchObject({ enforcement: strictEnforcementProfile, toleranceMs: 0 });
   });
 
   it('does not raise the values of a ClusterLockPolicy', () => {
@@ -249,7 +249,7 @@ describe('a floor', () => {
   });
 
   it('holds for any policies in any order', () => {
-    const level = fc.constantFrom(...enforcements);
+    const level = fc.constantFrom(...enforcementActions);
     fc.assert(
       fc.property(level, fc.array(level, { minLength: 1, maxLength: 4 }), (least, levels) => {
         const policies = levels.map((enforcement, i) => team({ enforcement, message: `m${i}` }, `p${i}`));

@@ -1,14 +1,18 @@
 import { expect, it } from 'vitest';
-import { statusPlace } from '../../../src/replica/serve/policies/policy-status.ts';
+import { policyStatusSubresourceOf } from '../../../src/replica/serve/policies/policy-status.ts';
 import { objectPath } from '../../../src/api-server/paths.ts';
-import { lockPolicy } from '../../../src/policy/api.ts';
-import { policyStatusOf, type HolderOutlooks, type StatusFacts } from '../../../src/policy/status.ts';
+import { lockPolicyKindDefinition } from '../../../src/policy/api.ts';
+import {
+  policyStatusOf,
+  type LockCountPerDeadHolderAction,
+  type PolicyStatusInputs,
+} from '../../../src/policy/status.ts';
 import { cluster, team } from './policies.ts';
 
 const { ref } = team({});
 const policy = { ref, generation: 2, inForce: team({}), faults: [] };
 const invalid = { ...policy, faults: [{ path: [], field: 'spec.tolerance', why: 'at most 10s' }] };
-const facts: StatusFacts = {
+const facts: PolicyStatusInputs = {
   policy,
   locksMatched: 3,
   rejections: 1,
@@ -20,7 +24,7 @@ const facts: StatusFacts = {
 
 it('reports a policy that is in force, as the schema defines', () => {
   const status = policyStatusOf(facts, {}, '2026-01-01T00:00:00Z');
-  expect(lockPolicy.status.parse(status)).toEqual(status);
+  expect(lockPolicyKindDefinition.status.parse(status)).toEqual(status);
   expect(status).toMatchObject({ observedGeneration: 2, locksMatched: 3, rejections: 1 });
   expect(status.conditions).toMatchObject([
     { type: 'Ready', status: 'True', reason: 'InForce' },
@@ -34,9 +38,9 @@ const guardedBy = 'while lockwarden is down, its locks are protected by:';
 const winner = { ...ref, name: 'q' };
 const releasing = { ...policy, inForce: team({ deadHolder: { action: 'Release' } }) };
 const released = { action: 'Release', why: 'a', locks: 2 } as const;
-const ifDied = (...ifHoldersDied: HolderOutlooks[]) => ({ policy: releasing, ifHoldersDied });
+const ifDied = (...ifHoldersDied: LockCountPerDeadHolderAction[]) => ({ policy: releasing, ifHoldersDied });
 
-it.each<[string, Partial<StatusFacts>, string]>([
+it.each<[string, Partial<PolicyStatusInputs>, string]>([
   [
     'Ready False LastGoodInForce',
     { policy: invalid },
@@ -92,8 +96,8 @@ it('keeps the time of a condition that has not changed', () => {
 
 it('knows the status path of both kinds', () => {
   const api = '/apis/lockwarden.dev/v1alpha1';
-  expect(objectPath(statusPlace(policy))).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
-  expect(objectPath(statusPlace({ ...policy, ref: cluster('c', {}).ref }))).toBe(
+  expect(objectPath(policyStatusSubresourceOf(policy))).toBe(`${api}/namespaces/team/lockpolicies/p/status`);
+  expect(objectPath(policyStatusSubresourceOf({ ...policy, ref: cluster('c', {}).ref }))).toBe(
     `${api}/clusterlockpolicies/c/status`,
   );
 });

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { standInScope } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { LockRef } from '../../../src/core/lock.ts';
-import { enforcements } from '../../../src/core/reasons.ts';
+import { enforcementActions } from '../../../src/core/reasons.ts';
 import {
-  webhookCallClasses,
-  policyNamesLeasesOf,
-  unnamedNonElectionLeases,
+  groupNamespacesByWebhookSettings,
+  isNamespaceNamedByLeasePolicy,
+  nonElectionLeasesWithoutPolicy,
 } from '../../../src/policy/classes.ts';
 import type { Policy } from '../../../src/policy/policy.ts';
 import type { PolicyStore } from '../../../src/policy/store.ts';
@@ -22,7 +22,7 @@ describe('PolicyStore', () => {
   it('answers the same with and without its caches, after any changes', () => {
     const namespaces = ['team', 'other', ownNamespace];
     const spec = fc.record({
-      enforcement: fc.constantFrom(...enforcements),
+      enforcement: fc.constantFrom(...enforcementActions),
       match: fc.constantFrom<object>({}, { names: ['orders'] }),
     });
     const change = fc.tuple(
@@ -32,7 +32,7 @@ describe('PolicyStore', () => {
     );
     const answersOf = (store: PolicyStore) => [
       namespaces.map((namespace) => store.effectiveFor({ ...lock, namespace })),
-      standInScope(store, ownNamespace),
+      standInScopeFromPolicies(store, ownNamespace),
     ];
     fc.assert(
       fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
@@ -128,7 +128,7 @@ it.each<[object, boolean]>([
   [{ namespaces: ['kube-*'] }, false],
   [{}, false],
 ])('%j names the Leases of nodes: %s', (match, expected) =>
-  expect(policyNamesLeasesOf(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
+  expect(isNamespaceNamedByLeasePolicy(storeWith(cluster('c', { match })), 'kube-node-lease')).toBe(expected),
 );
 
 describe('webhookCallClasses', () => {
@@ -140,7 +140,7 @@ describe('webhookCallClasses', () => {
   function classesOf(...policies: Policy[]) {
     const store = storeWith(...policies);
     for (const name of ['shop', 'team', ...unguarded]) store.putNamespace(name, {});
-    return webhookCallClasses(store, ['Lease'], ownNamespace);
+    return groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace);
   }
 
   it('groups namespaces by their options', () => {
@@ -157,8 +157,10 @@ describe('webhookCallClasses', () => {
 
   it('considers the kinds that a policy covers', () => {
     const store = storeWith(team({ ...on, match: { kinds: ['ConfigMap'] } }));
-    expect(webhookCallClasses(store, ['Lease'], ownNamespace).special).toEqual([]);
-    expect(webhookCallClasses(store, ['ConfigMap', 'Endpoints'], ownNamespace).special).toHaveLength(1);
+    expect(groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special).toEqual([]);
+    expect(
+      groupNamespacesByWebhookSettings(store, ['ConfigMap', 'Endpoints'], ownNamespace).special,
+    ).toHaveLength(1);
   });
 
   it.each([
@@ -178,10 +180,13 @@ describe('webhookCallClasses', () => {
   });
 
   it('sends a known non-lock only if a policy names it', () => {
-    expect(unnamedNonElectionLeases(storeWith(cluster('all', {})))).toHaveLength(2);
+    expect(nonElectionLeasesWithoutPolicy(storeWith(cluster('all', {})))).toHaveLength(2);
     const named = storeWith(local('kyverno', 'p', { match: { names: ['kyverno-health'] } }));
-    expect(unnamedNonElectionLeases(named)).toEqual([{ name: 'kyvernopre-lock' }]);
+    expect(nonElectionLeasesWithoutPolicy(named)).toEqual([{ name: 'kyvernopre-lock' }]);
     const elsewhere = storeWith(local('policy', 'p', { match: { names: ['kyverno-health'] } }));
-    expect(unnamedNonElectionLeases(elsewhere)[0]).toEqual({ namespace: 'kyverno', name: 'kyverno-health' });
+    expect(nonElectionLeasesWithoutPolicy(elsewhere)[0]).toEqual({
+      namespace: 'kyverno',
+      name: 'kyverno-health',
+    });
   });
 });

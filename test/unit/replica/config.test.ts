@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { serveConfigOf, type ServeOptions } from '../../../src/replica/config.ts';
+import { parseServeConfig, type RawServeFlags } from '../../../src/replica/config.ts';
 import { LockwardenError } from '../../../src/runtime/errors.ts';
 
-const given: ServeOptions = {
+const given: RawServeFlags = {
   namespace: 'lockwarden-system',
   port: '9443',
   healthPort: '8080',
@@ -13,62 +13,62 @@ const given: ServeOptions = {
 
 describe('the options of serve', () => {
   it('have usable defaults', () => {
-    expect(serveConfigOf(given)).toMatchObject({
+    expect(parseServeConfig(given)).toMatchObject({
       kubeconfig: null,
       context: null,
       port: 9443,
       webhookUrl: null,
       readPort: null,
     });
-    expect(serveConfigOf({ ...given, readPort: '9444' }).readPort).toBe(9_444);
+    expect(parseServeConfig({ ...given, readPort: '9444' }).readPort).toBe(9_444);
   });
 
   it('enable the stand-in by default', () => {
-    expect(serveConfigOf(given).standIn).toBe(true);
-    expect(serveConfigOf({ ...given, standIn: false }).standIn).toBe(false);
-    expect(serveConfigOf(given).generatePolicies).toBe(true);
-    const applied = serveConfigOf({ ...given, generatePolicies: false });
+    expect(parseServeConfig(given).standIn).toBe(true);
+    expect(parseServeConfig({ ...given, standIn: false }).standIn).toBe(false);
+    expect(parseServeConfig(given).generatePolicies).toBe(true);
+    const applied = parseServeConfig({ ...given, generatePolicies: false });
     expect(applied).toMatchObject({ standIn: true, generatePolicies: false });
   });
 
   it('add the review path to a webhook URL', () => {
-    expect(serveConfigOf({ ...given, webhookUrl: 'https://127.0.0.1:9443' }).webhookUrl?.href).toBe(
+    expect(parseServeConfig({ ...given, webhookUrl: 'https://127.0.0.1:9443' }).webhookUrl?.href).toBe(
       'https://127.0.0.1:9443/validate',
     );
-    expect(serveConfigOf({ ...given, webhookUrl: 'https://[::1]:9443/validate' }).webhookUrl?.hostname).toBe(
-      '[::1]',
-    );
+    expect(
+      parseServeConfig({ ...given, webhookUrl: 'https://[::1]:9443/validate' }).webhookUrl?.hostname,
+    ).toBe('[::1]');
   });
 
   it('enable the election by default, unless a URL is registered', () => {
     const election = { leaseDurationMs: 15_000, renewDeadlineMs: 10_000, retryPeriodMs: 2_000 };
-    expect(serveConfigOf(given)).toMatchObject({ election, shutdownGraceMs: 100_000 });
+    expect(parseServeConfig(given)).toMatchObject({ election, shutdownGraceMs: 100_000 });
     const outside = { ...given, webhookUrl: 'https://127.0.0.1' };
-    expect(serveConfigOf(outside)).toMatchObject({ election: null, shutdownGraceMs: 2_500 });
-    expect(serveConfigOf({ ...outside, leaderElect: true, shutdownGracePeriod: '5s' })).toMatchObject({
+    expect(parseServeConfig(outside)).toMatchObject({ election: null, shutdownGraceMs: 2_500 });
+    expect(parseServeConfig({ ...outside, leaderElect: true, shutdownGracePeriod: '5s' })).toMatchObject({
       election,
       shutdownGraceMs: 5_000,
     });
-    expect(serveConfigOf({ ...given, leaderElect: false }).election).toBeNull();
+    expect(parseServeConfig({ ...given, leaderElect: false }).election).toBeNull();
   });
 
   it('accept lifetimes of seconds, and explain impossible combinations', () => {
     const short = { caValidity: '2m', certificateValidity: '30s', publishDwell: '1s', retireAfter: '0s' };
-    expect(serveConfigOf({ ...given, ...short }).certificates).toMatchObject({
+    expect(parseServeConfig({ ...given, ...short }).certificates).toMatchObject({
       kind: 'own',
       lifetimes: { caValidityMs: 120_000, leafValidityMs: 30_000, publishDwellMs: 1_000, retireAfterMs: 0 },
     });
-    expect(() => serveConfigOf({ ...given, caValidity: '1h' })).toThrow(
+    expect(() => parseServeConfig({ ...given, caValidity: '1h' })).toThrow(
       /^these lifetimes cannot work: .*-validity/,
     );
   });
 
   it('select one source of certificates', () => {
-    expect(serveConfigOf({ ...given, tlsSecret: 'lockwarden-tls' }).certificates).toMatchObject({
+    expect(parseServeConfig({ ...given, tlsSecret: 'lockwarden-tls' }).certificates).toMatchObject({
       kind: 'secret',
       name: 'lockwarden-tls',
     });
-    expect(serveConfigOf({ ...given, tlsDir: '/tls', publishDwell: '1s' }).certificates).toEqual({
+    expect(parseServeConfig({ ...given, tlsDir: '/tls', publishDwell: '1s' }).certificates).toEqual({
       kind: 'folder',
       path: '/tls',
       publishDwellMs: 1_000,
@@ -101,7 +101,7 @@ describe('the options of serve', () => {
     ['--webhook-url', { webhookUrl: 'nonsense' }],
     ['--log-level', { logLevel: 'loud' }],
   ])('name %s if %o is invalid', (flag, wrong) => {
-    const attempt = (): unknown => serveConfigOf({ ...given, ...wrong });
+    const attempt = (): unknown => parseServeConfig({ ...given, ...wrong });
     expect(attempt).toThrow(LockwardenError);
     expect(attempt).toThrow(new RegExp(`^${flag} does not take`));
   });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LockwardenError, exitCodeOf, systemCodeOf } from '../../../src/runtime/errors.ts';
+import { LockwardenError, exitCodeOf, systemErrorCodeOf } from '../../../src/runtime/errors.ts';
 
 describe('an error', () => {
   it('keeps its code, its message and its cause', () => {
@@ -22,8 +22,8 @@ describe('an error', () => {
   });
 
   it('from a system call has a system code', () => {
-    expect(systemCodeOf(Object.assign(new Error('m'), { code: 'ENOENT' }))).toBe('ENOENT');
-    expect(systemCodeOf(Object.assign(new Error('m'), { code: 7 }))).toBeNull();
-    expect(systemCodeOf(null)).toBeNull();
+    expect(systemErrorCodeOf(Object.assign(new Error('m'), { code: 'ENOENT' }))).toBe('ENOENT');
+    expect(systemErrorCodeOf(Object.assign(new Error('m'), { code: 7 }))).toBeNull();
+    expect(systemErrorCodeOf(null)).toBeNull();
   });
 });

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { BypassLists, bypassCompareEveryMs } from '../../../src/stored/bypass-lists.ts';
+import { AllowedWritesComparer, webhookBypassCheckIntervalMs } from '../../../src/stored/bypass-lists.ts';
 
 const atMs = 1_800_000_000_000;
 const bypass = { lock: 'lease/shop/orders', change: 'takeover', holder: 'a', newHolder: 'b', atMs } as const;
 
 /** The reports of one replica about a write, after the other has allowed `keys` and has then died. */
 function reportsAfter(keys: readonly string[], isTheft: boolean) {
-  const [own, other] = [new BypassLists('own'), new BypassLists('other')];
+  const [own, other] = [new AllowedWritesComparer('own'), new AllowedWritesComparer('other')];
   for (const key of keys) other.allowed(key, atMs, true);
   const entries = new Map([['other', other.entry(atMs, 0)!]]);
   own.stored({
@@ -19,7 +19,7 @@ function reportsAfter(keys: readonly string[], isTheft: boolean) {
     judges: () => ['own', 'other'],
   });
   return Array.from({ length: 10 }).flatMap((_, round) => {
-    own.entry(atMs + round * bypassCompareEveryMs, round * bypassCompareEveryMs);
+    own.entry(atMs + round * webhookBypassCheckIntervalMs, round * webhookBypassCheckIntervalMs);
     return own.compare(entries).map((each) => each.bypass);
   });
 }

@@ -1,23 +1,23 @@
 import { expect, test } from 'vitest';
 import {
-  failureOfError,
-  failureOfAllowedAttempt,
-  canaryRemedies,
-  isCanaryRejection,
+  canaryFailureOfApiError,
+  canaryFailureOfAllowedTakeover,
+  canaryFailureAdviceByCause,
+  isExpectedCanaryRejection,
 } from '../../../src/stored/canary-outcome.ts';
-import { errorOfStatus, KubeError } from '../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus, KubeError } from '../../../src/api-server/errors.ts';
 
 const entry = 'admission webhook "canary.lockwarden.dev"';
 const call =
   'Internal error occurred: failed calling webhook "canary.lockwarden.dev": failed to call webhook: Post "https://lockwarden.lockwarden-system.svc:443/validate?timeout=2s"';
 
-const forbidden = (message: string): KubeError => errorOfStatus(403, { reason: 'Forbidden', message });
+const forbidden = (message: string): KubeError => kubeErrorFromStatus(403, { reason: 'Forbidden', message });
 const failed = (why: string): KubeError =>
-  errorOfStatus(500, { reason: 'InternalError', message: `${call}: ${why}` });
+  kubeErrorFromStatus(500, { reason: 'InternalError', message: `${call}: ${why}` });
 
 test('a rejection by the canary entry is a proof', () => {
   const message = `${entry} denied the request: lease/lockwarden-system/lockwarden-canary: another identity takes the lock before the holder's lease has expired; free in at most 3599 s; [lockwarden U15 PrematureTakeover, built-in canary]`;
-  expect(isCanaryRejection(forbidden(message))).toBe(true);
+  expect(isExpectedCanaryRejection(forbidden(message))).toBe(true);
 });
 
 test.for<[string, KubeError, string]>([
@@ -69,30 +69,33 @@ test.for<[string, KubeError, string]>([
   ],
   [
     'no namespace',
-    errorOfStatus(404, { reason: 'NotFound', message: 'namespaces "lockwarden-system" not found' }),
+    kubeErrorFromStatus(404, { reason: 'NotFound', message: 'namespaces "lockwarden-system" not found' }),
     'notPossible',
   ],
   ['no API server', new KubeError('unreachable', 'nothing listens there'), 'unreachable'],
   ['a silent API server', new KubeError('timeout', 'no answer'), 'unreachable'],
   [
     'an API server without its store',
-    errorOfStatus(500, { message: 'etcdserver: timed out' }),
+    kubeErrorFromStatus(500, { message: 'etcdserver: timed out' }),
     'unreachable',
   ],
 ])('%s is classified', ([, error, cause]) =>
-  expect([isCanaryRejection(error), failureOfError(error)]).toEqual([
+  expect([isExpectedCanaryRejection(error), canaryFailureOfApiError(error)]).toEqual([
     false,
     { cause, detail: error.message },
   ]),
 );
 
 test('an allowed attempt was judged only if it has a warning from lockwarden', () => {
-  expect(failureOfAllowedAttempt([])).toMatchObject({ cause: 'allowed' });
-  expect(failureOfAllowedAttempt(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
+  expect(canaryFailureOfAllowedTakeover([])).toMatchObject({ cause: 'allowed' });
+  expect(canaryFailureOfAllowedTakeover(['unknown field "spec.x"'])).toMatchObject({ cause: 'allowed' });
   const warning = 'lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]';
-  expect(failureOfAllowedAttempt(['other', warning])).toEqual({ cause: 'judgedWrongly', detail: warning });
+  expect(canaryFailureOfAllowedTakeover(['other', warning])).toEqual({
+    cause: 'judgedWrongly',
+    detail: warning,
+  });
 });
 
 test('every cause has a remedy', () => {
-  for (const remedy of Object.values(canaryRemedies)) expect(remedy).toMatch(/^[a-z].*[^.]$/u);
+  for (const remedy of Object.values(canaryFailureAdviceByCause)) expect(remedy).toMatch(/^[a-z].*[^.]$/u);
 });

@@ -3,17 +3,17 @@ import { describe, expect, it } from 'vitest';
 import type { LockRef } from '../../../src/core/lock.ts';
 import {
   mergeFacts,
-  noFacts,
+  noSharedLockFacts,
   type HolderPodFact,
-  type DeletionFact,
-  type LockFacts,
+  type LockDeletionFact,
+  type SharedLockFacts,
 } from '../../../src/core/shared-facts.ts';
 import { serverMs } from '../../../src/core/time.ts';
 import {
   storedHolderPodFactsMax,
-  encodableFacts,
-  factLineOf,
-  readFactLine,
+  lockFactsThatFitLineFormat,
+  encodeLockFactsLine,
+  parseLockFactsLine,
 } from '../../../src/stored/fact-entry.ts';
 import { lock, t0 } from '../../support/locks.ts';
 
@@ -30,7 +30,7 @@ const assertionOf = (more: Partial<HolderPodFact> = {}): HolderPodFact => ({
   transitions: 3,
   ...more,
 });
-const deleted = (more: Partial<DeletionFact> = {}): DeletionFact => ({
+const deleted = (more: Partial<LockDeletionFact> = {}): LockDeletionFact => ({
   uid,
   version: 9,
   attribution: 'other',
@@ -49,7 +49,7 @@ describe('a line', () => {
       asserted: [assertionOf(), assertionOf({ version: 8, pod: { ...pod, namespace: 'x' } })],
       deleted: null,
     };
-    expect(factLineOf(lock, facts)).toBe(
+    expect(encodeLockFactsLine(lock, facts)).toBe(
       `lease/team/election [1,[[5,"${uid}","op-7d4b9_x",["","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3],` +
         `[8,"","op-7d4b9_x",["x","op-7d4b9","${pod.uid}"],"2026-03-01T12:00:00.123456Z",3]],null]`,
     );
@@ -57,9 +57,9 @@ describe('a line', () => {
 
   it('has versions of 19 digits as text, in a layout that older replicas leave alone', () => {
     const facts = { asserted: [], deleted: deleted({ version: long + 1n }) };
-    const line = factLineOf(lock, facts) ?? '';
+    const line = encodeLockFactsLine(lock, facts) ?? '';
     expect(line).toContain(' [2,[],["1760000000000000001",');
-    expect(readFactLine(line)).toEqual({ lock, facts });
+    expect(parseLockFactsLine(line)).toEqual({ lock, facts });
   });
 
   const name = fc.stringMatching(/^[a-z][a-z0-9.-]{0,40}$/);
@@ -83,25 +83,29 @@ describe('a line', () => {
           fc.constantFrom(deleted(), deleted({ holderPod: null, stampedAt: null, attribution: 'holder' })),
         ),
         (ref, asserted, deletion) => {
-          const facts = mergeFacts(noFacts, { asserted, deleted: deletion }, storedHolderPodFactsMax);
-          const line = factLineOf(ref, facts);
+          const facts = mergeFacts(
+            noSharedLockFacts,
+            { asserted, deleted: deletion },
+            storedHolderPodFactsMax,
+          );
+          const line = encodeLockFactsLine(ref, facts);
           if (line === null) return;
           expect(line).not.toContain('\n');
-          expect(readFactLine(line)).toEqual({ lock: ref, facts });
+          expect(parseLockFactsLine(line)).toEqual({ lock: ref, facts });
         },
       ),
     ));
 
   it('keeps the text of a time without an offset', () => {
-    const facts: LockFacts = {
+    const facts: SharedLockFacts = {
       asserted: [],
       deleted: deleted({ renewTime: { raw: '2026-03-01 12:00:00', at: null } }),
     };
-    expect(readFactLine(factLineOf(lock, facts)!)).toEqual({ lock, facts });
+    expect(parseLockFactsLine(encodeLockFactsLine(lock, facts)!)).toEqual({ lock, facts });
   });
 
   it('in a newer format is recognized', () =>
-    expect(readFactLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
+    expect(parseLockFactsLine('lease/team/election [2,{"anything":1}]')).toBe('foreign'));
 
   const good = '[5,"u","h",null,null,null]';
   it.each([
@@ -138,7 +142,7 @@ describe('a line', () => {
     ['lease//election [1,[],null]', 'no namespace'],
     ['lease/team/election/x [1,[],null]', 'too much of a name'],
     [`lease/team/${'x'.repeat(254)} [1,[],null]`, 'too long a name'],
-  ])('%j is invalid: %s', (line) => expect(readFactLine(line)).toBe('broken'));
+  ])('%j is invalid: %s', (line) => expect(parseLockFactsLine(line)).toBe('broken'));
 });
 
 describe('the size limits', () => {
@@ -151,13 +155,13 @@ describe('the size limits', () => {
       assertionOf({ version: 8, uid: 'x'.repeat(65) }),
       assertionOf({ version: 9, pod: { ...pod, name: 'x'.repeat(254) } }),
     ];
-    expect(encodableFacts({ asserted, deleted: deleted({ holder: long }) })).toEqual({
+    expect(lockFactsThatFitLineFormat({ asserted, deleted: deleted({ holder: long }) })).toEqual({
       facts: { asserted: [asserted[0]], deleted: null },
       dropped: 5,
     });
     const renewTime = { raw: 'x'.repeat(65), at: null };
-    expect(encodableFacts({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
-    expect(encodableFacts({ asserted: [], deleted: deleted() })).toEqual({
+    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted({ renewTime }) }).dropped).toBe(1);
+    expect(lockFactsThatFitLineFormat({ asserted: [], deleted: deleted() })).toEqual({
       facts: { asserted: [], deleted: deleted() },
       dropped: 0,
     });
@@ -165,7 +169,7 @@ describe('the size limits', () => {
 
   it('keep the latest four assertions', () => {
     const asserted = [1, 2, 3, 4, 5].map((version) => assertionOf({ version }));
-    expect(encodableFacts({ asserted, deleted: null })).toEqual({
+    expect(lockFactsThatFitLineFormat({ asserted, deleted: null })).toEqual({
       facts: { asserted: asserted.slice(1), deleted: null },
       dropped: 0,
     });
@@ -176,6 +180,6 @@ describe('the size limits', () => {
     const asserted = [1, 2, 3, 4].map((version) =>
       assertionOf({ version, holder: '"'.repeat(256), pod: wide, uid: String(version).repeat(64) }),
     );
-    expect(factLineOf(lock, { asserted, deleted: null })).toBeNull();
+    expect(encodeLockFactsLine(lock, { asserted, deleted: null })).toBeNull();
   });
 });

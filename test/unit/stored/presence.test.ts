@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../src/core/locks/json.ts';
 import {
   recentlyReportingReplicas,
-  readReplicas,
-  reportedPlan,
-  type ReportedPlan,
+  readReplicaReports,
+  certRotationPlanToReport,
+  type ReportedCertRotationPlan,
   type ReplicaState,
 } from '../../../src/stored/presence.ts';
 import type { RotationPlan } from '../../../src/certificates/plan.ts';
@@ -24,11 +24,11 @@ describe('the list of replicas', () => {
       f: JSON.stringify({ saidAtMs: 2, servesLeaf: 9, leafNotAfterMs: 'soon' }),
     };
     const configMap: JsonObject = { data };
-    expect(readReplicas(configMap)).toEqual([
+    expect(readReplicaReports(configMap)).toEqual([
       { ...state, name: 'a', saidAtMs: 1 },
       { name: 'f', saidAtMs: 2, servesLeaf: null, leafNotAfterMs: null, hesitates: null, version: '' },
     ]);
-    expect(readReplicas(null)).toEqual([]);
+    expect(readReplicaReports(null)).toEqual([]);
   });
 
   it('counts a replica as dead after three missed reports', () => {
@@ -47,7 +47,10 @@ const planned = (
   actions: [],
   next: { what, atMs, why: 'API servers are given time' },
 });
-const reported = (atMs: number | null): ReportedPlan => ({ phase: 'Published', next: planned(atMs).next });
+const reported = (atMs: number | null): ReportedCertRotationPlan => ({
+  phase: 'Published',
+  next: planned(atMs).next,
+});
 
 describe('the reported plan', () => {
   it.each([
@@ -61,7 +64,7 @@ describe('the reported plan', () => {
     ['another step', reported(now), planned(now, 'confirm'), true],
     ['another phase', reported(now), planned(now, 'switch', 'Prepared'), true],
   ])('%s', (_what, before, plan, isNew) => {
-    const after = reportedPlan(before, plan, now);
+    const after = certRotationPlanToReport(before, plan, now);
     expect(after).toEqual(isNew ? { phase: plan.phase, next: plan.next } : before);
     expect(after === before).toBe(!isNew);
   });
@@ -73,7 +76,7 @@ describe('the reported plan', () => {
       mangled: JSON.stringify({ ...line, plan: { phase: 7, next: [] } }),
       plain: JSON.stringify(line),
     };
-    expect(readReplicas({ data }).map(({ plan, brought }) => ({ plan, brought }))).toEqual([
+    expect(readReplicaReports({ data }).map(({ plan, brought }) => ({ plan, brought }))).toEqual([
       { plan: reported(null), brought: 'secret/theirs' },
       { plan: undefined, brought: undefined },
       { plan: undefined, brought: undefined },

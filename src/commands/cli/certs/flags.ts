@@ -22,7 +22,7 @@ Examples:
 
 No admission call fails during a rotation. The exit code is 0 once it is requested (with --wait: confirmed), 1 if it is not confirmed in time.`;
 
-export function addCerts(program: CliCommand): void {
+export function addCertsCommands(program: CliCommand): void {
   const certs = program
     .command('certs')
     .description('Inspect and rotate the certificates of the replicas.')
@@ -35,7 +35,7 @@ export function addCerts(program: CliCommand): void {
     .ownNamespaceFlag()
     .outputFlag('table', 'json', 'yaml')
     .addHelpText('after', certsStatusHelp)
-    .runs(async () => (await import('./status.ts')).certsStatus);
+    .runs(async () => (await import('./status.ts')).runCertsStatusCommand);
 
   certs
     .command('rotate')
@@ -50,5 +50,5 @@ export function addCerts(program: CliCommand): void {
     .option('--wait', 'show each step until every replica serves it', false)
     .option('--timeout <duration>', 'with --wait: give up after this time', '5m')
     .addHelpText('after', certsRotateHelp)
-    .runs(async () => (await import('./rotate.ts')).certsRotate);
+    .runs(async () => (await import('./rotate.ts')).runCertsRotateCommand);
 }

@@ -1,14 +1,17 @@
 /** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
-import { kubeconfigOf, withClient } from '../../inspect/cluster/connect.ts';
-import { readInstallation, type InstallationObjects } from '../../inspect/cluster/installation.ts';
-import { certsFactsOf, type CertsFacts } from '../../inspect/certs/facts.ts';
-import { rotationFailed, RotationTracker } from '../../inspect/certs/rotation.ts';
+import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
+import {
+  readInstallationCertObjects,
+  type InstallationCertObjects,
+} from '../../inspect/cluster/installation.ts';
+import { installationCertsInfoOf, type InstallationCertsInfo } from '../../inspect/certs/facts.ts';
+import { rotationFailedError, RotationTracker } from '../../inspect/certs/rotation.ts';
 import type { RotationRequest } from '../../../certificates/plan.ts';
 import { parseNamespace } from '../../../replica/config.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import { patch } from '../../../api-server/requests.ts';
 import {
   authoritySecretName,
@@ -17,8 +20,8 @@ import {
 } from '../../../certificates/secret-store.ts';
 import { printable } from '../../../text/print/text.ts';
 import { showProgress } from '../../../text/print/progress.ts';
-import { processIo, type Io } from '../io.ts';
-import { timeoutOf, waitUntil } from '../wait.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { parseTimeoutFlagMs, waitUntil } from '../wait.ts';
 import type { CertsOptions } from './status.ts';
 
 interface CertsRotateOptions extends CertsOptions {
@@ -33,13 +36,16 @@ interface CertsRotateOptions extends CertsOptions {
 const lineMax = 400;
 
 /** @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError */
-export async function certsRotate(options: CertsRotateOptions, io: Io = processIo()): Promise<number> {
+export async function runCertsRotateCommand(
+  options: CertsRotateOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const { what, timeout, wait } = options;
-  const timeoutMs = timeoutOf(timeout);
+  const timeoutMs = parseTimeoutFlagMs(timeout);
   const namespace = parseNamespace(options.namespace);
-  return withClient(kubeconfigOf(options), async (client) => {
-    const installation = await readInstallation(client, namespace);
-    const facts = certsFactsOf(installation);
+  return withKubeClient(kubeconfigOf(options), async (client) => {
+    const installation = await readInstallationCertObjects(client, namespace);
+    const facts = installationCertsInfoOf(installation);
     requireAuthority(installation, facts);
     if (wait) requireReadAccess(installation);
     const request: RotationRequest = { what, token: randomUUID() };
@@ -49,26 +55,34 @@ export async function certsRotate(options: CertsRotateOptions, io: Io = processI
       io.stdout.write('`lockwarden certs status` shows the progress\n');
       return 0;
     }
-    const missing = await follow(request, () => readInstallation(client, namespace), timeoutMs, io);
+    const missing = await follow(
+      request,
+      () => readInstallationCertObjects(client, namespace),
+      timeoutMs,
+      io,
+    );
     if (missing === null) return 0;
-    throw rotationFailed(
+    throw rotationFailedError(
       `the new ${what} is not confirmed within ${timeout}: it waits for ${missing}; the request remains, and \`lockwarden certs status\` shows the progress`,
     );
   });
 }
 
-function requireAuthority({ secret, namespace }: InstallationObjects, facts: CertsFacts): void {
+function requireAuthority(
+  { secret, namespace }: InstallationCertObjects,
+  facts: InstallationCertsInfo,
+): void {
   if (!facts.namespaceExists)
-    throw rotationFailed(
+    throw rotationFailedError(
       `the namespace \`${namespace}\` does not exist: lockwarden is not installed; if it runs in another, name that with -n`,
     );
   if (facts.external !== null)
-    throw rotationFailed(`the certificate comes from ${facts.external}: renew it there`);
+    throw rotationFailedError(`the certificate comes from ${facts.external}: renew it there`);
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
 /** `--wait` needs read access to all objects that show the progress. */
-function requireReadAccess({ secret, configuration, replicas, lease }: InstallationObjects): void {
+function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
   for (const each of [secret, configuration, replicas, lease]) {
     if (each.kind === 'unread')
       throw new LockwardenError('PermissionMissing', `--wait needs more permissions: ${each.why}`);
@@ -89,11 +103,11 @@ async function requestRotation(
       { query: { fieldManager: 'lockwarden-cli' } },
     );
   } catch (error) {
-    throw isKind(error, 'not-found') ? noAuthority(namespace) : error;
+    throw isKubeErrorOfKind(error, 'not-found') ? noAuthority(namespace) : error;
   }
 }
 
-function describeRotator({ leader }: CertsFacts): string {
+function describeRotator({ leader }: InstallationCertsInfo): string {
   if (leader?.leads === true)
     return `${printable(leader.replica ?? '', lineMax)} is the leader and will issue it`;
   return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
@@ -102,9 +116,9 @@ function describeRotator({ leader }: CertsFacts): string {
 /** Prints each step once. Resolves to null, or to what was still missing at the timeout. */
 function follow(
   request: RotationRequest,
-  read: () => Promise<InstallationObjects>,
+  read: () => Promise<InstallationCertObjects>,
   timeoutMs: number,
-  io: Io,
+  io: CommandIo,
 ) {
   const shown = showProgress(io.stdout);
   const tracker = new RotationTracker(request);
@@ -112,7 +126,7 @@ function follow(
   const poll = async (): Promise<string | null> => {
     const installation = await read();
     requireReadAccess(installation);
-    const { done, waitsFor } = tracker.update(certsFactsOf(installation));
+    const { done, waitsFor } = tracker.update(installationCertsInfoOf(installation));
     for (const line of done.slice(printed)) shown.progress(printable(line, lineMax));
     if (done.length > 0) printed = done.length;
     return waitsFor;
@@ -121,7 +135,7 @@ function follow(
 }
 
 function noAuthority(namespace: string): LockwardenError {
-  return rotationFailed(
+  return rotationFailedError(
     `there is no authority to rotate: \`secret/${authoritySecretName}\` in \`${namespace}\` does not exist; the leader creates it, unless it runs with --tls-secret or --tls-dir, or without --leader-elect`,
   );
 }

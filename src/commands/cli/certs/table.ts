@@ -1,21 +1,21 @@
 /** Prints the report of `lockwarden certs status` as tables. Pure. */
 import { rotationPhases } from '../../../certificates/plan.ts';
-import { span } from '../../../core/span.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
 import { emptyCell } from '../../../text/print/cells.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import { painter } from '../../../text/print/terminal.ts';
+import { createTextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { CertsStatus } from '../../inspect/certs/report.ts';
-import { capitalised, counted } from '../../../text/print/words.ts';
+import { capitalised, countWithNoun } from '../../../text/print/words.ts';
 import { wrapText } from '../shared/wrap.ts';
 import { shortFingerprint } from '../../inspect/certs/words.ts';
 
 /** LIMIT: cells are cut to this length, because the subject of an external certificate can be very long. */
 const textMax = 400;
 
-export function renderCerts(status: CertsStatus, colour: boolean, width = Infinity): string {
+export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
   const { state, at, ok, findings, authorities, leaf } = status;
-  const paint = painter(colour);
+  const paint = createTextStyler(colour);
   const [verdict, next] = firstAndLastLine(status);
   const table = tablesIn(width);
   // One finding is enough if objects could not be read, because all forbidden reads have the same cause.
@@ -77,7 +77,7 @@ function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): read
       return ok
         ? ['The certificates are in order.', 'Nothing needs to be done.']
         : [
-            `The certificates have ${counted(findings.length, 'problem')}.`,
+            `The certificates have ${countWithNoun(findings.length, 'problem')}.`,
             `If that lasts, read the logs: kubectl -n ${shown(namespace)} logs deployment/lockwarden`,
           ];
   }
@@ -155,11 +155,11 @@ function validity(notAfter: string | null, at: string): string {
 
 function relative(then: string, at: string): string {
   const ms = Date.parse(then) - Date.parse(at);
-  return ms < 0 ? ago(then, at) : `in ${span(ms)}`;
+  return ms < 0 ? ago(then, at) : `in ${formatTimeSpan(ms)}`;
 }
 
 function ago(then: string, at: string): string {
-  return `${span(Date.parse(at) - Date.parse(then))} ago`;
+  return `${formatTimeSpan(Date.parse(at) - Date.parse(then))} ago`;
 }
 
 function shown(text: string): string {

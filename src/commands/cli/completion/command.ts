@@ -1,10 +1,10 @@
 /** Declares `lockwarden completion`, and the hidden `complete` command that shells call. */
 import { Argument } from 'commander';
 import type { CliCommand } from '../command.ts';
-import { complete } from './completion.ts';
+import { completeCommandLine } from './completion.ts';
 import { completionScripts } from './scripts.ts';
 
-export function addCompletion(program: CliCommand): void {
+export function addCompletionCommands(program: CliCommand): void {
   program
     .command('completion')
     .description('Print a shell script that completes commands, flags and files.')
@@ -20,7 +20,7 @@ export function addCompletion(program: CliCommand): void {
     .helpOption(false)
     .allowUnknownOption()
     .passThroughOptions()
-    .action((words: string[]) => void process.stdout.write(complete(program, words)));
+    .action((words: string[]) => void process.stdout.write(completeCommandLine(program, words)));
 }
 
 const completionExamples = `

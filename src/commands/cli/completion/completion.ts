@@ -1,7 +1,7 @@
 /** Computes shell completions from the command definitions alone: commands, flags, their values, or files. */
 import { Help, Option, type Command } from 'commander';
 import { collectRepeatedFlag } from '../command.ts';
-import { allNamespacesFlags, lengthOfFlag } from '../leading-flags.ts';
+import { allNamespacesFlags, wordCountOfLeadingFlag } from '../leading-flags.ts';
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
@@ -16,7 +16,7 @@ const help = new Help();
  * Completes the last of `words`, which may be empty. The result is in cobra's format: one line per candidate, then a directive (0, or 4
  * for no file completion). Values for `--flag=` come without that prefix, which the shell scripts add.
  */
-export function complete(program: Command, words: readonly string[]): string {
+export function completeCommandLine(program: Command, words: readonly string[]): string {
   const line = new CommandLine(program);
   for (const word of words.slice(0, -1)) line.add(word);
   const { candidates, isFile = false } = line.complete(words.at(-1) ?? '');
@@ -82,7 +82,7 @@ class CommandLine {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
     const rest = word.slice(flag.length);
-    const option = this.#option(flag) ?? (lengthOfFlag(flag) > 0 ? leadingOption(flag) : undefined);
+    const option = this.#option(flag) ?? (wordCountOfLeadingFlag(flag) > 0 ? leadingOption(flag) : undefined);
     if (option === undefined) return;
     this.#usedOptions.add(option);
     if (option.required || option.optional) this.#pending = rest === '' ? option : null;

@@ -2,24 +2,24 @@
 import { createKubeClient } from '../../../api-server/client.ts';
 import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { parseNamespace } from '../../../replica/config.ts';
-import { unnamedLock, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
+import { unknownLockName, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { diagnosisReport, type DiagnosisReport } from '../../inspect/diagnose/report.ts';
-import { printData } from '../../../text/print/data.ts';
-import { takesColour } from '../../../text/print/terminal.ts';
-import { instantText } from '../../../text/print/words.ts';
-import { coverageData } from '../../../reports/records/coverage.ts';
-import { processIo, type Io } from '../io.ts';
-import { parseLock } from '../lock-name.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { buildDiagnosisReport, type DiagnosisReport } from '../../inspect/diagnose/report.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
+import { supportsColour } from '../../../text/print/terminal.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { reportTimeCoverageAsJson } from '../../../reports/records/coverage.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { parseLockArgument } from '../lock-name.ts';
 import { ProgressLine } from '../progress.ts';
-import { auditSource } from '../shared/audit-logs.ts';
-import { diagnosisText } from '../shared/diagnosis-text.ts';
+import { auditLogSourceWithProgress } from '../shared/audit-logs.ts';
+import { renderDiagnosisReport } from '../shared/diagnosis-text.ts';
 import { parseSince } from '../shared/review-io.ts';
-import { readsCluster } from './sources.ts';
+import { diagnoseNeedsCluster } from './sources.ts';
 
 /** The options of `lockwarden diagnose`. flags.ts describes each one. */
-export interface DiagnoseOptions extends ClusterFlags {
+export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;
   readonly namespace?: string;
   readonly allNamespaces: boolean;
@@ -31,17 +31,20 @@ export interface DiagnoseOptions extends ClusterFlags {
 }
 
 /** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
-export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): Promise<number> {
+export async function runDiagnoseCommand(
+  options: DiagnoseOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const [asked, sinceAgoMs] = [scopeOf(options), parseSince(options.since)];
-  const config = readsCluster(options) ? kubeconfigOf(options) : null;
+  const config = diagnoseNeedsCluster(options) ? kubeconfigOf(options) : null;
   const namespace =
     asked.namespace ??
     (config === null || options.allNamespaces ? null : parseNamespace(contextNamespace(config)));
   const client = config && createKubeClient(config);
-  const report = await diagnosisReport({
-    scope: { ...asked, namespace: namespace ?? unnamedLock.namespace },
+  const report = await buildDiagnosisReport({
+    scope: { ...asked, namespace: namespace ?? unknownLockName.namespace },
     logs: options.log,
-    audit: auditSource(options.auditLog, io),
+    audit: auditLogSourceWithProgress(options.auditLog, io),
     cluster: client && { client, namespace },
     ownNamespace: parseNamespace(options.lockwardenNamespace),
     sinceAgoMs,
@@ -51,12 +54,12 @@ export async function diagnose(options: DiagnoseOptions, io: Io = processIo()): 
   const { output } = options;
   io.stdout.write(
     output === 'text' || output === 'wide'
-      ? diagnosisText(
+      ? renderDiagnosisReport(
           report,
           { name: options.lock ?? null, namespace, isWide: output === 'wide' },
-          takesColour(io.stdout, io.env),
+          supportsColour(io.stdout, io.env),
         )
-      : printData(dataOf(report), output),
+      : formatAsJsonOrYaml(dataOf(report), output),
   );
   return 0;
 }
@@ -68,9 +71,9 @@ function scopeOf({
 }: DiagnoseOptions): Omit<PartialLockName, 'namespace'> & { readonly namespace: string | null } {
   if (allNamespaces && namespace !== undefined) throw usageError('give -n or -A, not both');
   if (lock === undefined)
-    return { ...unnamedLock, namespace: namespace === undefined ? null : parseNamespace(namespace) };
-  const named = parseLock(lock, namespace);
-  return { ...named, kind: named.kind?.toLowerCase() ?? unnamedLock.kind };
+    return { ...unknownLockName, namespace: namespace === undefined ? null : parseNamespace(namespace) };
+  const named = parseLockArgument(lock, namespace);
+  return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
 }
 
 /** The JSON output of `diagnose`. docs/diagnose.md describes its keys. */
@@ -88,7 +91,7 @@ function dataOf({
   caveats,
 }: DiagnosisReport): object {
   return {
-    since: sinceMs === null ? null : instantText(sinceMs),
+    since: sinceMs === null ? null : formatRfc3339Seconds(sinceMs),
     incidents,
     findings,
     abandoned: abandoned.map(({ lock, time, pod, abandoned: reason }) => ({ lock, time, pod, reason })),
@@ -101,7 +104,7 @@ function dataOf({
       last: new Date(toMs).toISOString(),
     })),
     sources,
-    coverage: coverage && coverageData(coverage),
+    coverage: coverage && reportTimeCoverageAsJson(coverage),
     limits: caveats,
   };
 }

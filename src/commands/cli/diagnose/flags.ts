@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { Option } from 'commander';
 import { collectRepeatedFlag, type CliCommand } from '../command.ts';
 import type { DiagnoseOptions } from './diagnose.ts';
-import { readsCluster } from './sources.ts';
+import { diagnoseNeedsCluster } from './sources.ts';
 
-export function addDiagnose(program: CliCommand): void {
+export function addDiagnoseCommand(program: CliCommand): void {
   const files = (flags: string, description: string): Option =>
     new Option(flags, `${description}; takes several`).default([], 'none').argParser(collectRepeatedFlag);
   program
@@ -22,16 +22,16 @@ export function addDiagnose(program: CliCommand): void {
     .addOption(files('--log <file...>', 'a log of lockwarden or of a candidate (`-`: standard input)'))
     .addOption(files('--audit-log <file...>', 'an audit log of an API server'))
     .outputFlag('text', 'wide', 'json', 'yaml')
-    .lockwardenNamespaceFlag('', (given) => readsCluster(given))
+    .lockwardenNamespaceFlag('', (given) => diagnoseNeedsCluster(given))
     .addHelpText('after', examples)
     .runs(async () => {
-      const { diagnose } = await import('./diagnose.ts');
-      return (options: DiagnoseOptions) => diagnose(withLockFromFiles(options));
+      const { runDiagnoseCommand: diagnose } = await import('./diagnose.ts');
+      return (options: DiagnoseOptions) => diagnose(separateLockNameFromLogFiles(options));
     });
 }
 
 /** Finds the lock in `--log a.log lease/orders`, where the parser takes it for a second file. No file of that name exists. */
-export function withLockFromFiles(options: DiagnoseOptions): DiagnoseOptions {
+export function separateLockNameFromLogFiles(options: DiagnoseOptions): DiagnoseOptions {
   const isLock = (word: string, index: number): boolean =>
     index > 0 &&
     /^[a-zA-Z0-9]/.test(word) &&

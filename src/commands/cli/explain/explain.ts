@@ -1,21 +1,24 @@
 /** `lockwarden explain`: shows the settings of a lock, their sources, and how a takeover would be judged now. */
-import { withClient } from '../../inspect/cluster/connect.ts';
-import { readExplanation } from '../../inspect/explain/read-explanation.ts';
-import { lineWidthOf } from '../../../text/print/terminal.ts';
-import { processIo, type Io } from '../io.ts';
-import { lockAndConfig, type LockOptions } from '../lock-name.ts';
+import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { readLockExplanation } from '../../inspect/explain/read-explanation.ts';
+import { terminalWidthOrDefault } from '../../../text/print/terminal.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../lock-name.ts';
 import { renderExplanation, type OutputFormat } from './render.ts';
 
-export interface ExplainOptions extends LockOptions {
+export interface ExplainOptions extends LockArgumentOptions {
   /** lockwarden's own namespace, which no policy covers. */
   readonly lockwardenNamespace: string;
   readonly output: OutputFormat;
 }
 
 /** Prints the explanation. Resolves to the exit code. */
-export async function explain(options: ExplainOptions, io: Io = processIo()): Promise<number> {
-  const { lock, config } = lockAndConfig(options);
-  return withClient(config, async (client) => {
+export async function runExplainCommand(
+  options: ExplainOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  return withKubeClient(config, async (client) => {
     const scope = {
       client,
       clock: io.clock,
@@ -23,7 +26,11 @@ export async function explain(options: ExplainOptions, io: Io = processIo()): Pr
       ownNamespace: options.lockwardenNamespace,
     };
     io.stdout.write(
-      renderExplanation(await readExplanation(scope, lock), options.output, lineWidthOf(io.stdout)),
+      renderExplanation(
+        await readLockExplanation(scope, lock),
+        options.output,
+        terminalWidthOrDefault(io.stdout),
+      ),
     );
     return 0;
   });

@@ -8,7 +8,7 @@ Examples:
   lockwarden explain lease/team/my-operator -o wide    also the default settings and rules
   lockwarden explain cm/legacy-lock -n team -o yaml`;
 
-export function addExplain(program: CliCommand): void {
+export function addExplainCommand(program: CliCommand): void {
   program
     .command('explain')
     .description('Show the settings of a lock, their origin, and whether a takeover would pass now.')
@@ -18,5 +18,5 @@ export function addExplain(program: CliCommand): void {
     .outputFlag('table', 'wide', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', explainHelp)
-    .runs(async () => (await import('./explain.ts')).explain);
+    .runs(async () => (await import('./explain.ts')).runExplainCommand);
 }

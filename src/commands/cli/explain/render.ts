@@ -1,39 +1,39 @@
 /** Prints an explanation as a table, JSON or YAML. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { leaderAnnotation } from '../../../core/locks/annotation.ts';
-import { quote, releaseCommand as commandFor } from '../../../core/message.ts';
-import { describeFailoverOutlook } from '../../../enforcement/failover/outlook.ts';
+import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../../core/message.ts';
+import { describeFailoverForecast } from '../../../enforcement/failover/outlook.ts';
 import {
   protectionStates,
-  protectionsWhileDown,
+  outageProtectionDescriptions,
   type ProtectionState,
 } from '../../../enforcement/claims/protection.ts';
-import { addOnCommand, isAddOnLock } from '../../../policy/add-ons.ts';
+import { listAddOnLocksCommand, isAddOnLock } from '../../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
-import { printData, type DataFormat } from '../../../text/print/data.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../../text/print/data.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
 import { printable } from '../../../text/print/text.ts';
 import { capitalised } from '../../../text/print/words.ts';
-import { camelTakeoverReason } from '../../history/exception.ts';
-import { isProblem, type FindingCode } from '../../history/finding-codes.ts';
-import { isGuessedPod } from '../../inspect/cluster/pods/pod-index.ts';
-import { isAbandoned } from '../../inspect/cluster/rows/lock-rows.ts';
+import { apacheCamelTakeoverExplanation } from '../../history/exception.ts';
+import { findingNeedsAttention, type FindingCode } from '../../history/finding-codes.ts';
+import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
+import { isAbandonedLock } from '../../inspect/cluster/rows/lock-rows.ts';
 import {
-  builtInSource,
-  type ExplainedRule,
-  type ExplainedValue,
-  type Explanation,
+  builtInDefaultsSourceLabel,
+  type RuleEnforcementWithSource,
+  type SettingValueWithSource,
+  type LockExplanation,
 } from '../../inspect/explain/explanation.ts';
 
 export type OutputFormat = 'table' | 'wide' | DataFormat;
 
-const valueColumns: readonly Column<ExplainedValue>[] = [
+const valueColumns: readonly Column<SettingValueWithSource>[] = [
   ['SETTING', ({ name }) => name],
   ['VALUE', ({ value }) => value],
   ['FROM', ({ from }) => from],
 ];
 
-const ruleColumns: readonly Column<ExplainedRule>[] = [
+const ruleColumns: readonly Column<RuleEnforcementWithSource>[] = [
   ['RULE', ({ reason }) => reason],
   ['ENFORCEMENT', ({ enforcement }) => enforcement],
   ['FROM', ({ from }) => from],
@@ -41,8 +41,12 @@ const ruleColumns: readonly Column<ExplainedRule>[] = [
 ];
 
 /** Prints an explanation, with a final newline. Tables are fitted into `width`. */
-export function renderExplanation(explanation: Explanation, format: OutputFormat, width = Infinity): string {
-  if (format !== 'table' && format !== 'wide') return printData(explanation, format);
+export function renderExplanation(
+  explanation: LockExplanation,
+  format: OutputFormat,
+  width = Infinity,
+): string {
+  if (format !== 'table' && format !== 'wide') return formatAsJsonOrYaml(explanation, format);
   const { lock, guarded, isInstalled, policies, arePoliciesKnown, conflicts, limit } = explanation;
   const warnings = [
     ...findingSentences(explanation),
@@ -59,7 +63,7 @@ export function renderExplanation(explanation: Explanation, format: OutputFormat
         ? [
             holderSentence(explanation),
             ...warnings,
-            `To see a policy that covers only add-ons: ${addOnCommand}`,
+            `To see a policy that covers only add-ons: ${listAddOnLocksCommand}`,
           ]
         : [...warnings, 'To see which locks a policy can cover, read docs/policies.md.'];
     return [verdict, ...lines, ''].join('\n');
@@ -95,7 +99,7 @@ export function renderExplanation(explanation: Explanation, format: OutputFormat
 }
 
 /** The whole report about an object to which no lease rule applies. Null for an ordinary lock. */
-function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
+function withoutLeaseLines(explanation: LockExplanation): readonly string[] | null {
   const { lock, exists, hasRecord, leaseless, protection } = explanation;
   if (leaseless === null && (hasRecord || !exists)) return null;
   if (leaseless === null)
@@ -108,7 +112,7 @@ function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
   if (protection === 'FailingClosed') return null;
   const holders = leaseless.holders.map(({ identity, role, pod }) => {
     const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
-    return `${role === null ? 'It' : `Its role ${role}`} is held by ${quote(identity)}${inPod}.`;
+    return `${role === null ? 'It' : `Its role ${role}`} is held by ${quoteUntrustedText(identity)}${inPod}.`;
   });
   return [
     `${lock} is not protected: it is a lock of ${leaseless.program}, without a lease.`,
@@ -120,16 +124,21 @@ function withoutLeaseLines(explanation: Explanation): readonly string[] | null {
 }
 
 /** Says what would happen if the holder died. Empty if the holder is gone already, or the lock has no lease that can expire. */
-function outlookSentences({ ifHolderDies, holderProcess, gaps, findings }: Explanation): readonly string[] {
+function outlookSentences({
+  ifHolderDies,
+  holderProcess,
+  gaps,
+  findings,
+}: LockExplanation): readonly string[] {
   const isMoot =
     holderProcess === 'ended' || findings[0]?.code === 'abandoned' || gaps[0]?.cause === 'Untimed';
-  return ifHolderDies === null || isMoot ? [] : [describeFailoverOutlook(ifHolderDies)];
+  return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
 }
 
 /** These findings are not listed, because other sentences of the report already describe them. */
 const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
 
-function findingSentences({ findings, leaseless }: Explanation): readonly string[] {
+function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
   return findings
     .filter(({ code }) => leaseless === null && !toldFindings.includes(code))
     .map(
@@ -137,7 +146,7 @@ function findingSentences({ findings, leaseless }: Explanation): readonly string
     );
 }
 
-function policySentences({ policies, arePoliciesKnown }: Explanation): readonly string[] {
+function policySentences({ policies, arePoliciesKnown }: LockExplanation): readonly string[] {
   const names = policies.join(', ');
   if (!arePoliciesKnown)
     return names === '' ? [] : [`Policies that could be read: ${names}. Others may change their settings.`];
@@ -148,9 +157,9 @@ function policySentences({ policies, arePoliciesKnown }: Explanation): readonly 
   ];
 }
 
-function policyLines({ neededPolicy }: Explanation): readonly string[] {
+function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
   if (neededPolicy === null) return [];
-  const advice = `${camelTakeoverReason}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
+  const advice = `${apacheCamelTakeoverExplanation}, and lockwarden rejects that unless the holder is proven to have ended. To allow it, give this policy to \`kubectl apply -f -\`:`;
   return [advice, '', neededPolicy];
 }
 
@@ -161,8 +170,8 @@ function policyLines({ neededPolicy }: Explanation): readonly string[] {
 const namedRulesMax = 3;
 
 /** One table of the settings and rules that differ from the built-in defaults. */
-function changedSettings({ values, rules }: Explanation): readonly string[] {
-  const changed = rules.filter(({ from }) => from !== builtInSource);
+function changedSettings({ values, rules }: LockExplanation): readonly string[] {
+  const changed = rules.filter(({ from }) => from !== builtInDefaultsSourceLabel);
   const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
   const ofRules = [...groups.values()].flatMap((all) => {
     const named = all.map(({ reason: name, enforcement: value, from }) => ({ name, value, from }));
@@ -171,18 +180,18 @@ function changedSettings({ values, rules }: Explanation): readonly string[] {
       .slice(0, 1)
       .map((row) => ({ ...row, name: `${row.name} and ${all.length - 1} other rules` }));
   });
-  const rows = [...values.filter(({ from }) => from !== builtInSource), ...ofRules];
+  const rows = [...values.filter(({ from }) => from !== builtInDefaultsSourceLabel), ...ofRules];
   return rows.length === 0 ? [] : [new Table(valueColumns, { textMax: Infinity }).print(rows)];
 }
 
-function allSettings({ values, rules }: Explanation, width: number): readonly string[] {
+function allSettings({ values, rules }: LockExplanation, width: number): readonly string[] {
   return values.length === 0
     ? []
     : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
 }
 
 /** The table of rules. If all rules come from one source, that source is named once, and in full. */
-function ruleTable(rules: readonly ExplainedRule[], width: number): string {
+function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
   if (others.length > 0) return new Table(ruleColumns, options).print(rules);
@@ -193,7 +202,7 @@ function ruleTable(rules: readonly ExplainedRule[], width: number): string {
   return `The enforcement of all rules is from ${printable(source ?? '')}.\n${table.print(rules)}`;
 }
 
-function verdictSentence({ lock, protection, exists, failure, cause }: Explanation): string {
+function verdictSentence({ lock, protection, exists, failure, cause }: LockExplanation): string {
   if (protection === 'Unknown') {
     const known = cause?.answer === 'no' ? ` ${printable(cause.headline ?? `${cause.why}.`)}` : '';
     return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
@@ -219,7 +228,7 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
 };
 
 /** Says what protects the lock while lockwarden is down. A cause that also lets thefts pass now is not repeated. */
-function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): readonly string[] {
+function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(
     ({ cause, ways }) =>
@@ -229,10 +238,10 @@ function outageSentences({ whileDown, gapWhileDown: gap, gaps }: Explanation): r
     gap === null || isReported
       ? ''
       : `${whileDown === 'Switch' ? ', but' : ', because'} ${gap.why} (${gap.remedy})`;
-  return [`While lockwarden is down, ${protectionsWhileDown[whileDown]}${why}.`];
+  return [`While lockwarden is down, ${outageProtectionDescriptions[whileDown]}${why}.`];
 }
 
-function nextSentence(explanation: Explanation): string {
+function nextSentence(explanation: LockExplanation): string {
   const { lock, exists, protection, gaps, faults, conflicts, isTakenByDesign, cause } = explanation;
   if (cause !== null && (protection === 'Unknown' || protection === 'Enforcing'))
     return printable(cause.remedy);
@@ -240,7 +249,7 @@ function nextSentence(explanation: Explanation): string {
   if (gaps[0]?.cause === 'Untimed') return 'No setting can protect it, because its record promises no time.';
   const isOpened = gaps[0]?.ways.includes('Take') === true && ['Exempt', 'MildRule'].includes(gaps[0].cause);
   if (isTakenByDesign && isOpened)
-    return `Leave it like this: ${camelTakeoverReason}, and stricter settings would reject that.`;
+    return `Leave it like this: ${apacheCamelTakeoverExplanation}, and stricter settings would reject that.`;
   const { namespace } = parseLockRef(lock);
   if (gaps[0]?.cause === 'MildRule' && isExcludedNamespace(namespace))
     return 'Before you enforce rules in this namespace, read policies/control-plane-guard/README.md.';
@@ -250,26 +259,29 @@ function nextSentence(explanation: Explanation): string {
   if (explanation.holder === null && explanation.takeover?.outcome === 'Deny')
     return `It is kept for its last holder until that lease expires. If the holder is dead: ${commandFor(parseLockRef(lock), { force: true })}`;
   if (faults.length + conflicts.length > 0) return 'Correct what the warnings above name.';
-  if (explanation.findings.some(({ code }) => isProblem(code)))
+  if (explanation.findings.some(({ code }) => findingNeedsAttention(code)))
     return `To see the remedies: lockwarden locks -n ${namespace}`;
-  if (isAbandoned(explanation))
+  if (isAbandonedLock(explanation))
     return `To see whether a pod fails to take it: lockwarden diagnose -n ${namespace}`;
   return exists ? 'Nothing needs to be done.' : 'To see the locks that exist: lockwarden locks -A';
 }
 
-function holderSentence({ lock, exists, holder, pod, unreadable }: Explanation): string {
+function holderSentence({ lock, exists, holder, pod, unreadable }: LockExplanation): string {
   if (!exists) return 'It does not exist. This report holds once it does.';
   if (unreadable !== null)
     return `Its record cannot be read (${unreadable}), so nobody can tell who holds it.`;
   if (holder === null) return 'Nobody holds it.';
-  if (pod?.state === 'runs' && isGuessedPod(pod, parseLockRef(lock).namespace))
-    return `It is held by ${quote(holder)}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`;
+  if (pod?.state === 'runs' && isPodGuessedAcrossNamespaces(pod, parseLockRef(lock).namespace))
+    return `It is held by ${quoteUntrustedText(holder)}, perhaps in the pod ${pod.namespace}/${pod.name}: that is a guess from names.`;
   const isNews =
     pod?.state === 'runs' && (pod.namespace !== parseLockRef(lock).namespace || !holder.startsWith(pod.name));
-  return `It is held by ${quote(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
+  return `It is held by ${quoteUntrustedText(holder)}${isNews ? `, in the pod ${pod.namespace}/${pod.name}` : ''}.`;
 }
 
-function takeoverSentence(explanation: Explanation, takeover: NonNullable<Explanation['takeover']>): string {
+function takeoverSentence(
+  explanation: LockExplanation,
+  takeover: NonNullable<LockExplanation['takeover']>,
+): string {
   const { holder, holderProcess, unreadable, releaseCommand } = explanation;
   const { outcome, messages, onlyIf } = takeover;
   const what = holder === null ? 'Acquiring it' : 'A takeover';

@@ -1,18 +1,22 @@
 /** `lockwarden fence`: prints the admission policies that enforce fences. */
 import { fstatSync } from 'node:fs';
 import { KubeError } from '../../../api-server/errors.ts';
-import { anchorObjects, hasAnchor, printedAnchorName } from '../../../enforcement/cel/anchors.ts';
-import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+import {
+  leaseWatchAnchorObjects,
+  hasLeaseWatchAnchorPolicy,
+  fenceCommandAnchorPolicyName,
+} from '../../../enforcement/cel/anchors.ts';
+import { fencePolicyAndBindings } from '../../../enforcement/fence/objects.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { printable } from '../../../text/print/text.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readAdmissionPolicies } from '../../inspect/cluster/fences.ts';
-import { choiceOf } from '../choice.ts';
-import { fencesOf } from './files.ts';
-import { processIo, type Io } from '../io.ts';
-import { objectPrinters } from '../shared/object-printers.ts';
+import { parseFlagChoice } from '../choice.ts';
+import { readFencesFromFiles } from './files.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { manifestFormatters } from '../shared/object-printers.ts';
 
-export interface FenceOptions extends ClusterFlags {
+export interface FenceOptions extends KubeconfigFlags {
   /** Files, folders, or `-` for standard input. */
   readonly files: readonly string[];
   readonly output: string;
@@ -23,24 +27,24 @@ const timeoutMs = 3_000;
 
 const withoutClock =
   'once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
-const keepAnchor = `the output includes ${printedAnchorName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
+const keepAnchor = `the output includes ${fenceCommandAnchorPolicyName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
 /** Prints the objects. Resolves to the exit code. @throws LockwardenError `UsageInvalid` */
-export async function fence(
+export async function runFenceCommand(
   options: FenceOptions,
-  io: Io = processIo(),
+  io: CommandIo = processIo(),
   isPiped = isPipe(io.stdout),
 ): Promise<number> {
-  const print = objectPrinters[choiceOf('--output', options.output, ['yaml', 'json'])];
-  const fences = await fencesOf(options.files, io.stdin);
+  const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
+  const fences = await readFencesFromFiles(options.files, io.stdin);
   // The anchor is omitted from a pipe if the cluster has one: the pipe may end in `kubectl delete`, and nothing can
   // protect the anchor from that. A file may be for any cluster, so it always gets an anchor.
   const anchored = isPiped ? await serverWithAnchor(options) : null;
-  const anchor = anchored === null ? anchorObjects('Validating', printedAnchorName) : [];
+  const anchor = anchored === null ? leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName) : [];
   const aboutAnchor =
     anchored === null ? keepAnchor : `the anchor is left out, because ${printable(anchored)} has one`;
   for (const note of [withoutClock, aboutAnchor]) io.stderr.write(`lockwarden: ${note}\n`);
-  io.stdout.write(print([...anchor, ...fences.flatMap(fenceObjects)]));
+  io.stdout.write(print([...anchor, ...fences.flatMap(fencePolicyAndBindings)]));
   return 0;
 }
 
@@ -51,11 +55,13 @@ function isPipe(stream: object): boolean {
 }
 
 /** The URL of the cluster, if it is known to have an anchor. */
-async function serverWithAnchor(flags: ClusterFlags): Promise<string | null> {
+async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> {
   try {
-    return await withClient(kubeconfigOf(flags), async (client) => {
+    return await withKubeClient(kubeconfigOf(flags), async (client) => {
       const found = await readAdmissionPolicies(client, { timeoutMs });
-      return found !== null && hasAnchor(found.policies, found.bindings) ? client.server : null;
+      return found !== null && hasLeaseWatchAnchorPolicy(found.policies, found.bindings)
+        ? client.server
+        : null;
     });
   } catch (error) {
     // A cluster that the user has named must be usable.

@@ -1,24 +1,24 @@
 /** Files that hold fences. */
 import { usageError } from '../../../runtime/errors.ts';
-import { lockFence, type LockFence } from '../../../enforcement/fence/api.ts';
+import { lockFenceKindDefinition, type LockFence } from '../../../enforcement/fence/api.ts';
 import { readFences } from '../../../enforcement/fence/parse.ts';
 import type { StandardInput } from '../../../text/input/files.ts';
 import { readManifests, type SourceFile } from '../../../text/input/manifests.ts';
 import { textAt } from '../../../core/locks/json.ts';
-import { apiGroup, clusterLockPolicy, lockPolicy } from '../../../policy/api.ts';
+import { apiGroup, clusterLockPolicyKindDefinition, lockPolicyKindDefinition } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
-import { policyFiles } from '../shared/policy-files.ts';
+import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 /**
  * Reads the fences in files and folders, in order. Other objects are skipped.
  *
  * @throws LockwardenError `UsageInvalid` with the location of the first error, or if there is no fence
  */
-export async function fencesOf(
+export async function readFencesFromFiles(
   names: readonly string[],
   stdin: StandardInput,
 ): Promise<readonly LockFence[]> {
-  const files = await policyFiles(names, stdin);
+  const files = await readPolicyFilesAndFolders(names, stdin);
   const fences = files.flatMap(fencesIn);
   if (fences.length === 0) throw usageError('there is no LockFence in these files');
   return fences;
@@ -38,7 +38,12 @@ function fencesIn(file: SourceFile): readonly LockFence[] {
   });
 }
 
-const ownKinds = [lockFence.kind, lockPolicy.kind, clusterLockPolicy.kind, 'LockTest'];
+const ownKinds = [
+  lockFenceKindDefinition.kind,
+  lockPolicyKindDefinition.kind,
+  clusterLockPolicyKindDefinition.kind,
+  'LockTest',
+];
 
 /** Rejects a misspelled `kind`. If such a fence were skipped silently, the writes that it should protect would stay open. */
 function rejectUnknownKinds(file: SourceFile): void {

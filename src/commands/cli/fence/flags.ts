@@ -1,14 +1,14 @@
 /** The arguments of `lockwarden fence`. */
 import { collectRepeatedFlag, type CliCommand } from '../command.ts';
 
-export function addFence(program: CliCommand): void {
+export function addFenceCommands(program: CliCommand): void {
   const fence = withFences(program.command('fence'))
     .description('Print admission policies that reject the writes of a leader that has lost its lock.')
     .enablePositionalOptions()
     .clusterFlags('in a pipe: ')
     .outputFlag('yaml', 'json')
     .addHelpText('after', fenceExamples)
-    .runs(async () => (await import('./fence.ts')).fence);
+    .runs(async () => (await import('./fence.ts')).runFenceCommand);
 
   fence
     .command('suggest')
@@ -20,7 +20,7 @@ export function addFence(program: CliCommand): void {
     .option('-n, --namespace <name>', 'the lock’s namespace; by default the context’s')
     .option('--audit-log <file>', 'an API server’s audit log with the writes; `-` is standard input')
     .addHelpText('after', suggestExamples)
-    .runs(async () => (await import('./suggest.ts')).fenceSuggest);
+    .runs(async () => (await import('./suggest.ts')).runFenceSuggestCommand);
 
   withFences(fence.command('prove'))
     .description('Check fences with a dry-run write as each candidate. Nothing is stored.')
@@ -32,7 +32,7 @@ export function addFence(program: CliCommand): void {
       [],
     )
     .addHelpText('after', proveExamples)
-    .runs(async () => (await import('./prove.ts')).fenceProve);
+    .runs(async () => (await import('./prove.ts')).runFenceProveCommand);
 }
 
 function withFences(command: CliCommand): CliCommand {

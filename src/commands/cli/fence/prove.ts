@@ -3,45 +3,49 @@ import { createKubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { describeFence } from '../../../enforcement/fence/api.ts';
-import type { ClusterFlags } from '../../inspect/cluster/connect.ts';
+import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
 import {
-  isExpectedResult,
-  proveFence,
-  type FenceProof,
-  type ProofScope,
-  type FenceTrial,
+  isExpectedDryRunResult,
+  verifyFenceWithDryRuns,
+  type FenceVerificationResult,
+  type FenceVerificationOptions,
+  type FenceDryRunWrite,
 } from '../../inspect/fence/prove.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import { lineWidthOf } from '../../../text/print/terminal.ts';
+import { terminalWidthOrDefault } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { defaultOwnNamespace } from '../command.ts';
-import { processIo, type Io } from '../io.ts';
+import { defaultLockwardenNamespace } from '../command.ts';
+import { processIo, type CommandIo } from '../io.ts';
 import { joinParagraphs } from '../shared/report-text.ts';
-import { fencesOf } from './files.ts';
+import { readFencesFromFiles } from './files.ts';
 
-export interface FenceProveOptions extends ClusterFlags {
+export interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];
   /** URLs of API servers. If empty, the server of the kubeconfig is used. */
   readonly server: readonly string[];
 }
 
 /** Prints each trial. Resolves to 0 if each fence was seen to reject the other candidates and to let the holder write, else to 3. */
-export async function fenceProve(options: FenceProveOptions, io: Io = processIo()): Promise<number> {
+export async function runFenceProveCommand(
+  options: FenceProveOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const insecure = options.server.find((server) => !/^https:\/\/[^/]/.test(server));
   if (insecure !== undefined) throw usageError(`--server cannot be \`${insecure}\`: give https://HOST:PORT`);
-  const fences = await fencesOf(options.files, io.stdin);
+  const fences = await readFencesFromFiles(options.files, io.stdin);
   const source = { file: options.kubeconfig, context: options.context };
   const admin = createKubeClient(loadKubeconfig(source));
   try {
     const servers = options.server.length === 0 ? [admin.server] : options.server;
-    const configFor: ProofScope['configFor'] = (server) => loadKubeconfig({ ...source, server });
-    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultOwnNamespace;
+    const configFor: FenceVerificationOptions['configFor'] = (server) =>
+      loadKubeconfig({ ...source, server });
+    const ownNamespace = (await findOwnNamespace(admin)) ?? defaultLockwardenNamespace;
     const scope = { admin, servers, configFor, ownNamespace, clock: io.clock, sleep: io.sleep };
-    const proofs: FenceProof[] = [];
-    for (const fence of fences) proofs.push(await proveFence(fence, scope));
+    const proofs: FenceVerificationResult[] = [];
+    for (const fence of fences) proofs.push(await verifyFenceWithDryRuns(fence, scope));
     const trials = proofs.flatMap((proof) => proof.trials);
-    const table = tableOf(fences.length > 1, servers.length > 1, lineWidthOf(io.stdout));
+    const table = tableOf(fences.length > 1, servers.length > 1, terminalWidthOrDefault(io.stdout));
     const verdicts = proofs.flatMap(linesOf).map((line) => printable(line));
     io.stdout.write(joinParagraphs([verdicts.join('\n'), table.print(trials), nextStep(proofs)]));
     return proofs.every(({ isProven }) => isProven) ? 0 : 3;
@@ -57,7 +61,7 @@ function linesOf({
   mayImpersonate,
   notes,
   trials,
-}: FenceProof): readonly string[] {
+}: FenceVerificationResult): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
   // Each reason is printed once, because all trial writes usually fail for the same one.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
@@ -66,7 +70,7 @@ function linesOf({
   return [verdict, ...reasons.map((note) => `  ${note}`)];
 }
 
-function nextStep(proofs: readonly FenceProof[]): string {
+function nextStep(proofs: readonly FenceVerificationResult[]): string {
   const open = proofs.filter(({ isProven }) => !isProven);
   if (open.length === 0) return afterProof(proofs);
   if (open.some(({ staleServers }) => staleServers.length > 0)) return frozenView;
@@ -82,7 +86,7 @@ function nextStep(proofs: readonly FenceProof[]): string {
     : 'Next: correct what is listed above, and prove it again.';
 }
 
-function afterProof(proofs: readonly FenceProof[]): string {
+function afterProof(proofs: readonly FenceVerificationResult[]): string {
   if (proofs.some(({ mayImpersonate }) => mayImpersonate !== false))
     return 'Next: find out whether the program impersonates, as Flux does for its tenants. Do not rely on the fence for such writes.';
   return proofs.every(({ isComplete }) => isComplete)
@@ -99,14 +103,14 @@ const frozenView = [
   'Until then, set `enforcement: Warn`, because the fence can reject the next leader.',
 ].join('\n');
 
-function onlyWarns({ gaps, trials }: FenceProof): boolean {
+function onlyWarns({ gaps, trials }: FenceVerificationResult): boolean {
   return (
     !gaps.some(({ isFault }) => isFault) &&
     trials.every(({ holds, result }) => result === (holds ? 'passes' : 'warned'))
   );
 }
 
-function beforeDeny({ fence: { namespace, candidates } }: FenceProof): string {
+function beforeDeny({ fence: { namespace, candidates } }: FenceVerificationResult): string {
   const logs = `kubectl logs -n ${namespace} $pod --all-containers --prefix`;
   return [
     'Next: see whom it would reject. Go through a rollout and a failover, and search the logs for the warnings:',
@@ -119,10 +123,13 @@ function beforeDeny({ fence: { namespace, candidates } }: FenceProof): string {
   ].join('\n');
 }
 
-function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<FenceTrial> {
-  const fence: Column<FenceTrial> = ['FENCE', (trial) => `${trial.fence.namespace}/${trial.fence.name}`];
-  const server: Column<FenceTrial> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
-  const columns: readonly Column<FenceTrial>[] = [
+function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<FenceDryRunWrite> {
+  const fence: Column<FenceDryRunWrite> = [
+    'FENCE',
+    (trial) => `${trial.fence.namespace}/${trial.fence.name}`,
+  ];
+  const server: Column<FenceDryRunWrite> = ['API SERVER', (trial) => trial.server.replace('https://', '')];
+  const columns: readonly Column<FenceDryRunWrite>[] = [
     ...(hasFences ? [fence] : []),
     ...(hasServers ? [server] : []),
     ['RESOURCE', ({ target }) => target.resource],
@@ -130,7 +137,7 @@ function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<
     ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
     // The table says "rejected", but the JSON output keeps the published value `refused`.
     ['WRITE', ({ result }) => (result === 'refused' ? 'rejected' : result)],
-    ['CORRECT', (trial) => (isExpectedResult(trial) ? 'yes' : 'no')],
+    ['CORRECT', (trial) => (isExpectedDryRunResult(trial) ? 'yes' : 'no')],
   ];
   return new Table(columns, { fit: { width, shorten: ['FENCE', 'RESOURCE', 'POD'] } });
 }

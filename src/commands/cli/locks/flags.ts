@@ -37,7 +37,7 @@ Nothing is stored in the cluster. Ages are by the API server’s clock. Missing 
 the rest is shown. The exit code is 0, 3 if --fail-on has found something (\`any\`: everything but abandoned and unguarded),
 1 if no lock can be listed, 2 for wrong usage.`;
 
-export function addLocks(program: CliCommand): void {
+export function addLocksCommand(program: CliCommand): void {
   program
     .command('locks')
     .description('List the locks of a cluster with their holders, protection and problems.')
@@ -55,5 +55,5 @@ export function addLocks(program: CliCommand): void {
     .outputFlag('table', 'wide', 'json', 'yaml', 'name')
     .lockwardenNamespaceFlag()
     .addHelpText('after', locksHelp)
-    .runs(async () => (await import('./locks.ts')).locks);
+    .runs(async () => (await import('./locks.ts')).runLocksCommand);
 }

@@ -1,20 +1,20 @@
 /** `lockwarden locks`: lists a cluster's locks with their holders, policies and problems. Read-only. */
 import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { parseNamespace } from '../../../replica/config.ts';
-import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
-import type { SeenWrite } from '../../history/seen-write.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { lockedOutIn } from '../../inspect/cluster/lockouts.ts';
-import { readCluster } from '../../inspect/cluster/read-cluster.ts';
-import { rowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { limitsOf } from '../../inspect/cluster/snapshot.ts';
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../history/finding-codes.ts';
+import type { ObservedLockWrite } from '../../history/seen-write.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { locksWithRejectedCandidatesIn } from '../../inspect/cluster/lockouts.ts';
+import { readClusterSnapshot } from '../../inspect/cluster/read-cluster.ts';
+import { lockRowsOf } from '../../inspect/cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot } from '../../inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../inspect/cluster/watched-cluster.ts';
-import { listingOf, type LockListing } from '../../inspect/locks/lock-listing.ts';
-import { choicesOf } from '../choice.ts';
-import { exitCodeIfFound, processIo, type Io } from '../io.ts';
-import { LocksPrinter, type PrintOptions } from '../shared/locks-table.ts';
+import { lockListingOf, type LockListing } from '../../inspect/locks/lock-listing.ts';
+import { parseFlagChoiceList } from '../choice.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
+import { LocksPrinter, type LocksPrinterOptions } from '../shared/locks-table.ts';
 
-export interface LocksOptions extends PrintOptions, ClusterFlags {
+export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
   /** The namespace to list. By default that of the kubeconfig's context, or `default`. */
   readonly namespace?: string;
   /** Names of findings, separated by commas, or `any`. */
@@ -33,23 +33,26 @@ const objectsEveryMs = 10_000;
  *
  * @throws KubeError if no kind of lock can be listed
  */
-export async function locks(options: LocksOptions, io: Io = processIo()): Promise<number> {
-  const any = findingCodes.filter(isProblem);
-  const failOn = choicesOf('--fail-on', options.failOn, ['any', ...findingCodes], any);
+export async function runLocksCommand(
+  options: LocksCommandOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
+  const any = findingCodes.filter(findingNeedsAttention);
+  const failOn = parseFlagChoiceList('--fail-on', options.failOn, ['any', ...findingCodes], any);
   const ownNamespace = parseNamespace(options.lockwardenNamespace);
   const config = kubeconfigOf(options);
   const namespace = options.allNamespaces
     ? null
     : parseNamespace(options.namespace ?? contextNamespace(config));
-  return withClient(config, async (client) => {
+  return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace, ownNamespace };
-    const read = await readCluster(scope);
-    const listing = listingOf(read.snapshot, namespace);
+    const read = await readClusterSnapshot(scope);
+    const listing = lockListingOf(read.snapshot, namespace);
     const printer = new LocksPrinter(options, io);
     printer.printAll(listing);
-    if (hasFinding(listing, failOn)) return exitCodeIfFound;
+    if (hasFinding(listing, failOn)) return exitCodeForFindings;
     if (!options.watch) return 0;
-    const wrote = (seen: SeenWrite): void => read.loader.locks.wrote(seen);
+    const wrote = (seen: ObservedLockWrite): void => read.loader.locks.wrote(seen);
     return follow(
       new WatchedCluster(scope, read, { objectsEveryMs, wrote }),
       printer,
@@ -64,7 +67,7 @@ async function follow(
   cluster: WatchedCluster,
   printer: LocksPrinter,
   { failOn, namespace }: { readonly failOn: readonly FindingCode[]; readonly namespace: string | null },
-  io: Io,
+  io: CommandIo,
 ): Promise<number> {
   const timer = new AbortController();
   const interrupted = io.interrupted().then(() => 'interrupted');
@@ -73,11 +76,11 @@ async function follow(
       const event = await Promise.race([io.sleep(tickMs, timer.signal), interrupted, cluster.failed]);
       if (event === 'interrupted') return 0;
       const snapshot = await cluster.next();
-      const rows = rowsOf(snapshot);
-      const lockedOut = lockedOutIn(snapshot, rows, namespace);
-      printer.printLimits(limitsOf(snapshot));
+      const rows = lockRowsOf(snapshot);
+      const lockedOut = locksWithRejectedCandidatesIn(snapshot, rows, namespace);
+      printer.printLimits(unreadDataOfSnapshot(snapshot));
       printer.printChanges(rows);
-      if (hasFinding({ rows, lockedOut }, failOn)) return exitCodeIfFound;
+      if (hasFinding({ rows, lockedOut }, failOn)) return exitCodeForFindings;
     }
   } finally {
     timer.abort();

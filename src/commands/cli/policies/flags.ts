@@ -1,5 +1,5 @@
 /** The flags and help of `lockwarden lint`, `test` and `render`. */
-import { flag, type CliCommand } from '../command.ts';
+import { envFlag, type CliCommand } from '../command.ts';
 
 const lintHelp = `
 Examples:
@@ -8,7 +8,7 @@ Examples:
 
 The exit code is 0 without errors (there may be warnings), 1 with errors, 2 if a file cannot be read or none has a policy.`;
 
-export function addLint(program: CliCommand): void {
+export function addLintCommand(program: CliCommand): void {
   program
     .command('lint')
     .description('Check policy files, and report mistakes with file and line.')
@@ -17,7 +17,7 @@ export function addLint(program: CliCommand): void {
     .outputFlag('text', 'json')
     .lockwardenNamespaceFlag()
     .addHelpText('after', lintHelp)
-    .runs(async () => (await import('./lint.ts')).lint);
+    .runs(async () => (await import('./lint.ts')).runLintCommand);
 }
 
 const testHelp = `
@@ -28,7 +28,7 @@ Examples:
 
 The exit code is 0 if all tests passed, 1 if some failed, 2 for a suite that cannot be read.`;
 
-export function addTest(program: CliCommand): void {
+export function addTestCommand(program: CliCommand): void {
   program
     .command('test')
     .description('Test policies with timelines of writes, offline or in a cluster with lockwarden.')
@@ -42,7 +42,7 @@ export function addTest(program: CliCommand): void {
     .option('--context <name>', 'with --cluster: context of the kubeconfig')
     .option('--scale <factor>', 'with --cluster: multiply all durations by this factor', '1')
     .addHelpText('after', testHelp)
-    .runs(async () => (await import('./test.ts')).test);
+    .runs(async () => (await import('./test.ts')).runTestCommand);
 }
 
 const renderHelp = `
@@ -56,7 +56,7 @@ It prints two ValidatingAdmissionPolicies and their bindings. The leader keeps t
 use \`serve --generate-policies=false\`, and render them again after each policy change. Nothing is written to the cluster.
 The exit code is 0, 1 if the cluster cannot be read, 2 for unreadable policies.`;
 
-export function addRender(program: CliCommand): void {
+export function addRenderCommand(program: CliCommand): void {
   program
     .command('render')
     .description('Print the admission policies that reject early takeovers while lockwarden is down.')
@@ -64,8 +64,8 @@ export function addRender(program: CliCommand): void {
     .filenameFlag()
     .clusterFlags()
     .ownNamespaceFlag(({ files }) => Array.isArray(files) && files.length === 0)
-    .addOption(flag('--service-account <name>', 'lockwarden’s ServiceAccount').default('lockwarden'))
+    .addOption(envFlag('--service-account <name>', 'lockwarden’s ServiceAccount').default('lockwarden'))
     .outputFlag('yaml', 'json')
     .addHelpText('after', renderHelp)
-    .runs(async () => (await import('./render.ts')).render);
+    .runs(async () => (await import('./render.ts')).runRenderCommand);
 }

@@ -2,18 +2,21 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
 import { systemClock } from '../../../runtime/clock.ts';
-import type { GuardState } from '../../inspect/cluster/guard.ts';
+import type { LockwardenHealth } from '../../inspect/cluster/guard.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
-import { tryPolicies } from '../../inspect/cluster/policies.ts';
-import { readOwnState } from '../../inspect/cluster/read-cluster.ts';
-import type { TestedInstallation } from '../../policy-tests/live/cause.ts';
-import { defaultOwnNamespace } from '../command.ts';
+import { readPoliciesCollectingErrors } from '../../inspect/cluster/policies.ts';
+import { readHealthOnlySnapshot } from '../../inspect/cluster/read-cluster.ts';
+import type { InstallationUnderTest } from '../../policy-tests/live/cause.ts';
+import { defaultLockwardenNamespace } from '../command.ts';
 
 /** @throws KubeError */
-export async function readInstallation(client: KubeClient): Promise<TestedInstallation> {
-  const namespace = (await findOwnNamespace(client)) ?? defaultOwnNamespace;
+export async function readInstallationUnderTest(client: KubeClient): Promise<InstallationUnderTest> {
+  const namespace = (await findOwnNamespace(client)) ?? defaultLockwardenNamespace;
   const scope = { client, clock: systemClock(), namespace, ownNamespace: namespace };
-  const [{ own }, { store }] = await Promise.all([readOwnState(scope), tryPolicies(scope, true)]);
+  const [{ own }, { store }] = await Promise.all([
+    readHealthOnlySnapshot(scope),
+    readPoliciesCollectingErrors(scope, true),
+  ]);
   return {
     namespace,
     obstacle: obstacleOf(own),
@@ -22,7 +25,7 @@ export async function readInstallation(client: KubeClient): Promise<TestedInstal
   };
 }
 
-function obstacleOf({ suspension, obstacle }: GuardState): string | null {
+function obstacleOf({ suspension, obstacle }: LockwardenHealth): string | null {
   if (suspension !== null)
     return `lockwarden is ${describeSuspension(suspension)}; \`lockwarden resume\` ends the suspension`;
   if (obstacle === null || obstacle.kind === 'Unread' || obstacle.isUnprovable === true) return null;

@@ -1,14 +1,14 @@
 /** `lockwarden lint`: reports mistakes in policies, with file and line. */
 import { usageError } from '../../../runtime/errors.ts';
 import { lintFences } from '../../../enforcement/fence/lint.ts';
-import { rejectWithoutPolicies } from '../../../text/input/looks-like.ts';
+import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
 import { lint as lintFiles } from '../../../policy/lint/lint.ts';
-import { printData } from '../../../text/print/data.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { printable, withoutCiCommands } from '../../../text/print/text.ts';
-import { counted } from '../../../text/print/words.ts';
-import { choiceOf } from '../choice.ts';
-import { processIo, type Io } from '../io.ts';
-import { policyFiles } from '../shared/policy-files.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { parseFlagChoice } from '../choice.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 export interface LintOptions {
   /** Files, folders, or `-` for standard input. */
@@ -23,24 +23,26 @@ export interface LintOptions {
  *
  * @throws LockwardenError `UsageInvalid` if a file cannot be read, or if no file has a policy
  */
-export async function lint(options: LintOptions, io: Io = processIo()): Promise<number> {
-  const format = choiceOf('--output', options.output, ['text', 'json']);
+export async function runLintCommand(options: LintOptions, io: CommandIo = processIo()): Promise<number> {
+  const format = parseFlagChoice('--output', options.output, ['text', 'json']);
   if (options.files.length === 0)
     throw usageError('there is nothing to check: name files or folders, or `-` for standard input');
-  const files = await policyFiles(options.files, io.stdin);
+  const files = await readPolicyFilesAndFolders(options.files, io.stdin);
   const { policies, findings: inPolicies } = lintFiles(files, options.lockwardenNamespace);
   const { fences, findings: inFences } = lintFences(files);
   const findings = [...inPolicies, ...inFences];
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const warnings = findings.filter(({ severity }) => severity === 'warning').length;
-  if (policies + fences + errors === 0) rejectWithoutPolicies(files);
+  if (policies + fences + errors === 0) throwUnlessEmptyPolicyList(files);
 
   if (format === 'json') {
-    io.stdout.write(printData({ findings, files: files.length, policies, fences, errors, warnings }, 'json'));
+    io.stdout.write(
+      formatAsJsonOrYaml({ findings, files: files.length, policies, fences, errors, warnings }, 'json'),
+    );
   } else {
-    const andFences = fences === 0 ? '' : ` and ${counted(fences, 'fence')}`;
-    const checked = `${counted(policies, 'policy', 'policies')}${andFences} in ${counted(files.length, 'file')}`;
-    io.stdout.write(`${checked}: ${counted(errors, 'error')}, ${counted(warnings, 'warning')}\n`);
+    const andFences = fences === 0 ? '' : ` and ${countWithNoun(fences, 'fence')}`;
+    const checked = `${countWithNoun(policies, 'policy', 'policies')}${andFences} in ${countWithNoun(files.length, 'file')}`;
+    io.stdout.write(`${checked}: ${countWithNoun(errors, 'error')}, ${countWithNoun(warnings, 'warning')}\n`);
     for (const { file, line, column, severity, rule, message, suggestion } of findings) {
       const title = `${file}:${line}:${column}: ${severity}: ${message} [${rule}]`;
       for (const line of [title, `  ${suggestion}`])

@@ -1,20 +1,20 @@
 /** `lockwarden render`: prints the admission policies that stand in for lockwarden, for users who apply them with GitOps. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { rejectWithoutPolicies } from '../../../text/input/looks-like.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { policiesOf } from '../../../policy/lint/lint.ts';
+import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { loadPoliciesFromFiles } from '../../../policy/lint/lint.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { standInObjects } from '../../../enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../enforcement/stand-in/scope-of-policies.ts';
 import { printable } from '../../../text/print/text.ts';
-import { choiceOf } from '../choice.ts';
+import { parseFlagChoice } from '../choice.ts';
 import { readPolicies } from '../../inspect/cluster/policies.ts';
-import { processIo, type Io } from '../io.ts';
-import { objectPrinters } from '../shared/object-printers.ts';
-import { policyFiles } from '../shared/policy-files.ts';
+import { processIo, type CommandIo } from '../io.ts';
+import { manifestFormatters } from '../shared/object-printers.ts';
+import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
-export interface RenderOptions extends ClusterFlags {
+export interface RenderCommandOptions extends KubeconfigFlags {
   /** Files, folders, or `-` for standard input. If empty, the cluster's policies are used. */
   readonly files: readonly string[];
   /** lockwarden's own namespace. */
@@ -25,25 +25,32 @@ export interface RenderOptions extends ClusterFlags {
 }
 
 /** Prints the objects. Resolves to the exit code. @throws LockwardenError, KubeError */
-export async function render(options: RenderOptions, io: Io = processIo()): Promise<number> {
+export async function runRenderCommand(
+  options: RenderCommandOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const { namespace: ownNamespace, serviceAccount } = options;
-  const print = objectPrinters[choiceOf('--output', options.output, ['yaml', 'json'])];
+  const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
   const store = await (options.files.length > 0 ? storeOfFiles(options, io) : storeOfCluster(options));
   const username = `system:serviceaccount:${ownNamespace}:${serviceAccount}`;
-  const objects = standInObjects({ scope: standInScope(store, ownNamespace), ownNamespace, username });
+  const objects = standInObjects({
+    scope: standInScopeFromPolicies(store, ownNamespace),
+    ownNamespace,
+    username,
+  });
   io.stdout.write(print(objects));
   return 0;
 }
 
-async function storeOfFiles({ files, namespace }: RenderOptions, io: Io): Promise<PolicyStore> {
-  const read = await policyFiles(files, io.stdin);
-  const { store, byLabels, errors } = policiesOf(read, namespace);
+async function storeOfFiles({ files, namespace }: RenderCommandOptions, io: CommandIo): Promise<PolicyStore> {
+  const read = await readPolicyFilesAndFolders(files, io.stdin);
+  const { store, byLabels, errors } = loadPoliciesFromFiles(read, namespace);
   const [first] = errors;
   if (first !== undefined) {
     const { file, line, message, suggestion } = first;
     throw usageError(`${file}:${line}: ${message}: ${suggestion}; \`lockwarden lint\` lists all errors`);
   }
-  if ([...store.policies].length === 0) rejectWithoutPolicies(read);
+  if ([...store.policies].length === 0) throwUnlessEmptyPolicyList(read);
   for (const ref of byLabels) {
     const warning = 'selects namespaces by labels: it applies only to the Namespaces in these files';
     io.stderr.write(`lockwarden: ${printable(describePolicy(ref))} ${warning}\n`);
@@ -51,8 +58,8 @@ async function storeOfFiles({ files, namespace }: RenderOptions, io: Io): Promis
   return store;
 }
 
-async function storeOfCluster(options: RenderOptions): Promise<PolicyStore> {
-  const { store, caveats } = await withClient(kubeconfigOf(options), (client) =>
+async function storeOfCluster(options: RenderCommandOptions): Promise<PolicyStore> {
+  const { store, caveats } = await withKubeClient(kubeconfigOf(options), (client) =>
     readPolicies(client, null, options.namespace),
   );
   // The output will be applied, so it must not be based on an incomplete set of policies.

@@ -3,26 +3,30 @@ import { statSync } from 'node:fs';
 import { systemClock, type Clock } from '../../../runtime/clock.ts';
 import { LockwardenError, messageOf, misusedFlagError, usageError } from '../../../runtime/errors.ts';
 import { readText } from '../../../text/input/files.ts';
-import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { findSuites } from '../../policy-tests/find.ts';
-import { LiveRunner } from '../../policy-tests/live/run.ts';
-import { Session } from '../../policy-tests/live/session.ts';
-import { runOffline } from '../../policy-tests/offline/run.ts';
+import { LiveSuiteRunner } from '../../policy-tests/live/run.ts';
+import { TestClusterConnection } from '../../policy-tests/live/session.ts';
+import { runSuiteOffline } from '../../policy-tests/offline/run.ts';
 import { jsonReportOf } from '../../policy-tests/report/json.ts';
 import { junitReportOf } from '../../policy-tests/report/junit.ts';
 import { treeReportOf } from '../../policy-tests/report/tree.ts';
-import { countTests, invalidSuiteResult, type SuiteResult } from '../../policy-tests/result.ts';
+import {
+  countPassedAndFailedTests,
+  invalidSuiteResult,
+  type SuiteResult,
+} from '../../policy-tests/result.ts';
 import { readSuite, type Suite } from '../../policy-tests/suite.ts';
 import { FileWatch } from '../../policy-tests/watch-files.ts';
-import { painter, takesColour, type Printed } from '../../../text/print/terminal.ts';
+import { createTextStyler, supportsColour, type TextOutputStream } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { showProgress } from '../../../text/print/progress.ts';
 import { abortOnSignal } from '../signals.ts';
-import { readInstallation } from './installation.ts';
+import { readInstallationUnderTest } from './installation.ts';
 
 const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf };
 
-export interface TestOptions extends ClusterFlags {
+export interface TestCommandOptions extends KubeconfigFlags {
   readonly paths: readonly string[];
   /** A regular expression that selects tests by `SUITE/NAME`. */
   readonly run?: string;
@@ -32,20 +36,23 @@ export interface TestOptions extends ClusterFlags {
   readonly scale: string;
 }
 
-export interface TestIo {
+export interface TestCommandIo {
   readonly stdin: AsyncIterable<string | Uint8Array>;
-  readonly stdout: Printed;
-  readonly stderr: Printed;
+  readonly stdout: TextOutputStream;
+  readonly stderr: TextOutputStream;
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** Aborting this signal gracefully ends `--watch`, or a run on a cluster. */
   readonly signal: AbortSignal;
 }
 
-type Settings = Omit<TestOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
+type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
 
 /** Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid. @throws LockwardenError */
-export async function test(options: TestOptions, io: TestIo = processIo()): Promise<number> {
+export async function runTestCommand(
+  options: TestCommandOptions,
+  io: TestCommandIo = processIo(),
+): Promise<number> {
   const settings = settingsOf(options);
   if (settings.watch) return runOnChanges(settings, io);
   try {
@@ -57,13 +64,13 @@ export async function test(options: TestOptions, io: TestIo = processIo()): Prom
   }
 }
 
-function processIo(): TestIo {
+function processIo(): TestCommandIo {
   const { stdin, stdout, stderr, env } = process;
 
   return { stdin, stdout, stderr, env, clock: systemClock(), signal: abortOnSignal() };
 }
 
-function settingsOf(options: TestOptions): Settings {
+function settingsOf(options: TestCommandOptions): Settings {
   const { paths, watch, cluster } = options;
   const pattern = patternOf(options.run);
   const scale = /^(?:\d*\.)?\d+$/.test(options.scale) ? Number(options.scale) : 0;
@@ -87,7 +94,7 @@ function patternOf(run = ''): RegExp {
   }
 }
 
-async function runOnChanges(settings: Settings, io: TestIo): Promise<number> {
+async function runOnChanges(settings: Settings, io: TestCommandIo): Promise<number> {
   const watch = new FileWatch(io.signal);
   for (const path of settings.paths)
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) watch.followFolder(path);
@@ -104,7 +111,7 @@ async function runOnChanges(settings: Settings, io: TestIo): Promise<number> {
   }
 }
 
-async function runOnce(settings: Settings, io: TestIo, watch?: FileWatch): Promise<number> {
+async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch): Promise<number> {
   const { valid, invalid } = await readSuites(settings, io, watch);
   const suites = valid
     .map((suite) => selectTests(suite, settings.pattern))
@@ -117,17 +124,17 @@ async function runOnce(settings: Settings, io: TestIo, watch?: FileWatch): Promi
   const startedMs = io.clock.monotonicMs();
   const results: SuiteResult[] = [...invalid];
   if (settings.cluster) results.push(...(await runOnCluster(suites, settings, io)));
-  else for (const suite of suites) results.push(await runOffline(suite, io.clock));
-  const paint = painter(takesColour(io.stdout, io.env));
+  else for (const suite of suites) results.push(await runSuiteOffline(suite, io.clock));
+  const paint = createTextStyler(supportsColour(io.stdout, io.env));
   io.stdout.write(reports[settings.output](results, io.clock.monotonicMs() - startedMs, paint));
   if (invalid.length > 0) return 2;
-  return countTests(results).failed === 0 ? 0 : 1;
+  return countPassedAndFailedTests(results).failed === 0 ? 0 : 1;
 }
 
 /** Reads the suite files, and prints the errors of the invalid ones. */
 async function readSuites(
   { paths, cluster }: Settings,
-  io: TestIo,
+  io: TestCommandIo,
   watch?: FileWatch,
 ): Promise<{ valid: Suite[]; invalid: SuiteResult[] }> {
   const warn = (message: string): unknown => io.stderr.write(`lockwarden: ${printable(message)}\n`);
@@ -157,11 +164,11 @@ function selectTests(suite: Suite, pattern: RegExp): Suite {
 async function runOnCluster(
   suites: Suite[],
   settings: Settings,
-  io: TestIo,
+  io: TestCommandIo,
 ): Promise<readonly SuiteResult[]> {
-  const session = new Session(kubeconfigOf(settings), io.clock, io.signal);
+  const session = new TestClusterConnection(kubeconfigOf(settings), io.clock, io.signal);
   const output = showProgress(io.stderr);
-  const runner = new LiveRunner(session, output, () => readInstallation(session.admin));
+  const runner = new LiveSuiteRunner(session, output, () => readInstallationUnderTest(session.admin));
   try {
     return await runner.run(suites, settings.scale);
   } finally {

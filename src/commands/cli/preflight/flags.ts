@@ -13,7 +13,7 @@ Choose \`preflight\` to get recommended policies, and \`replay\` to try your own
 Nothing is written to the cluster. The exit code is 0 if no observed write would be denied, 3 if one would be,
 1 if nothing could be checked (no permission, no API server, an unusable audit log), 2 for wrong usage.`;
 
-export function addPreflight(program: CliCommand): void {
+export function addPreflightCommand(program: CliCommand): void {
   program
     .command('preflight')
     .description('Check a cluster before installing lockwarden: who would be denied, which policy fits.')
@@ -29,5 +29,5 @@ export function addPreflight(program: CliCommand): void {
     .outputFlag('table', 'wide', 'json', 'yaml', 'policies')
     .lockwardenNamespaceFlag('', ({ auditLog }) => auditLog === undefined)
     .addHelpText('after', preflightHelp)
-    .runs(async () => (await import('./preflight.ts')).preflight);
+    .runs(async () => (await import('./preflight.ts')).runPreflightCommand);
 }

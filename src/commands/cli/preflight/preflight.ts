@@ -4,25 +4,25 @@
  * cluster.
  */
 import { createKubeClient } from '../../../api-server/client.ts';
-import { span } from '../../../core/span.ts';
-import { durationMs } from '../../../policy/duration.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { parseDurationToMs } from '../../../policy/duration.ts';
 import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { printData, type DataFormat } from '../../../text/print/data.ts';
-import { takesColour, lineWidthOf } from '../../../text/print/terminal.ts';
-import type { HistoryOptions } from '../../history/history.ts';
+import { formatAsJsonOrYaml, type DataFormat } from '../../../text/print/data.ts';
+import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
+import type { PastWriteCheckerOptions } from '../../history/history.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
-import { kubeconfigOf, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { limitLines } from '../../inspect/cluster/limits.ts';
-import { readLogs } from '../../inspect/preflight/read-logs.ts';
-import { watchCluster } from '../../inspect/preflight/watch-cluster.ts';
-import { exitCodeIfFound, processIo, type Io } from '../io.ts';
+import { kubeconfigOf, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import { unreadDataWarningLines } from '../../inspect/cluster/limits.ts';
+import { runPreflightOnAuditLogs } from '../../inspect/preflight/read-logs.ts';
+import { runPreflightByWatchingLocks } from '../../inspect/preflight/watch-cluster.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 import { ProgressLine } from '../progress.ts';
-import { printSkippedWrites, auditSourceWithWarning } from '../shared/audit-logs.ts';
-import { rejectExistingFolder, writePolicies } from './policy-files.ts';
-import { preflightTable } from './table.ts';
+import { printSkippedWrites, auditLogSourceWithLevelWarning } from '../shared/audit-logs.ts';
+import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy-files.ts';
+import { renderPreflightReport } from './table.ts';
 
-export interface PreflightOptions extends ClusterFlags {
+export interface PreflightOptions extends KubeconfigFlags {
   /** All namespaces by default. */
   readonly namespace?: string;
   readonly allNamespaces?: boolean;
@@ -35,16 +35,19 @@ export interface PreflightOptions extends ClusterFlags {
   readonly lockwardenNamespace: string;
 }
 
-type Namespaces = Pick<HistoryOptions, 'namespace' | 'ownNamespace'>;
+type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
 
 /**
  * Prints the report. Resolves to the exit code: 0 if no write would be rejected, else 3.
  *
  * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
  */
-export async function preflight(options: PreflightOptions, io: Io = processIo()): Promise<number> {
+export async function runPreflightCommand(
+  options: PreflightOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const { output, auditLog } = options;
-  if (output === 'policies') rejectExistingFolder();
+  if (output === 'policies') throwIfOutputFolderExists();
   const namespace =
     options.allNamespaces === true || options.namespace === undefined
       ? null
@@ -53,24 +56,28 @@ export async function preflight(options: PreflightOptions, io: Io = processIo())
   const report = await (auditLog === undefined
     ? fromCluster(options, scope, io)
     : fromLogs([auditLog].flat(), output, scope, io));
-  if (output === 'policies') io.stdout.write(await writePolicies(report));
-  else if (isData(output)) io.stdout.write(printData(report, output));
+  if (output === 'policies') io.stdout.write(await writeRecommendedPolicyFiles(report));
+  else if (isData(output)) io.stdout.write(formatAsJsonOrYaml(report, output));
   else {
     const layout = {
       wide: output === 'wide',
-      colour: takesColour(io.stdout, io.env),
-      width: lineWidthOf(io.stdout),
+      colour: supportsColour(io.stdout, io.env),
+      width: terminalWidthOrDefault(io.stdout),
     };
-    io.stdout.write(preflightTable(report, layout));
+    io.stdout.write(renderPreflightReport(report, layout));
   }
-  return report.conclusion.denied === 0 ? 0 : exitCodeIfFound;
+  return report.conclusion.denied === 0 ? 0 : exitCodeForFindings;
 }
 
 function isData(output: PreflightOptions['output']): output is DataFormat {
   return output === 'json' || output === 'yaml';
 }
 
-async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io): Promise<PreflightReport> {
+async function fromCluster(
+  options: PreflightOptions,
+  scope: Namespaces,
+  io: CommandIo,
+): Promise<PreflightReport> {
   const forMs = watchTimeOf(options.for);
   const client = createKubeClient(kubeconfigOf(options));
   const timer = new AbortController();
@@ -78,16 +85,16 @@ async function fromCluster(options: PreflightOptions, scope: Namespaces, io: Io)
   const elapsedMs = (): number => Math.round(io.clock.monotonicMs() - startMs);
   const progress = new ProgressLine(io.stderr, 'looking at locks');
   try {
-    const { report, limits } = await watchCluster(
+    const { report, limits } = await runPreflightByWatchingLocks(
       { ...scope, client, clock: io.clock },
       ({ locks, counts }) => {
         progress.begin(() => {
-          return `${span(elapsedMs())} of ${span(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
+          return `${formatTimeSpan(elapsedMs())} of ${formatTimeSpan(forMs)}, ${locks.size} locks, ${counts.writes} writes; Ctrl-C ends it early`;
         });
         return Promise.race([io.sleep(forMs, timer.signal), io.interrupted()]);
       },
     );
-    return isData(options.output) ? report : { ...report, limits: limitLines(limits) };
+    return isData(options.output) ? report : { ...report, limits: unreadDataWarningLines(limits) };
   } finally {
     timer.abort();
     progress.end();
@@ -99,9 +106,12 @@ async function fromLogs(
   files: readonly string[],
   output: string,
   scope: Namespaces,
-  io: Io,
+  io: CommandIo,
 ): Promise<PreflightReport> {
-  const { report, read, history } = await readLogs(auditSourceWithWarning(files, io), scope);
+  const { report, read, history } = await runPreflightOnAuditLogs(
+    auditLogSourceWithLevelWarning(files, io),
+    scope,
+  );
   printSkippedWrites(read, history, output, io);
   return report;
 }
@@ -110,7 +120,7 @@ async function fromLogs(
 const forMsMax = 21 * 24 * 3_600_000;
 
 function watchTimeOf(text: string): number {
-  const ms = durationMs(text);
+  const ms = parseDurationToMs(text);
   if (ms !== null && ms > 0 && ms <= forMsMax) return ms;
   const advice = 'give a duration such as 30s, 5m or 24h, of 504h at most';
   throw usageError(`--for does not take \`${text}\`: ${advice}`);

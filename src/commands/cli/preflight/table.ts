@@ -1,34 +1,45 @@
 /** Prints a preflight report for people. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import { span } from '../../../core/span.ts';
-import { cellMax, clockCell, durationCell, holderCell, emptyCell } from '../../../text/print/cells.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import {
+  tableCellLengthMax,
+  clockOffsetCell,
+  durationCell,
+  shortenHolderIdentity,
+  emptyCell,
+} from '../../../text/print/cells.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import { painter, type Paint } from '../../../text/print/terminal.ts';
+import { createTextStyler, type TextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted, uncapitalised } from '../../../text/print/words.ts';
-import type { LockReport } from '../../history/lock-report.ts';
+import { countWithNoun, uncapitalised } from '../../../text/print/words.ts';
+import type { PreflightLockReport } from '../../history/lock-report.ts';
 import type { PreflightReport } from '../../history/preflight-report.ts';
 import { countWarnings, type RuleViolations } from '../../history/verdicts.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
-import type { WatchReport } from '../../inspect/preflight/watch-cluster.ts';
-import { findingLines, excludedLine } from '../shared/finding-text.ts';
-import { lostLeaderParagraphs } from '../shared/incident-text.ts';
-import { caveatsParagraph, joinParagraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
+import type { PreflightWatchReport } from '../../inspect/preflight/watch-cluster.ts';
+import { formatLockFindings, excludedLocksSummaryLine } from '../shared/finding-text.ts';
+import { lostLeadersReportSection } from '../shared/incident-text.ts';
+import {
+  caveatsParagraph,
+  joinParagraphs,
+  describeLogSizeAndPeriod,
+  formatReportTimeToSeconds,
+} from '../shared/report-text.ts';
 
-export interface Layout {
+export interface PreflightTableLayout {
   /** A wide table also has the excluded locks, and more columns. */
   readonly wide: boolean;
   readonly colour: boolean;
   readonly width: number;
 }
 
-export function preflightTable(report: Report, { wide, colour, width }: Layout): string {
-  const paint = painter(colour);
+export function renderPreflightReport(report: Report, { wide, colour, width }: PreflightTableLayout): string {
+  const paint = createTextStyler(colour);
   const { locks, limits: caveats, suggestedPolicies, strictPolicies } = report;
-  const isShown = (lock: LockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
+  const isShown = (lock: PreflightLockReport): boolean => wide || lock.guarded || lock.findings.length > 0;
   const table = wide
     ? new Table([...columnsWith((holder) => holder), ...wideColumns])
-    : new Table(columnsWith(holderCell), {
+    : new Table(columnsWith(shortenHolderIdentity), {
         fit: { width, shorten: ['HOLDER'], omit: ['CHANGES', 'LEASE', 'CLIENT', 'HOLDER'] },
       });
   const risks = locks.map((lock) => ({ name: describeLock(lock), findings: lock.findings }));
@@ -36,9 +47,9 @@ export function preflightTable(report: Report, { wide, colour, width }: Layout):
     summary(report, paint),
     table.print(locks.filter(isShown)),
     locks.flatMap((lock) => (lock.guarded ? offenceLines(lock, paint) : [])).join('\n'),
-    findingLines(risks, paint).join('\n'),
-    excludedLine(locks.filter((lock) => !isShown(lock))),
-    ...lostLeaderParagraphs(report.incidents, colour),
+    formatLockFindings(risks, paint).join('\n'),
+    excludedLocksSummaryLine(locks.filter((lock) => !isShown(lock))),
+    ...lostLeadersReportSection(report.incidents, colour),
     seenLine(report),
     caveatsParagraph(caveats),
     suggestedPolicies && exemptions(suggestedPolicies, wide),
@@ -47,7 +58,7 @@ export function preflightTable(report: Report, { wide, colour, width }: Layout):
   ]);
 }
 
-type Report = PreflightReport & Partial<Pick<WatchReport, 'isInstalled'>>;
+type Report = PreflightReport & Partial<Pick<PreflightWatchReport, 'isInstalled'>>;
 
 function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): string {
   if (isInstalled === true)
@@ -58,25 +69,25 @@ function nextStep({ isInstalled, locks, conclusion: { advice } }: Report): strin
 }
 
 function seenLine({ source, policies }: PreflightReport): string {
-  const own = `${counted(policies.length, 'policy', 'policies')} of the cluster`;
+  const own = `${countWithNoun(policies.length, 'policy', 'policies')} of the cluster`;
   const judgedBy = policies.length === 0 ? 'the built-in defaults' : own;
   const scope = source.namespace === null ? 'all namespaces' : `the namespace ${source.namespace}`;
   const seen =
     source.kind === 'watch'
-      ? `Seen in ${span(source.watchedMs)} of ${scope} at ${source.server}`
-      : seenInLog(`${printable(source.name, cellMax)} for ${scope}`, source);
+      ? `Seen in ${formatTimeSpan(source.watchedMs)} of ${scope} at ${source.server}`
+      : describeLogSizeAndPeriod(`${printable(source.name, tableCellLengthMax)} for ${scope}`, source);
   return `${seen}; checked against ${judgedBy}.`;
 }
 
-function summary({ conclusion, locks }: PreflightReport, paint: Paint): string {
+function summary({ conclusion, locks }: PreflightReport, paint: TextStyler): string {
   const style = conclusion.denied > 0 ? 'red' : conclusion.startWith === 'defaults' ? 'green' : 'yellow';
   const atRisk = locks.filter(({ findings }) => findings.length > 0).length;
-  const risk = `${counted(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
+  const risk = `${countWithNoun(atRisk, 'election is', 'elections are')} at risk, with or without lockwarden.`;
   const verdicts = [paint(style, conclusion.verdict), ...(atRisk === 0 ? [] : [paint('yellow', risk)])];
   return verdicts.join(' ');
 }
 
-const columnsWith = (cellOf: typeof holderCell): readonly Column<LockReport>[] => [
+const columnsWith = (cellOf: typeof shortenHolderIdentity): readonly Column<PreflightLockReport>[] => [
   ['LOCK', describeLock],
   ['HOLDER', ({ holder, exists }) => (exists ? cellOf(holder ?? 'nobody') : 'gone')],
   ['CLIENT', ({ client }) => (client?.by === 'form' ? `${client.name} form` : (client?.name ?? emptyCell))],
@@ -85,9 +96,9 @@ const columnsWith = (cellOf: typeof holderCell): readonly Column<LockReport>[] =
   ['VERDICT', verdict],
 ];
 
-const wideColumns: readonly Column<LockReport>[] = [
+const wideColumns: readonly Column<PreflightLockReport>[] = [
   ['RENEWED EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
-  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockOffsetCell(clockOffsetMs)],
   ['WRITES', ({ writes }) => String(writes)],
   ['LONGEST GAP', ({ longestGapMs }) => durationCell(longestGapMs)],
   ['CALLS', ({ calls }) => (calls.renewals === 0 ? emptyCell : `${calls.asked}/${calls.renewals}`)],
@@ -104,7 +115,7 @@ function verdict({
   needsPolicy,
   offences,
   findings,
-}: LockReport): string {
+}: PreflightLockReport): string {
   const risks = findings.map(({ code }) => code).join(',');
   if (!guarded) return risks || 'not checked';
   if (denied > 0) return `${denied} would be denied`;
@@ -114,7 +125,7 @@ function verdict({
   return warnings === 0 ? risks || 'fine' : `${warnings} with a warning`;
 }
 
-function offenceLines(lock: LockReport, paint: Paint): readonly string[] {
+function offenceLines(lock: PreflightLockReport, paint: TextStyler): readonly string[] {
   const lines = [
     ...lock.offences
       .filter(({ enforcement }) => enforcement !== 'Audit')
@@ -124,10 +135,10 @@ function offenceLines(lock: LockReport, paint: Paint): readonly string[] {
   return lines.length === 0 ? [] : [paint('bold', describeLock(lock)), ...lines];
 }
 
-function offenceLine(offence: RuleViolations, paint: Paint): string {
+function offenceLine(offence: RuleViolations, paint: TextStyler): string {
   const { enforcement, count, by, message, lastAt, onlyIfPodRan } = offence;
   const what = enforcement === 'Deny' ? paint('red', 'denied') : paint('yellow', 'warned');
-  const last = wholeSeconds(lastAt);
+  const last = formatReportTimeToSeconds(lastAt);
   const times = count === 1 ? `once, at ${last}` : `${count} times, last at ${last}`;
   const condition = onlyIfPodRan === 0 ? '' : '; only if the holder’s pod still ran then';
   return `  ${what} ${times}, by ${by.map(shortUsername).join(', ')}${condition}${count === 1 ? '' : '. The first'}:\n    ${printable(message)}`;

@@ -12,7 +12,7 @@ A holder that renewed within its lease keeps the lock, unless its process is kno
 until the old one notices. It works while lockwarden is down, too. The exit code is 0 if the lock was released or is free, 3 if it is still held,
 1 if it could not be read or written, 2 for wrong usage or a lock that does not exist.`;
 
-export function addRelease(program: CliCommand): void {
+export function addReleaseCommand(program: CliCommand): void {
   program
     .command('release')
     .description('Release a lock by hand, unless its holder may still be at work.')
@@ -29,5 +29,5 @@ export function addRelease(program: CliCommand): void {
     .outputFlag('text', 'json', 'yaml')
     .lockwardenNamespaceFlag()
     .addHelpText('after', releaseHelp)
-    .runs(async () => (await import('./release.ts')).release);
+    .runs(async () => (await import('./release.ts')).runReleaseCommand);
 }

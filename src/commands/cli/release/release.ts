@@ -1,18 +1,22 @@
 /** `lockwarden release`: frees a lock by hand, once it has shown who holds it. */
-import { ownUser } from '../../../api-server/own-user.ts';
+import { readOwnUserInfo } from '../../../api-server/own-user.ts';
 import { describeLock } from '../../../core/lock.ts';
-import { quote } from '../../../core/message.ts';
+import { quoteUntrustedText } from '../../../core/message.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { withClient } from '../../inspect/cluster/connect.ts';
-import { printData } from '../../../text/print/data.ts';
+import { withKubeClient } from '../../inspect/cluster/connect.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { printable } from '../../../text/print/text.ts';
-import { exitCodeIfFound, processIo, type Io } from '../io.ts';
-import { lockAndConfig, type LockOptions } from '../lock-name.ts';
-import { freeLock, type ReleaseNotice, type ReleaseOutcome } from '../../inspect/release/free-lock.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
+import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../lock-name.ts';
+import {
+  freeLock,
+  type ReleaseMessageForUser,
+  type ReleaseOutcome,
+} from '../../inspect/release/free-lock.ts';
 import { describeHolderStatus, type HolderStatus } from '../../inspect/release/holding.ts';
 import type { ReleaseRequest } from '../../inspect/release/write.ts';
 
-export interface ReleaseOptions extends LockOptions {
+export interface ReleaseOptions extends LockArgumentOptions {
   readonly reason: string;
   /** Release the lock even if its holder may be alive. */
   readonly force: boolean;
@@ -29,22 +33,25 @@ const warningMax = 2_048;
  *
  * @throws KubeError, or LockwardenError if there is no such lock
  */
-export async function release(options: ReleaseOptions, io: Io = processIo()): Promise<number> {
+export async function runReleaseCommand(
+  options: ReleaseOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const { output, force, dryRun, lockwardenNamespace: ownNamespace } = options;
   const reason = options.reason.trim();
   if (reason === '') throw usageError('--reason is empty: say why the lock is freed');
-  const { lock, config } = lockAndConfig(options);
-  return withClient(config, async (client) => {
+  const { lock, config } = parseLockAndLoadKubeconfig(options);
+  return withKubeClient(config, async (client) => {
     const scope = { client, clock: io.clock, namespace: lock.namespace, ownNamespace };
-    const task = { scope, config, lock, user: await ownUser(client), reason, force, dryRun };
+    const task = { scope, config, lock, user: await readOwnUserInfo(client), reason, force, dryRun };
     const result = await freeLock(task, (notice) => io.stderr.write(describeNotice(notice)));
     const data = { lock, ...result, user: task.user.name, reason, force, dryRun };
-    io.stdout.write(output === 'text' ? describeOutcome(result, task) : printData(data, output));
-    return result.outcome === 'Held' ? exitCodeIfFound : 0;
+    io.stdout.write(output === 'text' ? describeOutcome(result, task) : formatAsJsonOrYaml(data, output));
+    return result.outcome === 'Held' ? exitCodeForFindings : 0;
   });
 }
 
-function describeNotice({ kind, text }: ReleaseNotice): string {
+function describeNotice({ kind, text }: ReleaseMessageForUser): string {
   return `${kind === 'warning' ? 'Warning' : 'lockwarden'}: ${printable(text, warningMax)}\n`;
 }
 
@@ -59,7 +66,7 @@ function firstLine(result: ReleaseOutcome, { lock, user, dryRun }: ReleaseReques
   if (why !== null) return `${name} was not freed: ${why}`;
   if (outcome === 'Free') return `${name} is free already: nobody holds it.`;
   if (isTakenBack(result)) return `${name} was released, but the same holder has taken it back.`;
-  const taken = nextHolder === null ? '' : `, and ${quote(nextHolder)} has taken it`;
+  const taken = nextHolder === null ? '' : `, and ${quoteUntrustedText(nextHolder)} has taken it`;
   return `${name} ${dryRun ? 'would be' : 'was'} freed by ${user.name}${taken}.`;
 }
 

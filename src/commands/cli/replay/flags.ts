@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden replay`. */
 import { Option } from 'commander';
-import { enforcements } from '../../../core/reasons.ts';
+import { enforcementActions } from '../../../core/reasons.ts';
 import { collectRepeatedFlag, failOnFlag, type CliCommand } from '../command.ts';
 import { allNamespacesFlag } from '../shared/live-flags.ts';
 
@@ -18,7 +18,7 @@ Files may be given in any order. The report counts unusable lines, and says whic
 contacted. The exit code is 0, 3 if --fail-on has found something, 1 if a log cannot be read or gives --fail-on no write to check,
 2 for wrong usage or invalid policies.`;
 
-export function addReplay(program: CliCommand): void {
+export function addReplayCommand(program: CliCommand): void {
   const policies = new Option(
     '-f, --policies <path>',
     'policy file or folder, may be repeated; by default the built-in settings',
@@ -32,8 +32,8 @@ export function addReplay(program: CliCommand): void {
     .addOption(allNamespacesFlag())
     .outputFlag('table', 'wide', 'json', 'yaml', 'csv')
     .option('--records', 'print the records as log lines, for `lockwarden review`', false)
-    .addOption(failOnFlag('enforcements', [...enforcements, 'any']))
+    .addOption(failOnFlag('enforcements', [...enforcementActions, 'any']))
     .lockwardenNamespaceFlag()
     .addHelpText('after', replayHelp)
-    .runs(async () => (await import('./replay.ts')).replay);
+    .runs(async () => (await import('./replay.ts')).runReplayCommand);
 }

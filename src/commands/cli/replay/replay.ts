@@ -3,23 +3,23 @@
  * been rejected and how often. It contacts no cluster and writes nothing.
  */
 import { parseNamespace } from '../../../replica/config.ts';
-import { enforcements } from '../../../core/reasons.ts';
+import { enforcementActions } from '../../../core/reasons.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { inputNameOf } from '../../../text/input/files.ts';
-import { rejectWithoutPolicies } from '../../../text/input/looks-like.ts';
-import { policiesOf } from '../../../policy/lint/lint.ts';
+import { displayNameOfInputFile } from '../../../text/input/files.ts';
+import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
+import { loadPoliciesFromFiles } from '../../../policy/lint/lint.ts';
 import type { LintRule } from '../../../policy/lint/finding.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { History } from '../../history/history.ts';
+import { PastWriteChecker } from '../../history/history.ts';
 import { replayReport } from '../../history/replay-report.ts';
-import { choicesOf } from '../choice.ts';
-import { exitCodeIfFound, processIo, type Io } from '../io.ts';
-import { policyFiles } from '../shared/policy-files.ts';
-import { judgeAndDiagnose, rejectUnjudged } from '../../history/judge-logs.ts';
-import { printSkippedWrites, auditSourceWithWarning } from '../shared/audit-logs.ts';
-import { logLine, renderReplay } from './table.ts';
-import type { ReviewFormat } from '../shared/rejection-table.ts';
-import { takesColour, lineWidthOf } from '../../../text/print/terminal.ts';
+import { parseFlagChoiceList } from '../choice.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
+import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
+import { checkAndDiagnoseAuditLogs, throwIfAuditLogIsInconclusive } from '../../history/judge-logs.ts';
+import { printSkippedWrites, auditLogSourceWithLevelWarning } from '../shared/audit-logs.ts';
+import { formatViolationAsLogLine, renderReplayReport } from './table.ts';
+import type { RejectionOutputFormat } from '../shared/rejection-table.ts';
+import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
 
 export interface ReplayOptions {
   /** Audit logs; `-` is standard input. */
@@ -28,7 +28,7 @@ export interface ReplayOptions {
   readonly policies: readonly string[];
   /** All namespaces by default. */
   readonly namespace?: string;
-  readonly output: ReviewFormat;
+  readonly output: RejectionOutputFormat;
   /** Prints the records as log lines instead of a report. */
   readonly records: boolean;
   /** Enforcements, separated by commas, or `any`. */
@@ -42,37 +42,48 @@ export interface ReplayOptions {
  *
  * @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to check
  */
-export async function replay(options: ReplayOptions, io: Io = processIo()): Promise<number> {
-  const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
+export async function runReplayCommand(options: ReplayOptions, io: CommandIo = processIo()): Promise<number> {
+  const failOn = parseFlagChoiceList(
+    '--fail-on',
+    options.failOn,
+    [...enforcementActions, 'any'],
+    enforcementActions,
+  );
   const namespace = options.namespace === undefined ? null : parseNamespace(options.namespace);
   const ownNamespace = parseNamespace(options.lockwardenNamespace);
   if (options.files.includes('-') && options.policies.includes('-'))
     throw usageError('standard input cannot be both the log and the policies: give one of them as a file');
   const store = await loadPolicies(options.policies, ownNamespace, io);
-  const history = new History({ store, ownNamespace, namespace, onlyViolations: true });
-  const { read, incidents } = await judgeAndDiagnose(auditSourceWithWarning(options.files, io), history);
-  if (failOn.length > 0) rejectUnjudged(options.files, read, history);
-  const report = { ...replayReport(history, options.files.map(inputNameOf), read), incidents };
+  const history = new PastWriteChecker({ store, ownNamespace, namespace, onlyViolations: true });
+  const { read, incidents } = await checkAndDiagnoseAuditLogs(
+    auditLogSourceWithLevelWarning(options.files, io),
+    history,
+  );
+  if (failOn.length > 0) throwIfAuditLogIsInconclusive(options.files, read, history);
+  const report = { ...replayReport(history, options.files.map(displayNameOfInputFile), read), incidents };
   const { stdout, env } = io;
-  if (options.records) stdout.write(report.records.map(logLine).join(''));
+  if (options.records) stdout.write(report.records.map(formatViolationAsLogLine).join(''));
   else
     stdout.write(
-      renderReplay(report, options.output, { colour: takesColour(stdout, env), width: lineWidthOf(stdout) }),
+      renderReplayReport(report, options.output, {
+        colour: supportsColour(stdout, env),
+        width: terminalWidthOrDefault(stdout),
+      }),
     );
   const format = options.records ? 'records' : options.output;
   // A table already names the skipped writes. On a terminal, the note on standard error would repeat that right below it.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
     printSkippedWrites(read, history, format, io);
-  return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeIfFound : 0;
+  return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
 }
 
 async function loadPolicies(
   names: readonly string[],
   ownNamespace: string,
-  { stdin }: Io,
+  { stdin }: CommandIo,
 ): Promise<PolicyStore> {
-  const files = await policyFiles(names, stdin);
-  const { store, errors } = policiesOf(files, ownNamespace);
+  const files = await readPolicyFilesAndFolders(names, stdin);
+  const { store, errors } = loadPoliciesFromFiles(files, ownNamespace);
   const faults = errors.filter(({ rule }) => rejectedByCluster.includes(rule));
   if (faults.length > 0) {
     const all = faults.map(({ file, line, column, message }) => `${file}:${line}:${column}: ${message}`);
@@ -80,7 +91,8 @@ async function loadPolicies(
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
   // Files with only Namespaces are accepted, because that is what a cluster without policies exports.
-  if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0) rejectWithoutPolicies(files);
+  if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0)
+    throwUnlessEmptyPolicyList(files);
   return store;
 }
 

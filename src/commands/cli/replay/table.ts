@@ -1,36 +1,41 @@
 /** Prints a replay report as a table, JSON, YAML or CSV. Pure. */
-import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
-import { printData } from '../../../text/print/data.ts';
-import { counted } from '../../../text/print/words.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import { excludedLocksAdvice, notJudgedReasons } from '../../history/caveats.ts';
+import { excludedLocksAdvice, uncheckedWriteReasonTexts } from '../../history/caveats.ts';
 import type { ReplayReport } from '../../history/replay-report.ts';
-import type { PastRecord } from '../../history/past-records.ts';
-import { lostLeaderParagraphs } from '../shared/incident-text.ts';
-import type { Rejection } from '../../inspect/logs/entry.ts';
-import { writerOf } from '../../inspect/logs/rejections.ts';
-import { recordMessages } from '../../../reports/records/record.ts';
+import type { PastViolationRecord } from '../../history/past-records.ts';
+import { lostLeadersReportSection } from '../shared/incident-text.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import { writerPodOrUsername } from '../../inspect/logs/rejections.ts';
+import { violationLogMessageByEnforcement } from '../../../reports/records/record.ts';
 import { printable } from '../../../text/print/text.ts';
-import { cellMax, emptyCell } from '../../../text/print/cells.ts';
+import { tableCellLengthMax, emptyCell } from '../../../text/print/cells.ts';
 import {
   durationRangeCell,
-  outcomeStyle,
+  colourOfRejectionOutcome,
   rejectionsCsv,
-  type ReviewFormat,
+  type RejectionOutputFormat,
 } from '../shared/rejection-table.ts';
-import { painter } from '../../../text/print/terminal.ts';
-import { caveatsParagraph, joinParagraphs, seenInLog, wholeSeconds } from '../shared/report-text.ts';
+import { createTextStyler } from '../../../text/print/terminal.ts';
+import {
+  caveatsParagraph,
+  joinParagraphs,
+  describeLogSizeAndPeriod,
+  formatReportTimeToSeconds,
+} from '../shared/report-text.ts';
 
 type NotJudged = ReplayReport['notJudged'];
 
 /** Prints a report, with a final newline. */
-export function renderReplay(
+export function renderReplayReport(
   report: ReplayReport,
-  format: ReviewFormat,
+  format: RejectionOutputFormat,
   { colour, width }: { readonly colour: boolean; readonly width: number },
 ): string {
   const { records, fenced, notJudged, limits: caveats } = report;
-  if (format === 'json' || format === 'yaml') return printData(report, format);
+  if (format === 'json' || format === 'yaml') return formatAsJsonOrYaml(report, format);
   if (format === 'csv') return rejectionsCsv(records.map(rejectionOf));
   const fit = { width, shorten: ['WHO'], omit: ['FIRST', 'LAST', 'WHO'] };
   const table =
@@ -40,8 +45,8 @@ export function renderReplay(
   return joinParagraphs([
     summary(report, colour),
     table.print(records),
-    fenced === 0 ? '' : `Fences met ${counted(fenced, 'late write')} of old leaders.`,
-    ...lostLeaderParagraphs(report.incidents, colour),
+    fenced === 0 ? '' : `Fences met ${countWithNoun(fenced, 'late write')} of old leaders.`,
+    ...lostLeadersReportSection(report.incidents, colour),
     seenLine(report),
     notJudgedParagraph(notJudged),
     caveatsParagraph(caveats),
@@ -50,13 +55,13 @@ export function renderReplay(
 }
 
 /** Formats a record as a line of lockwarden's log, which `lockwarden review` reads. */
-export function logLine(record: PastRecord): string {
+export function formatViolationAsLogLine(record: PastViolationRecord): string {
   const level = record.enforcement === 'Deny' ? 'warn' : 'info';
-  const msg = recordMessages[record.enforcement];
+  const msg = violationLogMessageByEnforcement[record.enforcement];
   return `${JSON.stringify({ level, time: record.lastSeen, ...record, agent: undefined, manager: undefined, msg })}\n`;
 }
 
-function rejectionOf(record: PastRecord): Rejection {
+function rejectionOf(record: PastViolationRecord): LoggedViolation {
   const [atMs, lastMs] = [Date.parse(record.firstSeen), Date.parse(record.lastSeen)];
   return { kind: 'rejection', atMs, lastMs, record };
 }
@@ -64,19 +69,20 @@ function rejectionOf(record: PastRecord): Rejection {
 function summary({ judged, wouldBe, dryRuns }: ReplayReport, colour: boolean): string {
   const { refused, warned, recorded } = wouldBe;
   const style = refused > 0 ? 'red' : warned + recorded > 0 || judged === 0 ? 'yellow' : 'green';
-  const dry = dryRuns === 0 ? '' : `; ${counted(dryRuns, 'was a dry run', 'were dry runs')}`;
+  const dry = dryRuns === 0 ? '' : `; ${countWithNoun(dryRuns, 'was a dry run', 'were dry runs')}`;
   const sentence =
     judged === 0
       ? 'No write to a lock could be checked, so this log does not show what would be rejected.'
-      : `${counted(judged, 'write to a lock', 'writes to locks')} checked: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
-  return painter(colour)(style, sentence);
+      : `${countWithNoun(judged, 'write to a lock', 'writes to locks')} checked: ${refused} would have been rejected, ${warned} warned about, ${recorded} recorded${dry}.`;
+  return createTextStyler(colour)(style, sentence);
 }
 
 function seenLine({ source, policies }: ReplayReport): string {
-  const by = policies.length === 0 ? 'the built-in defaults' : counted(policies.length, 'policy', 'policies');
-  const [first = '', ...others] = source.files.map((file) => printable(file, cellMax));
-  const files = others.length === 0 ? first : counted(source.files.length, 'file', 'files');
-  return `${seenInLog(files, source)}; checked against ${by}.`;
+  const by =
+    policies.length === 0 ? 'the built-in defaults' : countWithNoun(policies.length, 'policy', 'policies');
+  const [first = '', ...others] = source.files.map((file) => printable(file, tableCellLengthMax));
+  const files = others.length === 0 ? first : countWithNoun(source.files.length, 'file', 'files');
+  return `${describeLogSizeAndPeriod(files, source)}; checked against ${by}.`;
 }
 
 function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }: ReplayReport): string {
@@ -90,29 +96,29 @@ function nextStep({ judged, notJudged, wouldBe: { refused, warned, recorded } }:
 }
 
 function notJudgedParagraph(counts: NotJudged): string {
-  const lines = (Object.keys(notJudgedReasons) as (keyof NotJudged)[])
+  const lines = (Object.keys(uncheckedWriteReasonTexts) as (keyof NotJudged)[])
     .filter((reason) => counts[reason] > 0)
-    .map((reason) => `  ${counts[reason]} ${notJudgedReasons[reason]}`);
+    .map((reason) => `  ${counts[reason]} ${uncheckedWriteReasonTexts[reason]}`);
   return lines.length === 0 ? '' : ['Not checked:', ...lines].join('\n');
 }
 
 const outcomes = { Deny: 'rejected', Warn: 'warned about', Audit: 'recorded' };
 
-const columns: readonly Column<PastRecord>[] = [
-  ['LOCK', (record) => lockOfRecord(record)],
+const columns: readonly Column<PastViolationRecord>[] = [
+  ['LOCK', (record) => lockNameInLogRecord(record)],
   ['REASON', (record) => record.reason],
   [
     'WOULD BE',
     ({ enforcement, dryRun }) => `${outcomes[enforcement]}${dryRun ? ' (dry run)' : ''}`,
-    (each) => outcomeStyle(rejectionOf(each)),
+    (each) => colourOfRejectionOutcome(rejectionOf(each)),
   ],
-  ['WHO', (record) => writerOf(record)],
+  ['WHO', (record) => writerPodOrUsername(record)],
   ['COUNT', (record) => String(record.count)],
-  ['FIRST', (record) => wholeSeconds(record.firstSeen)],
-  ['LAST', (record) => wholeSeconds(record.lastSeen)],
+  ['FIRST', (record) => formatReportTimeToSeconds(record.firstSeen)],
+  ['LAST', (record) => formatReportTimeToSeconds(record.lastSeen)],
 ];
 
-const wideColumns: readonly Column<PastRecord>[] = [
+const wideColumns: readonly Column<PastViolationRecord>[] = [
   ['RULE', (record) => record.rule],
   ['POLICY', (record) => record.policy],
   ['HOLDER', (record) => record.holder ?? emptyCell],

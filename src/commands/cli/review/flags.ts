@@ -1,11 +1,11 @@
 /** The arguments and flags of `lockwarden review`. */
 import { Option, type Command } from 'commander';
-import { enforcements } from '../../../core/reasons.ts';
-import { failOnFlag, lockForms, type CliCommand } from '../command.ts';
-import { allNamespacesFlag, withLiveFlags } from '../shared/live-flags.ts';
+import { enforcementActions } from '../../../core/reasons.ts';
+import { failOnFlag, lockArgumentHelp, type CliCommand } from '../command.ts';
+import { allNamespacesFlag, addReplicaReadApiFlags } from '../shared/live-flags.ts';
 
-export function addReview(program: CliCommand): void {
-  const review = withLiveFlags(withSources(program.command('review')))
+export function addReviewCommands(program: CliCommand): void {
+  const review = addReplicaReadApiFlags(withSources(program.command('review')))
     .description('Show which writes to locks were rejected, from lockwarden’s logs: who, what, why.')
     .enablePositionalOptions()
     .argument('[files...]', 'logs; `-` is standard input')
@@ -16,7 +16,7 @@ export function addReview(program: CliCommand): void {
     .option('--holder <identity>', 'only if this identity is the holder or the would-be holder')
     .option('-f, --follow', 'keep printing new rejections', false)
     .option('--limit <count>', 'how many of the newest to show', '200')
-    .addOption(failOnFlag('enforcements', [...enforcements, 'any']).conflicts('follow'))
+    .addOption(failOnFlag('enforcements', [...enforcementActions, 'any']).conflicts('follow'))
     .addOption(
       new Option(
         '--may-enforce',
@@ -27,9 +27,9 @@ export function addReview(program: CliCommand): void {
     )
     .outputFlag('table', 'wide', 'json', 'yaml', 'csv', 'policies')
     .addHelpText('after', reviewExamples)
-    .runs(async () => (await import('./review.ts')).review);
+    .runs(async () => (await import('./review.ts')).runReviewCommand);
 
-  withLiveFlags(withSources(review.command('show')))
+  addReplicaReadApiFlags(withSources(review.command('show')))
     .description('Explain one rejection: who wrote, which rule applied, and what to do if it was wrong.')
     .argument('<uid>', 'the uid of the review, or the beginning of it')
     .argument('[files...]', 'logs; `-` is standard input')
@@ -37,17 +37,17 @@ export function addReview(program: CliCommand): void {
     .addOption(allNamespacesFlag())
     .outputFlag('text', 'json', 'yaml', 'policies')
     .addHelpText('after', showExamples)
-    .runs(async () => (await import('./show.ts')).reviewShow);
+    .runs(async () => (await import('./show.ts')).runReviewShowCommand);
 
   withSources(review.command('timeline'))
     .description('Draw who held a lock when, with gaps and rejections.')
-    .argument('<lock>', lockForms)
+    .argument('<lock>', lockArgumentHelp)
     .argument('[files...]', 'logs; `-` is standard input')
     .option('-n, --namespace <name>', 'the lock’s namespace', 'default')
     .hook('preAction', withoutDefaultNamespace)
     .outputFlag('text', 'html', 'json')
     .addHelpText('after', timelineExamples)
-    .runs(async () => (await import('./timeline.ts')).reviewTimeline);
+    .runs(async () => (await import('./timeline.ts')).runReviewTimelineCommand);
 }
 
 /**

@@ -1,19 +1,19 @@
 /** Prints the result of `lockwarden review` for people. Pure. */
-import type { Rejection } from '../../inspect/logs/entry.ts';
-import type { PeriodReading } from '../../inspect/review/read-period.ts';
-import { countWrites, outcomeOf } from '../../inspect/logs/rejections.ts';
-import { counted } from '../../../text/print/words.ts';
-import { coverageLines, isComplete } from '../../../reports/records/coverage.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import type { LogPeriodReadResult } from '../../inspect/review/read-period.ts';
+import { countViolatingWrites, violationOutcomeLabelOf } from '../../inspect/logs/rejections.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { describeReportTimeCoverage, isWholePeriodCovered } from '../../../reports/records/coverage.ts';
 import { rejectionTable, type TableLayout } from '../shared/rejection-table.ts';
 import { joinParagraphs } from '../shared/report-text.ts';
 
 export interface RejectionList {
   /** All rejections that match the filters, oldest first. `shown` has the newest of them. */
-  readonly matches: readonly Rejection[];
-  readonly shown: readonly Rejection[];
+  readonly matches: readonly LoggedViolation[];
+  readonly shown: readonly LoggedViolation[];
   /** The number of older matches that are not shown. */
   readonly leftOut: number;
-  readonly reading: PeriodReading;
+  readonly reading: LogPeriodReadResult;
   /** The flag that selected where rejections are read from; null for files. */
   readonly source: '--cluster' | '--live' | null;
   /** The namespace that was asked about, if nothing matches and it is known not to exist. */
@@ -29,17 +29,20 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
     headline(list),
     shown.length === 0 ? '' : `${rejectionTable(shown, layout)}${older}`,
     seenLines(list).join('\n'),
-    nextStep(list, isComplete(reading.coverage), layout),
+    nextStep(list, isWholePeriodCovered(reading.coverage), layout),
   ]);
 }
 
 /** The first lines of the report: the verdict, and which part of the period the logs cover. */
-export function headLines(list: RejectionList): readonly string[] {
+export function verdictAndLogCoverageLines(list: RejectionList): readonly string[] {
   return [headline(list), ...seenLines(list)];
 }
 
 function seenLines({ reading, mayMissFences }: RejectionList): readonly string[] {
-  return [...coverageLines(reading.coverage), ...(mayMissFences ? [fencesUnseenNote] : [])];
+  return [
+    ...describeReportTimeCoverage(reading.coverage),
+    ...(mayMissFences ? [fenceRejectionsNotShownNote] : []),
+  ];
 }
 
 function headline(list: RejectionList): string {
@@ -49,20 +52,20 @@ function headline(list: RejectionList): string {
 }
 
 /** API servers enforce fences without asking lockwarden, so no log of a replica has their rejections and warnings. */
-export const fencesUnseenNote =
+export const fenceRejectionsNotShownNote =
   'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 
 function verdict({ matches, reading }: RejectionList): string {
   if (matches.length > 0) {
-    const outcomes = [...Map.groupBy(matches, outcomeOf)].map(
-      ([name, each]) => `${countWrites(each)} ${name}`,
+    const outcomes = [...Map.groupBy(matches, violationOutcomeLabelOf)].map(
+      ([name, each]) => `${countViolatingWrites(each)} ${name}`,
     );
-    return `${counted(countWrites(matches), 'write')} broke a rule: ${outcomes.join(', ')}.`;
+    return `${countWithNoun(countViolatingWrites(matches), 'write')} broke a rule: ${outcomes.join(', ')}.`;
   }
   const others = reading.rejections + reading.summarised.length;
   const none =
     others === 0 ? 'No rejections were found' : `No rejection matches, of ${others} that were found`;
-  if (isComplete(reading.coverage)) return `${none}.`;
+  if (isWholePeriodCovered(reading.coverage)) return `${none}.`;
   return `${none}, but ${reading.coverage.seen.length === 0 ? 'the period was not' : 'only part of the period was'} seen.`;
 }
 

@@ -1,23 +1,27 @@
 /** Prints the answer to `lockwarden review --may-enforce` for people. Pure. */
-import { span } from '../../../core/span.ts';
-import { policyDocument } from '../../history/exception.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { formatPolicyAsYaml } from '../../history/exception.ts';
 import {
-  isSeenEnough,
-  namespacePolicy,
-  type EnforcementAnswer,
-  type EnforcementBlockers,
-  type WouldBeRejected,
+  isLogCoverageSufficient,
+  policyEnforcingNamespace,
+  type EnforcementReadinessReport,
+  type SettingsPreventingEnforcement,
+  type WritesThatWouldBeRejected,
 } from '../../inspect/review/may-enforce.ts';
 import { shortUsername } from '../../inspect/logs/rejections.ts';
 import { enforcementLabel, isExcludedNamespace } from '../../../policy/built-in.ts';
 import { Table, type Column } from '../../../text/print/table.ts';
-import { painter } from '../../../text/print/terminal.ts';
-import { counted, instantText, listed } from '../../../text/print/words.ts';
-import { coverageLines, isComplete, totalLengthMs } from '../../../reports/records/coverage.ts';
+import { createTextStyler } from '../../../text/print/terminal.ts';
+import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
+import {
+  describeReportTimeCoverage,
+  isWholePeriodCovered,
+  totalLengthOfPeriodsMs,
+} from '../../../reports/records/coverage.ts';
 import { joinParagraphs } from '../shared/report-text.ts';
-import { fencesUnseenNote } from './list-text.ts';
+import { fenceRejectionsNotShownNote } from './list-text.ts';
 
-export interface AnswerLayout {
+export interface EnforcementReadinessLayout {
   readonly colour: boolean;
   /** The width of the terminal; null for the wide table. */
   readonly width: number | null;
@@ -29,26 +33,26 @@ const writersMax = 3;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
 
-const columns: readonly Column<WouldBeRejected>[] = [
+const columns: readonly Column<WritesThatWouldBeRejected>[] = [
   ['LOCK', ({ lock }) => lock],
   ['WHO', ({ requester }) => shortUsername(requester)],
   ['REASON', ({ reasons }) => reasons.join(',')],
   ['COUNT', ({ count }) => String(count)],
 ];
-const wideColumns: readonly Column<WouldBeRejected>[] = [
+const wideColumns: readonly Column<WritesThatWouldBeRejected>[] = [
   ...columns,
-  ['FIRST', ({ firstSeen }) => instantText(Date.parse(firstSeen))],
-  ['LAST', ({ lastSeen }) => instantText(Date.parse(lastSeen))],
+  ['FIRST', ({ firstSeen }) => formatRfc3339Seconds(Date.parse(firstSeen))],
+  ['LAST', ({ lastSeen }) => formatRfc3339Seconds(Date.parse(lastSeen))],
   ['UID', ({ reviewUid }) => reviewUid],
 ];
 
-export function mayEnforceText(
-  answer: EnforcementAnswer,
-  { colour, width, ownNamespace }: AnswerLayout,
+export function renderEnforcementReadinessReport(
+  answer: EnforcementReadinessReport,
+  { colour, width, ownNamespace }: EnforcementReadinessLayout,
 ): string {
   const { coverage, changesJudged, refused } = answer;
-  const judged = changesJudged === 0 ? 'no change' : `at least ${counted(changesJudged, 'change')}`;
-  const age: Column<WouldBeRejected> = [
+  const judged = changesJudged === 0 ? 'no change' : `at least ${countWithNoun(changesJudged, 'change')}`;
+  const age: Column<WritesThatWouldBeRejected> = [
     'LAST',
     (row) => `${roughly(coverage.toMs - Date.parse(row.lastSeen))} ago`,
   ];
@@ -58,10 +62,10 @@ export function mayEnforceText(
       : new Table([...columns, age], { fit: { width, shorten: ['LOCK', 'WHO', 'REASON'] } });
   return joinParagraphs([
     [
-      painter(colour)(styles[answer.answer], mayEnforceVerdict(answer)),
-      ...coverageLines(coverage),
+      createTextStyler(colour)(styles[answer.answer], enforcementReadinessHeadline(answer)),
+      ...describeReportTimeCoverage(coverage),
       `Checked: ${judged} of holder.`,
-      ...(answer.answer === 'yes' ? [fencesUnseenNote] : []),
+      ...(answer.answer === 'yes' ? [fenceRejectionsNotShownNote] : []),
     ].join('\n'),
     table.print(refused).trimEnd(),
     policiesOf(answer).trimEnd(),
@@ -70,35 +74,36 @@ export function mayEnforceText(
 }
 
 /** The policy that enforces a namespace. Exemptions are printed only on request, because a thief may be among the writers. */
-function policiesOf({ answer, namespace, heldBackBy }: EnforcementAnswer): string {
+function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
   const isDue =
     answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
-  return isDue ? policyDocument(namespacePolicy(namespace)) : '';
+  return isDue ? formatPolicyAsYaml(policyEnforcingNamespace(namespace)) : '';
 }
 
-export function mayEnforceVerdict({
+export function enforcementReadinessHeadline({
   answer,
   namespace,
   refused,
   coverage,
   heldBackBy,
   namespaceExists,
-}: EnforcementAnswer): string {
+}: EnforcementReadinessReport): string {
   const where = namespace === null ? 'this cluster' : `the namespace ${namespace}`;
   if (answer === 'yes')
-    return `Yes: enforcing in ${where} would have rejected nobody${isComplete(coverage) ? '' : ' in the time that was seen'}.`;
+    return `Yes: enforcing in ${where} would have rejected nobody${isWholePeriodCovered(coverage) ? '' : ' in the time that was seen'}.`;
   if (answer === 'no') {
-    const writers = counted(new Set(refused.map(({ requester }) => requester)).size, 'writer');
-    const locks = counted(new Set(refused.map(({ lock }) => lock)).size, 'lock');
+    const writers = countWithNoun(new Set(refused.map(({ requester }) => requester)).size, 'writer');
+    const locks = countWithNoun(new Set(refused.map(({ lock }) => lock)).size, 'lock');
     return `No: enforcing in ${where} would have rejected ${writers} on ${locks}.`;
   }
   if (!namespaceExists) return `Not known: ${where} does not exist.`;
-  if (!isSeenEnough(coverage)) return `Not known yet: ${where} was not watched for the whole period.`;
+  if (!isLogCoverageSufficient(coverage))
+    return `Not known yet: ${where} was not watched for the whole period.`;
   if (heldBackBy === null) return 'Not known: you may not read the policies.';
   return `Not known yet: no covered lock in ${where} has changed hands.`;
 }
 
-function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
+function nextStep(answer: EnforcementReadinessReport, ownNamespace: string): string {
   const { coverage, heldBackBy, refused, namespace } = answer;
   if (answer.answer === 'no') return writerByWriter(refused);
   if (answer.answer === 'yes' && heldBackBy !== null) {
@@ -111,7 +116,7 @@ function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
       : 'To enforce, apply this policy with `kubectl apply`.';
   }
   if (!answer.namespaceExists) return 'Check the name after -n.';
-  if (isSeenEnough(coverage))
+  if (isLogCoverageSufficient(coverage))
     return heldBackBy === null
       ? 'Ask somebody who may list policies and namespaces.'
       : 'Restart the programs that elect a leader, or drain a node. Then ask again.';
@@ -120,13 +125,13 @@ function nextStep(answer: EnforcementAnswer, ownNamespace: string): string {
     return 'lockwarden checks this namespace only if a policy names it: see policies/kube-system-observe.';
   if (last?.toMs !== coverage.toMs)
     return 'The present is not seen either. Run `lockwarden status` to find out why.';
-  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthMs([last]))}\`.`;
+  const later = `Ask again later, or accept less evidence with \`--since ${roughly(totalLengthOfPeriodsMs([last]))}\`.`;
   return coverage.gaps.some(({ cause }) => cause === 'Bypassed')
     ? `First look at the writes that bypassed lockwarden, with \`lockwarden diagnose -A\`. ${later}`
     : later;
 }
 
-function writerByWriter(refused: readonly WouldBeRejected[]): string {
+function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
   return [
     'Look at one writer at a time, because enforcing is meant to stop a thief:',
     ...refused.slice(0, writersMax).map(showCommand),
@@ -135,7 +140,7 @@ function writerByWriter(refused: readonly WouldBeRejected[]): string {
   ].join('\n');
 }
 
-function showCommand({ reviewUid }: WouldBeRejected): string {
+function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
   // Logs are untrusted, and the user pastes this line into a shell.
   const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
   return `  lockwarden review show ${uid} --cluster`;
@@ -143,16 +148,16 @@ function showCommand({ reviewUid }: WouldBeRejected): string {
 
 /** Formats a duration for `--since`, rounded down to its largest unit. */
 function roughly(ms: number): string {
-  return span(Math.max(1_000, ms)).split(' ')[0] ?? '';
+  return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }
 
-function isEnforcing(heldBack: EnforcementBlockers | null): boolean {
+function isEnforcing(heldBack: SettingsPreventingEnforcement | null): boolean {
   return heldBack?.byDefault === null && heldBack.policies.length === 0;
 }
 
-function howToEnforce({ byDefault, policies }: EnforcementBlockers, ownNamespace: string): string {
+function howToEnforce({ byDefault, policies }: SettingsPreventingEnforcement, ownNamespace: string): string {
   const steps = [
-    ...(policies.length > 0 ? [`set \`enforcement: Deny\` in ${listed(policies)}`] : []),
+    ...(policies.length > 0 ? [`set \`enforcement: Deny\` in ${joinAsEnglishList(policies)}`] : []),
     ...(byDefault === 'flag' ? ['remove --enforcement from the replicas (the Helm value auditOnly)'] : []),
     ...(byDefault === 'label'
       ? [`run \`kubectl label namespace ${ownNamespace} ${enforcementLabel}-\``]

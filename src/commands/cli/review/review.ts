@@ -1,53 +1,61 @@
 /** `lockwarden review`: lists the rejections in logs. It writes nothing to a cluster. */
-import { enforcements, reasons } from '../../../core/reasons.ts';
+import { enforcementActions, violationReasonDescriptions } from '../../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { didYouMean } from '../../../text/input/nearest.ts';
-import { clauseTexts } from '../shared/clauses.ts';
-import { entryKey, type LockLogEntry, type Rejection } from '../../inspect/logs/entry.ts';
-import { mayEnforce } from '../../inspect/review/may-enforce.ts';
-import { entriesMax, NewestEntries } from '../../inspect/logs/newest.ts';
-import { mayHaveFences, missingNamespaceOf, readPeriod } from '../../inspect/review/read-period.ts';
-import { groupRejections } from '../../inspect/logs/rejections.ts';
+import { ruleSpecificationTextsById } from '../shared/clauses.ts';
+import {
+  logEntryDeduplicationKey,
+  type LockLogEntry,
+  type LoggedViolation,
+} from '../../inspect/logs/entry.ts';
+import { checkEnforcementReadiness } from '../../inspect/review/may-enforce.ts';
+import { keptLogEntriesMax, NewestLogEntries } from '../../inspect/logs/newest.ts';
+import {
+  clusterMayHaveFences,
+  requestedNamespaceIfMissing,
+  readLogEntriesOfPeriod,
+} from '../../inspect/review/read-period.ts';
+import { mergeRepeatedRejections } from '../../inspect/logs/rejections.ts';
 import { LogEntryCollector } from '../../inspect/logs/sources/collector.ts';
-import { startTimeOf, type LogSources } from '../../inspect/logs/sources/options.ts';
-import { followEntries } from '../../inspect/logs/sources/read-entries.ts';
-import { printData } from '../../../text/print/data.ts';
-import { takesColour, windowWidthOf } from '../../../text/print/terminal.ts';
-import { coverageData, isComplete } from '../../../reports/records/coverage.ts';
-import { setNewest } from '../../../reports/records/lru.ts';
-import { choicesOf } from '../choice.ts';
-import { exitCodeIfFound } from '../io.ts';
-import { parseLock } from '../lock-name.ts';
+import { logPeriodStartMs, type LogSourceOptions } from '../../inspect/logs/sources/options.ts';
+import { followLogEntries } from '../../inspect/logs/sources/read-entries.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
+import { supportsColour, terminalWidthOrInfinity } from '../../../text/print/terminal.ts';
+import { reportTimeCoverageAsJson, isWholePeriodCovered } from '../../../reports/records/coverage.ts';
+import { setInLruMap } from '../../../reports/records/lru.ts';
+import { parseFlagChoiceList } from '../choice.ts';
+import { exitCodeForFindings } from '../io.ts';
+import { parseLockArgument } from '../lock-name.ts';
 import {
   rejectionsCsv,
-  streamPrinter,
-  type ReviewFormat,
+  rejectionPrinterForFollow,
+  type RejectionOutputFormat,
   type TableLayout,
 } from '../shared/rejection-table.ts';
 import {
-  processReviewIo,
-  sourceIoOf,
-  sourcesOf,
-  type ReviewIo,
-  type ReviewSourceOptions,
+  processIoForReviewCommand,
+  ioForReadingLogSources,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
-import { headLines, rejectionListText, type RejectionList } from './list-text.ts';
-import { mayEnforceText, mayEnforceVerdict } from './may-enforce.ts';
+import { verdictAndLogCoverageLines, rejectionListText, type RejectionList } from './list-text.ts';
+import { renderEnforcementReadinessReport, enforcementReadinessHeadline } from './may-enforce.ts';
 
-export interface ReviewOptions extends ReviewSourceOptions {
+export interface ReviewCommandOptions extends ReviewCommandSourceFlags {
   readonly lock?: string;
   readonly reason?: string;
   readonly holder?: string;
-  readonly output: ReviewFormat | 'policies';
+  readonly output: RejectionOutputFormat | 'policies';
   readonly follow: boolean;
   readonly limit: string;
   readonly failOn?: string;
   readonly mayEnforce?: boolean;
 }
 
-type ListOptions = ReviewOptions & { readonly output: ReviewFormat };
+type ListOptions = ReviewCommandOptions & { readonly output: RejectionOutputFormat };
 
-type Filter = (rejection: Rejection) => boolean;
+type Filter = (rejection: LoggedViolation) => boolean;
 
 /** LIMIT: replicas log within milliseconds of each other. Lines that arrive within one batch are sorted. */
 const batchMs = 500;
@@ -61,57 +69,71 @@ const seenMax = 20_000;
 const evidenceDefault = '7d';
 
 /** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, it is 0 whether there were rejections or not. */
-export async function review(given: ReviewOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+export async function runReviewCommand(
+  given: ReviewCommandOptions,
+  io: ReviewCommandIo = processIoForReviewCommand(),
+): Promise<number> {
   const options = withNamespaceOfLock(given);
   const { output } = options;
   if (options.mayEnforce === true) return answer(options, io);
   if (output === 'policies') throw usageError('-o policies needs --may-enforce, or `review show UID`');
   const limit = parseLimit(options.limit);
-  const matches = createFilter(options, sourcesOf(options), io);
+  const matches = createFilter(options, logSourcesFromFlags(options), io);
   if (!options.follow) return list({ ...options, output }, matches, limit, io);
   await follow({ ...options, output }, matches, io);
   return 0;
 }
 
 /** `--lock lease/team/orders` implies `-n team`. */
-function withNamespaceOfLock(options: ReviewOptions): ReviewOptions {
-  const namespace = options.lock === undefined ? null : parseLock(options.lock, options.namespace).namespace;
+function withNamespaceOfLock(options: ReviewCommandOptions): ReviewCommandOptions {
+  const namespace =
+    options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace).namespace;
   return namespace === null ? options : { ...options, namespace };
 }
 
-async function list(options: ListOptions, isMatch: Filter, limit: number, io: ReviewIo): Promise<number> {
-  const failOn = choicesOf('--fail-on', options.failOn, [...enforcements, 'any'], enforcements);
-  const newest = new NewestEntries();
+async function list(
+  options: ListOptions,
+  isMatch: Filter,
+  limit: number,
+  io: ReviewCommandIo,
+): Promise<number> {
+  const failOn = parseFlagChoiceList(
+    '--fail-on',
+    options.failOn,
+    [...enforcementActions, 'any'],
+    enforcementActions,
+  );
+  const newest = new NewestLogEntries();
   // What `--fail-on` looks for is noted separately, because a flood may push it out of the newest entries.
   const found = new Set<string>();
-  const note = ({ record }: Rejection): void => {
+  const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);
   };
   // `--fail-on` also reads the logs of previous containers, because a CI gate must see as much as it can.
-  const sources = { ...sourcesOf(options), previous: options.previous || failOn.length > 0 };
-  const reading = await readPeriod(sources, sourceIoOf(io), {
+  const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
+  const reading = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
     onEntry(entry) {
       if (entry.kind !== 'rejection' || !isMatch(entry)) return;
       newest.add(entry);
       note(entry);
     },
   });
-  const matches = groupRejections([...newest.entries(), ...reading.summarised.filter(isMatch)]);
+  const matches = mergeRepeatedRejections([...newest.entries(), ...reading.summarised.filter(isMatch)]);
   matches.forEach(note);
   const shown = matches.slice(-limit);
   const leftOut = matches.length - shown.length + newest.leftOut;
   const source = options.cluster ? '--cluster' : options.live === true ? '--live' : null;
-  const missingNamespace = matches.length === 0 ? await missingNamespaceOf(sources) : null;
-  const mayMissFences = matches.length === 0 && (await mayHaveFences(sources));
+  const missingNamespace = matches.length === 0 ? await requestedNamespaceIfMissing(sources) : null;
+  const mayMissFences = matches.length === 0 && (await clusterMayHaveFences(sources));
   printList(
     { matches, shown, leftOut, reading, source, missingNamespace, mayMissFences },
     options.output,
     io,
   );
 
-  if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeIfFound;
+  if (failOn.some((enforcement) => found.has(enforcement))) return exitCodeForFindings;
   const { coverage } = reading;
-  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isComplete(coverage);
+  const isSeen = options.since === undefined ? coverage.seen.length > 0 : isWholePeriodCovered(coverage);
   const isDamaged = coverage.gaps.some(({ cause }) => cause === 'Unreadable');
   if (failOn.length === 0 || (isSeen && !isDamaged)) return 0;
   const advice = isDamaged
@@ -120,7 +142,7 @@ async function list(options: ListOptions, isMatch: Filter, limit: number, io: Re
   throw new LockwardenError('StorageFailed', `--fail-on cannot pass for a time that was not seen: ${advice}`);
 }
 
-function printList(list: RejectionList, output: ReviewFormat, io: ReviewIo): void {
+function printList(list: RejectionList, output: RejectionOutputFormat, io: ReviewCommandIo): void {
   const { shown, leftOut, reading } = list;
   if (output === 'table' || output === 'wide') {
     io.stdout.write(rejectionListText(list, layoutOf(output, io)));
@@ -129,59 +151,67 @@ function printList(list: RejectionList, output: ReviewFormat, io: ReviewIo): voi
   const data = {
     rejections: shown.map(({ record }) => record),
     leftOut,
-    coverage: coverageData(reading.coverage),
+    coverage: reportTimeCoverageAsJson(reading.coverage),
   };
-  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : printData(data, output));
+  io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
   // CSV has no place to say which part of the period the logs cover, so that goes to standard error.
-  if (shown.length === 0 || (output === 'csv' && !isComplete(reading.coverage)))
-    io.stderr.write(`lockwarden: ${headLines(list).join('\n')}\n`);
+  if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
+    io.stderr.write(`lockwarden: ${verdictAndLogCoverageLines(list).join('\n')}\n`);
 }
 
-function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewIo): TableLayout {
-  return { colour: takesColour(stdout, env), width: output === 'wide' ? null : windowWidthOf(stdout) };
+function layoutOf(output: 'table' | 'wide', { stdout, env }: ReviewCommandIo): TableLayout {
+  return {
+    colour: supportsColour(stdout, env),
+    width: output === 'wide' ? null : terminalWidthOrInfinity(stdout),
+  };
 }
 
-async function answer(options: ReviewOptions, io: ReviewIo): Promise<number> {
+async function answer(options: ReviewCommandOptions, io: ReviewCommandIo): Promise<number> {
   const { output, since = evidenceDefault } = options;
   if (output === 'csv') throw usageError('--may-enforce has no CSV: give -o json');
   if (options.files.length > 0) throw usageError('--may-enforce asks a cluster: give no files');
-  const sources = sourcesOf({ ...options, since, cluster: true });
-  const result = await mayEnforce(sources, sourceIoOf(io));
+  const sources = logSourcesFromFlags({ ...options, since, cluster: true });
+  const result = await checkEnforcementReadiness(sources, ioForReadingLogSources(io));
   if (output === 'policies') {
     io.stdout.write(result.policies);
-    io.stderr.write(`lockwarden: ${mayEnforceVerdict(result)}\n`);
+    io.stderr.write(`lockwarden: ${enforcementReadinessHeadline(result)}\n`);
   } else if (output === 'json' || output === 'yaml')
-    io.stdout.write(printData({ ...result, coverage: coverageData(result.coverage) }, output));
+    io.stdout.write(
+      formatAsJsonOrYaml({ ...result, coverage: reportTimeCoverageAsJson(result.coverage) }, output),
+    );
   else
     io.stdout.write(
-      mayEnforceText(result, { ...layoutOf(output, io), ownNamespace: sources.lockwardenNamespace }),
+      renderEnforcementReadinessReport(result, {
+        ...layoutOf(output, io),
+        ownNamespace: sources.lockwardenNamespace,
+      }),
     );
-  return { yes: 0, no: exitCodeIfFound, 'not known': 1 }[result.answer];
+  return { yes: 0, no: exitCodeForFindings, 'not known': 1 }[result.answer];
 }
 
-async function follow(options: ListOptions, matches: Filter, io: ReviewIo): Promise<void> {
-  const { header, row } = streamPrinter(options.output, takesColour(io.stdout, io.env));
+async function follow(options: ListOptions, matches: Filter, io: ReviewCommandIo): Promise<void> {
+  const { header, row } = rejectionPrinterForFollow(options.output, supportsColour(io.stdout, io.env));
   const seen = new Map<string, true>();
-  const batch: Rejection[] = [];
+  const batch: LoggedViolation[] = [];
   const flush = (): void => {
     const sorted = batch.splice(0).sort((a, b) => a.lastMs - b.lastMs);
     if (sorted.length > 0) io.stdout.write(sorted.map(row).join(''));
   };
   const onEntry = (entry: LockLogEntry): void => {
-    const key = entryKey(entry);
+    const key = logEntryDeduplicationKey(entry);
     if (entry.kind !== 'rejection' || !matches(entry) || seen.has(key)) return;
-    setNewest(seen, key, true, seenMax);
+    setInLruMap(seen, key, true, seenMax);
     batch.push(entry);
-    if (batch.length >= entriesMax) flush();
+    if (batch.length >= keptLogEntriesMax) flush();
   };
 
   const stop = new AbortController();
   void io.interrupted().then(() => stop.abort());
   io.stdout.write(header);
   const timer = setInterval(flush, batchMs);
-  await followEntries(
-    sourcesOf(options),
-    sourceIoOf(io),
+  await followLogEntries(
+    logSourcesFromFlags(options),
+    ioForReadingLogSources(io),
     new LogEntryCollector(onEntry),
     stop.signal,
   ).finally(() => {
@@ -191,18 +221,18 @@ async function follow(options: ListOptions, matches: Filter, io: ReviewIo): Prom
   });
 }
 
-function createFilter(options: ReviewOptions, sources: LogSources, io: ReviewIo): Filter {
-  const startMs = startTimeOf(sources, io) ?? -Infinity;
+function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, io: ReviewCommandIo): Filter {
+  const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
-  const known = [...Object.keys(reasons), ...Object.keys(clauseTexts)];
+  const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
   // A newer lockwarden may have written the logs, so an unknown reason is not an error.
   if (reason !== null && !known.some(isReason))
     io.stderr.write(
       `lockwarden: --reason: this version knows no reason \`${reason}\`${didYouMean(reason, known)}\n`,
     );
   const { namespace = null } = sources;
-  const lock = options.lock === undefined ? null : parseLock(options.lock, options.namespace);
+  const lock = options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace);
   const holder = nonEmpty('--holder', options.holder);
 
   return ({ record, lastMs }) =>
@@ -223,6 +253,6 @@ function nonEmpty(flag: string, value: string | undefined): string | null {
 /** LIMIT: `--limit` cannot exceed the number of entries that are kept in memory, and nobody reads more. */
 function parseLimit(text: string): number {
   const limit = /^\d{1,6}$/.test(text) ? Number(text) : 0;
-  if (limit >= 1 && limit <= entriesMax) return limit;
-  throw usageError(`--limit does not take \`${text}\`: give a number from 1 to ${entriesMax}`);
+  if (limit >= 1 && limit <= keptLogEntriesMax) return limit;
+  throw usageError(`--limit does not take \`${text}\`: give a number from 1 to ${keptLogEntriesMax}`);
 }

@@ -1,20 +1,20 @@
 /** `lockwarden review show`: explains one rejection. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { findRejection, type FoundRejection } from '../../inspect/review/find-rejection.ts';
-import { storyOf, type Story } from '../shared/story.ts';
-import { printData } from '../../../text/print/data.ts';
-import { painter, takesColour } from '../../../text/print/terminal.ts';
+import { findRejectionByUid, type RejectionWithRemedy } from '../../inspect/review/find-rejection.ts';
+import { explainRejection, type RejectionExplanation } from '../shared/story.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
+import { createTextStyler, supportsColour } from '../../../text/print/terminal.ts';
 import { capitalised } from '../../../text/print/words.ts';
 import {
-  processReviewIo,
-  sourceIoOf,
-  sourcesOf,
-  type ReviewIo,
-  type ReviewSourceOptions,
+  processIoForReviewCommand,
+  ioForReadingLogSources,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
 } from '../shared/review-io.ts';
 import { wrapText } from '../shared/wrap.ts';
 
-export interface ShowOptions extends ReviewSourceOptions {
+export interface ReviewShowOptions extends ReviewCommandSourceFlags {
   readonly uid: string;
   readonly output: 'text' | 'json' | 'yaml' | 'policies';
 }
@@ -33,29 +33,36 @@ const withoutPolicy = {
 };
 
 /** @throws LockwardenError unless exactly one review's uid starts with `options.uid` */
-export async function reviewShow(options: ShowOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+export async function runReviewShowCommand(
+  options: ReviewShowOptions,
+  io: ReviewCommandIo = processIoForReviewCommand(),
+): Promise<number> {
   const { uid, output } = options;
   if (uid.length < uidLengthMin) {
     const advice = `give at least its first ${uidLengthMin} characters (-o wide shows them)`;
     throw usageError(`\`${uid}\` is too short for a uid: ${advice}`);
   }
-  const { rejection, ofLock, ...wayOut } = await findRejection(uid, sourcesOf(options), sourceIoOf(io));
-  const found = { ...storyOf(rejection, ofLock), ...wayOut };
+  const { rejection, ofLock, ...wayOut } = await findRejectionByUid(
+    uid,
+    logSourcesFromFlags(options),
+    ioForReadingLogSources(io),
+  );
+  const found = { ...explainRejection(rejection, ofLock), ...wayOut };
   if (output === 'text') io.stdout.write(`${renderStory(found, io)}\n${wayOutText(found)}`);
-  else if (output !== 'policies') io.stdout.write(printData(found, output));
+  else if (output !== 'policies') io.stdout.write(formatAsJsonOrYaml(found, output));
   else if (found.wayOut === 'policy') io.stdout.write(found.policy);
   else throw new LockwardenError('StorageFailed', withoutPolicy[found.wayOut]);
   return 0;
 }
 
 /** The exemption is printed only on request, because the writer may be a thief. */
-function wayOutText({ wayOut }: Pick<FoundRejection, 'wayOut'>): string {
+function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';
 }
 
-function renderStory({ headline, chapters }: Story, { stdout, env }: ReviewIo): string {
-  const paint = painter(takesColour(stdout, env));
+function renderStory({ headline, chapters }: RejectionExplanation, { stdout, env }: ReviewCommandIo): string {
+  const paint = createTextStyler(supportsColour(stdout, env));
   const width = Math.max(lineMin, Math.min(lineMax, (stdout.columns ?? 100) - margin));
   const blocks = chapters.map(({ title, sentences, lines = [] }) => {
     const body = [...wrapText(sentences.join(' '), width), ...lines.map((line) => `  ${line}`)];

@@ -1,24 +1,30 @@
 /** The flags of `serve` and `start`. */
-import { enforcements } from '../../../core/reasons.ts';
+import { enforcementActions } from '../../../core/reasons.ts';
 import { logLevels } from '../../../reports/records/log-level.ts';
-import { booleanFlag, defaultOwnNamespace, flag, withSuggestedValues, type CliCommand } from '../command.ts';
+import {
+  booleanFlag,
+  defaultLockwardenNamespace,
+  envFlag,
+  withSuggestedValues,
+  type CliCommand,
+} from '../command.ts';
 
 /** Defaults that are only mentioned in a description are applied in src/replica/config.ts. */
 function withServeFlags(command: CliCommand): CliCommand {
   const general = [
-    flag('--port <port>', 'HTTPS port for reviews').default('9443'),
-    flag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
-    flag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
-    flag('--bind-address <ip>', 'address to listen on; if none is given, also all IPv6 addresses').default(
+    envFlag('--port <port>', 'HTTPS port for reviews').default('9443'),
+    envFlag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
+    envFlag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
+    envFlag('--bind-address <ip>', 'address to listen on; if none is given, also all IPv6 addresses').default(
       '0.0.0.0',
     ),
-    flag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
+    envFlag('--webhook-url <url>', 'register this URL instead of the Service, to run outside the cluster'),
     withSuggestedValues(
-      flag(
+      envFlag(
         '--enforcement <enforcement>',
         'how to handle violations, unless a policy or namespace label sets it; by default Deny',
       ),
-      enforcements,
+      enforcementActions,
     ),
     booleanFlag('--inspect-renewals', 'review plain renewals too').default(false),
     booleanFlag(
@@ -34,7 +40,7 @@ function withServeFlags(command: CliCommand): CliCommand {
       '--canary-fails-open',
       'register the canary with failurePolicy Ignore, as Gardener requires',
     ).default(false),
-    withSuggestedValues(flag('--log-level <level>', 'lowest level that is logged'), logLevels).default(
+    withSuggestedValues(envFlag('--log-level <level>', 'lowest level that is logged'), logLevels).default(
       'info',
     ),
   ];
@@ -43,34 +49,40 @@ function withServeFlags(command: CliCommand): CliCommand {
       '--leader-elect',
       'elect one replica to manage certificates and registration; by default true, unless --webhook-url is given',
     ),
-    flag(
+    envFlag(
       '--leader-elect-lease-duration <duration>',
       'how long others wait to replace a silent leader; by default 15s',
     ),
-    flag(
+    envFlag(
       '--leader-elect-renew-deadline <duration>',
       'how long a leader tries to renew its lease; by default 10s',
     ),
-    flag('--leader-elect-retry-period <duration>', 'pause between two attempts; by default 2s'),
-    flag('--replica-name <name>', 'name of this replica; by default the host name'),
-    flag(
+    envFlag('--leader-elect-retry-period <duration>', 'pause between two attempts; by default 2s'),
+    envFlag('--replica-name <name>', 'name of this replica; by default the host name'),
+    envFlag(
       '--shutdown-grace-period <duration>',
       'time to drain connections; by default 100s, or 2500ms without election',
     ),
   ].map((option) => option.helpGroup('Replicas (durations such as 15s):'));
   const certificates = [
-    flag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); by default 8760h'),
-    flag('--certificate-validity <duration>', 'lifetime of a serving certificate; by default 720h'),
-    flag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; by default 30s'),
-    flag('--retire-after <duration>', 'how long a replaced CA stays trusted; by default 24h'),
-    flag('--tls-secret <name>', 'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them'),
-    flag('--tls-dir <folder>', 'use tls.crt, tls.key and ca.crt from a folder, such as a mounted Secret'),
-    flag('--client-ca-file <file>', 'require a client certificate from one of these CAs on the webhook port'),
+    envFlag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); by default 8760h'),
+    envFlag('--certificate-validity <duration>', 'lifetime of a serving certificate; by default 720h'),
+    envFlag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; by default 30s'),
+    envFlag('--retire-after <duration>', 'how long a replaced CA stays trusted; by default 24h'),
+    envFlag(
+      '--tls-secret <name>',
+      'use tls.crt, tls.key and ca.crt from this Secret instead of issuing them',
+    ),
+    envFlag('--tls-dir <folder>', 'use tls.crt, tls.key and ca.crt from a folder, such as a mounted Secret'),
+    envFlag(
+      '--client-ca-file <file>',
+      'require a client certificate from one of these CAs on the webhook port',
+    ),
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 
   command.clusterFlags();
   command.addOption(
-    flag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultOwnNamespace),
+    envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultLockwardenNamespace),
   );
   for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
   return command.hook('preAction', () => addIPv6(command));
@@ -100,15 +112,15 @@ Examples:
 
 The embedded cluster is always protected with the demo’s own settings. The flags of \`serve\` apply only with --kubeconfig.`;
 
-export function addServing(program: CliCommand): void {
+export function addServeAndStartCommands(program: CliCommand): void {
   withServeFlags(program.command('serve'))
     .description('Serve the admission webhook and register it with the cluster.')
     .addHelpText('after', serveHelp)
-    .runs(async () => (await import('./serve.ts')).serve);
+    .runs(async () => (await import('./serve.ts')).runServeCommand);
 
   withServeFlags(program.command('start'))
     .description('Protect the cluster of --kubeconfig, or try lockwarden on an embedded one.')
     .option('--once', 'exit after the demo on the embedded control plane', false)
     .addHelpText('after', startHelp)
-    .runs(async () => (await import('./start.ts')).start);
+    .runs(async () => (await import('./start.ts')).runStartCommand);
 }

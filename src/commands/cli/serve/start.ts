@@ -4,43 +4,43 @@
  */
 import { untilAborted } from '../../../runtime/ports.ts';
 import { systemClock } from '../../../runtime/clock.ts';
-import type { ServeOptions } from '../../../replica/config.ts';
+import type { RawServeFlags } from '../../../replica/config.ts';
 import { misusedFlagError } from '../../../runtime/errors.ts';
-import { localAddress } from '../../../api-server/local-address.ts';
+import { localAddressTowardApiServer } from '../../../api-server/local-address.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { showProgress } from '../../../text/print/progress.ts';
-import { shellWord } from '../../../text/print/shell.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
 import { lockwardenNamespace } from '../../sandbox/demo/cluster.ts';
-import { ownCommand, runDemo } from '../../sandbox/demo/embedded.ts';
-import { processReviewIo } from '../shared/review-io.ts';
+import { lockwardenCommandLine, runDemo } from '../../sandbox/demo/embedded.ts';
+import { processIoForReviewCommand } from '../shared/review-io.ts';
 import { serveUi } from '../ui/server.ts';
-import { serve } from './serve.ts';
+import { runServeCommand } from './serve.ts';
 import { abortOnSignal } from '../signals.ts';
 
-export interface StartOptions extends ServeOptions {
+export interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
 }
 
 /** Resolves to the exit code, after Ctrl-C or, with `--once`, after the demonstration. */
-export async function start(options: StartOptions): Promise<number> {
+export async function runStartCommand(options: StartCommandOptions): Promise<number> {
   if (options.kubeconfig === undefined) return startEmbedded(options);
   if (options.once)
     throw misusedFlagError('--once', 'it needs the embedded cluster, so leave out --kubeconfig');
-  if (options.webhookUrl !== undefined) return serve(options);
+  if (options.webhookUrl !== undefined) return runServeCommand(options);
   const webhookUrl = await urlFor(options.kubeconfig, options);
   console.error(
     `lockwarden: no --webhook-url was given, so ${webhookUrl} is registered, the address from which this machine reaches the API server; nothing is protected unless the API server reaches it`,
   );
-  return serve({ ...options, webhookUrl });
+  return runServeCommand({ ...options, webhookUrl });
 }
 
-async function urlFor(file: string, { context, port }: StartOptions): Promise<string> {
+async function urlFor(file: string, { context, port }: StartCommandOptions): Promise<string> {
   const config = loadKubeconfig({ file, context });
-  const address = await localAddress(config);
+  const address = await localAddressTowardApiServer(config);
   return `https://${address.includes(':') ? `[${address}]` : address}:${port}`;
 }
 
-async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promise<number> {
+async function startEmbedded({ once, context, webhookUrl }: StartCommandOptions): Promise<number> {
   if (context !== undefined)
     throw misusedFlagError('--context', 'it needs --kubeconfig, which names the cluster to protect');
   if (webhookUrl !== undefined)
@@ -60,7 +60,7 @@ async function startEmbedded({ once, context, webhookUrl }: StartOptions): Promi
         }
         const page = await serveUi(
           { kubeconfig, files: [], lockwardenNamespace, port: '0' },
-          processReviewIo(),
+          processIoForReviewCommand(),
         );
         console.log(nextSteps(kubeconfig, logFile, page.url));
         await untilAborted(ending);
@@ -82,8 +82,8 @@ The demo is over. lockwarden keeps running until Ctrl-C, which also removes thes
   Live page  ${url}?for=5m
 
 Paste this into a second terminal:
-  export KUBECONFIG=${shellWord(kubeconfig)}
-  alias lockwarden=${shellWord(ownCommand().map(shellWord).join(' '))}
+  export KUBECONFIG=${quoteForShell(kubeconfig)}
+  alias lockwarden=${quoteForShell(lockwardenCommandLine().map(quoteForShell).join(' '))}
 
 Then try these, or follow docs/first-steps.md to write and test a policy:
   lockwarden locks -A           # who leads, and is it protected?

@@ -1,16 +1,23 @@
 /** Prints a diagnosis for people. Pure. */
-import type { Incident, OtherFailures } from '../../../reports/diagnosis/incident.ts';
-import { lockInWords } from '../../../reports/diagnosis/lock-names.ts';
+import type {
+  LockLossIncident,
+  FailedRequestsOutsideIncidents,
+} from '../../../reports/diagnosis/incident.ts';
+import { describePartlyNamedLock } from '../../../reports/diagnosis/lock-names.ts';
 import type { WaitingCandidate } from '../../../reports/diagnosis/waiting.ts';
-import type { EvidenceSourceCounts } from '../../inspect/logs/log-evidence.ts';
+import type { LineCountsOfLogSource } from '../../inspect/logs/log-evidence.ts';
 import type { DiagnosisReport } from '../../inspect/diagnose/report.ts';
-import { painter } from '../../../text/print/terminal.ts';
+import { createTextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted, instantText } from '../../../text/print/words.ts';
-import { coverageLines, isComplete, type Coverage } from '../../../reports/records/coverage.ts';
-import { problemLines } from './finding-text.ts';
-import { incidentParagraphs, incidentSummaryOf, timeText } from './incident-text.ts';
-import { workParagraphs, workVerdict } from './work-text.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
+import {
+  describeReportTimeCoverage,
+  isWholePeriodCovered,
+  type ReportTimeCoverage,
+} from '../../../reports/records/coverage.ts';
+import { formatFirstFindingsPerCode } from './finding-text.ts';
+import { formatLockLossesByCause, describeLockLossCounts, formatTimeOfLockLoss } from './incident-text.ts';
+import { concurrentPodWorkParagraphs, concurrentPodWorkHeadline } from './work-text.ts';
 
 /** LIMIT: a list shows this many lines, enough to see a pattern. `-o json` has all entries. */
 const linesMax = 10;
@@ -23,7 +30,7 @@ interface Asked {
   readonly isWide?: boolean;
 }
 
-export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boolean): string {
+export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, colour: boolean): string {
   const { findings, abandoned, work, otherFailures, writers, sources, coverage, caveats } = report;
   const incidents = report.incidents.filter((each) => !isShownAsWork(each, report));
   const { isWide = false } = asked;
@@ -31,16 +38,16 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
   const remedied = lastRemedies(incidents);
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
-  const ofWork = workParagraphs(work, colour);
+  const ofWork = concurrentPodWorkParagraphs(work, colour);
   // Incidents with two leaders are printed first, because the long remedies of other incidents would bury them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
-  const ofIncidents = [shared, lost].flatMap((each) => incidentParagraphs(each, colour, stepped));
+  const ofIncidents = [shared, lost].flatMap((each) => formatLockLossesByCause(each, colour, stepped));
   const paragraphs = [
     withProblems(firstLine({ ...report, incidents }, asked), findings, isAnswered),
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
-    problemLines(findings, painter(colour)).join('\n'),
+    formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
     listOf(
       // The heading is more careful if some logs were not read, because they may show a candidate that fails to take the lock.
       caveats.length === 0
@@ -56,7 +63,7 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
       'Writers, where the audit log has no objects:',
       writers.map(
         ({ lock, writer, fromMs, toMs, writes }) =>
-          `${lock}: ${writer}, ${counted(writes, 'write')} from ${instantText(fromMs)} to ${instantText(toMs)}`,
+          `${lock}: ${writer}, ${countWithNoun(writes, 'write')} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`,
       ),
     ),
     [
@@ -77,28 +84,28 @@ export function diagnosisText(report: DiagnosisReport, asked: Asked, colour: boo
  * Whether the report on concurrent work already shows this incident of a shared identity.
  * That report names the renewals of both pods too.
  */
-function isShownAsWork({ cause, lock, pod }: Incident, { work }: DiagnosisReport): boolean {
+function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: DiagnosisReport): boolean {
   return (work?.concurrent ?? []).some(
     (each) => each.cause === cause && each.locks.includes(lock) && each.pods.includes(pod ?? ''),
   );
 }
 
 /** Picks one incident per lock: the one whose remedy has the longest renew deadline, and of those the last. */
-function lastRemedies(incidents: readonly Incident[]): readonly Incident[] {
-  const rank = ({ remedy }: Incident): number => remedy?.durations?.renewDeadlineMs ?? 0;
+function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
+  const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
   const last = new Map(ranked.map((each) => [each.lock, each]));
   return ranked.filter((each) => last.get(each.lock) === each);
 }
 
-function moreRemedies(hidden: readonly Incident[]): string {
+function moreRemedies(hidden: readonly LockLossIncident[]): string {
   const count = hidden.filter(({ remedy }) => remedy?.steps.length !== 0).length;
   return count === 0
     ? ''
-    : `Next: name a lock, or add -o wide, for the steps for ${counted(count, 'other lock')}.`;
+    : `Next: name a lock, or add -o wide, for the steps for ${countWithNoun(count, 'other lock')}.`;
 }
 
-function hasFault(incidents: readonly Incident[]): boolean {
+function hasFault(incidents: readonly LockLossIncident[]): boolean {
   return incidents.some(({ cause }) => cause !== 'Released');
 }
 
@@ -108,8 +115,8 @@ function withProblems(line: string, findings: DiagnosisReport['findings'], isAns
   const { size } = new Set(findings.map(({ lock }) => lock));
   if (size === 0) return line;
   return isAnswered
-    ? `${line} ${counted(size, 'lock has another problem', 'locks have other problems')}.`
-    : `${counted(size, 'lock has a problem', 'locks have problems')}. ${line}`;
+    ? `${line} ${countWithNoun(size, 'lock has another problem', 'locks have other problems')}.`
+    : `${countWithNoun(size, 'lock has a problem', 'locks have problems')}. ${line}`;
 }
 
 function firstLine(
@@ -117,34 +124,34 @@ function firstLine(
   { name, namespace }: Asked,
 ): string {
   const place = namespace === null ? '' : ` in ${namespace}`;
-  const scope = `${place}${sinceMs === null ? '' : ` since ${instantText(sinceMs)}`}`;
+  const scope = `${place}${sinceMs === null ? '' : ` since ${formatRfc3339Seconds(sinceMs)}`}`;
   const failed = otherFailures.reduce((sum, { count }) => sum + count, 0);
-  const atOnce = workVerdict(work?.concurrent ?? [], scope);
+  const atOnce = concurrentPodWorkHeadline(work?.concurrent ?? [], scope);
   if (atOnce !== '')
-    return `${atOnce}${hasFault(incidents) ? ` ${incidentSummaryOf(incidents)}.` : ''} Times are UTC.`;
+    return `${atOnce}${hasFault(incidents) ? ` ${describeLockLossCounts(incidents)}.` : ''} Times are UTC.`;
   if (hasFault(incidents))
-    return `${incidentSummaryOf(incidents)}${scope}.${incidents.some(({ time }) => timeText(time) !== null) ? ' Times are UTC.' : ''}`;
+    return `${describeLockLossCounts(incidents)}${scope}.${incidents.some(({ time }) => formatTimeOfLockLoss(time) !== null) ? ' Times are UTC.' : ''}`;
   if (failed > 0)
-    return `${counted(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
+    return `${countWithNoun(failed, 'request')} for a lock failed${scope}, but no leader is known to be lost. Times are UTC.`;
   const lock = `lock${name === null ? '' : ` called ${printable(name)}`}`;
   if (hasLock === 'no' && incidents.length === 0)
     return `There is no ${lock}${place}, and no incident of one is known.`;
   if (hasLock === 'unknown' && incidents.length === 0)
     return `No ${lock} was found${place}, but not every kind of lock could be listed.`;
   const but = work?.writes === 0 ? ', but the audit log does not show which pods worked' : '';
-  const hasGaps = coverage !== null && !isComplete(coverage);
+  const hasGaps = coverage !== null && !isWholePeriodCovered(coverage);
   const isPartly = sinceMs !== null && hasGaps;
   const doubt = but === '' && (hasGaps || caveats.length > 0) ? ', as far as is known' : '';
-  return `${incidentSummaryOf(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
+  return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
 /** Says which period was seen. A cluster without lockwarden shows single incidents, but cannot prove that a period had none. */
-function seenLines(coverage: Coverage): readonly string[] {
+function seenLines(coverage: ReportTimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs
-    ? coverageLines(coverage)
+    ? describeReportTimeCoverage(coverage)
     : [
-        `Seen: only single records from ${instantText(fromMs)} to ${instantText(toMs)}, so there may be more incidents.`,
+        `Seen: only single records from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}, so there may be more incidents.`,
       ];
 }
 
@@ -157,26 +164,26 @@ function nextStep({ findings, otherFailures, waiting, coverage, caveats, hasLock
   if (hasLock === 'unknown') return 'ask for the missing permissions, or try again.';
   if (hasLock === null)
     return 'if you expected an incident, check the lock’s name and -n, and that the logs cover that time.';
-  const isSeen = caveats.length === 0 && (coverage === null || isComplete(coverage));
+  const isSeen = caveats.length === 0 && (coverage === null || isWholePeriodCovered(coverage));
   return isSeen
     ? 'if you expected an incident, give the logs of that time with --log or --audit-log.'
     : 'to see what is not known, give the logs of that time with --log or --audit-log.';
 }
 
-function failuresText({ lock, count, first, last, message }: OtherFailures): string {
-  const [from, to] = [timeText(first), timeText(last)];
+function failuresText({ lock, count, first, last, message }: FailedRequestsOutsideIncidents): string {
+  const [from, to] = [formatTimeOfLockLoss(first), formatTimeOfLockLoss(last)];
   const when = from === null || to === null ? '' : count === 1 ? ` at ${to}` : ` from ${from} to ${to}`;
-  return `${lockInWords(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
+  return `${describePartlyNamedLock(lock)}: ${count}${when}${count === 1 ? '' : ', the last'} with: ${message}`;
 }
 
 function waitingText({ lock, pod, waitsFor }: WaitingCandidate): string {
   const whom = waitsFor === null ? ', and its log does not say for whom' : ` for ${waitsFor}`;
-  return `${lockInWords(lock)}: ${pod === null ? 'this pod' : `the pod ${pod}`} waits${whom}`;
+  return `${describePartlyNamedLock(lock)}: ${pod === null ? 'this pod' : `the pod ${pod}`} waits${whom}`;
 }
 
-function sourceText({ name, lines, electionLines, otherLines }: EvidenceSourceCounts): string {
+function sourceText({ name, lines, electionLines, otherLines }: LineCountsOfLogSource): string {
   const other = otherLines === 0 ? '' : `, ${otherLines} more that may tell a cause`;
-  return `${name}: ${counted(lines, 'line')}, ${electionLines} about an election${other}`;
+  return `${name}: ${countWithNoun(lines, 'line')}, ${electionLines} about an election${other}`;
 }
 
 function listOf(title: string, lines: readonly string[], max = linesMax): string {

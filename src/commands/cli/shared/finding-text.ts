@@ -1,12 +1,12 @@
 /** Prints the findings of locks for people. Locks with the same evidence share a line, and each remedy is given once. Pure. */
-import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockFinding } from '../../history/lock-findings.ts';
 import { parseLockRef } from '../../../core/lock.ts';
-import { releaseCommand } from '../../../core/message.ts';
+import { releaseCommandLine } from '../../../core/message.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
-import type { Paint, Style } from '../../../text/print/terminal.ts';
-import { counted } from '../../../text/print/words.ts';
+import type { TextStyler, TerminalTextStyle } from '../../../text/print/terminal.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
 
 /** LIMIT: a line names at most three locks, because three names of 60 characters fit on a screen. The table has the others. */
 const namedMax = 3;
@@ -20,7 +20,7 @@ const splitBrainCodes: readonly string[] = [
 ] satisfies FindingCode[];
 
 /** The remark about fences, if a finding means that a pod may work without holding its lock. */
-export function fenceRemarkLines(findings: readonly { readonly code: string }[]): readonly string[] {
+export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
         '“Protected” means against theft. It does not stop a pod that works without holding the lock: a fence does (docs/fences.md).',
@@ -28,28 +28,34 @@ export function fenceRemarkLines(findings: readonly { readonly code: string }[])
     : [];
 }
 
-export interface NamedFindings {
+export interface LockNameWithFindings {
   readonly name: string;
   readonly findings: readonly LockFinding[];
 }
 
 /** The lines that describe the findings of locks, the most severe first. */
-export function findingLines(locks: readonly NamedFindings[], paint: Paint): readonly string[] {
+export function formatLockFindings(
+  locks: readonly LockNameWithFindings[],
+  paint: TextStyler,
+): readonly string[] {
   const all = locks.flatMap(({ name, findings }) => findings.map((finding) => ({ name, ...finding })));
   return findingCodes.flatMap((code) => {
     const found = all.filter((each) => each.code === code);
     const lines = [...Map.groupBy(found, ({ message }) => message)].map(([message, group]) => {
-      const painted = paint(findingStyleOf(code), code);
+      const painted = paint(colourOfFinding(code), code);
       return group.length <= namedMax
         ? `${group.map(({ name }) => name).join(', ')} ${painted}: ${message}`
-        : `${painted} on each of ${counted(group.length, 'lock')}: ${message}`;
+        : `${painted} on each of ${countWithNoun(group.length, 'lock')}: ${message}`;
     });
-    return [...lines, ...remedyLines(found[0]), ...policyLines(found)];
+    return [...lines, ...formatFindingRemedy(found[0]), ...recommendedPolicyYamlLines(found)];
   });
 }
 
 /** A few findings of each code, for a report without a table. */
-export function problemLines(problems: readonly LockProblem[], paint: Paint): readonly string[] {
+export function formatFirstFindingsPerCode(
+  problems: readonly LockProblem[],
+  paint: TextStyler,
+): readonly string[] {
   const shown = [...Map.groupBy(problems, ({ code }) => code).values()].flatMap((all) =>
     all.slice(0, namedMax),
   );
@@ -57,35 +63,37 @@ export function problemLines(problems: readonly LockProblem[], paint: Paint): re
   const expired = new Set(problems.filter(({ code }) => code === 'expired').map(({ lock }) => lock));
   const releasable = shown
     .filter(({ code, lock }) => code === 'pod-gone' && lock.startsWith('lease/') && !expired.has(lock))
-    .map(({ lock }) => printable(`${lock}: if its holder is dead, ${releaseCommand(parseLockRef(lock))}`));
+    .map(({ lock }) =>
+      printable(`${lock}: if its holder is dead, ${releaseCommandLine(parseLockRef(lock))}`),
+    );
   const left = problems.length - shown.length;
   return [
-    ...findingLines(named, paint),
+    ...formatLockFindings(named, paint),
     ...releasable,
     ...(left === 0 ? [] : [`${left} more are left out: -o json`]),
   ];
 }
 
-export function remedyLines(finding: LockFinding | undefined): readonly string[] {
+export function formatFindingRemedy(finding: LockFinding | undefined): readonly string[] {
   return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
 }
 
 /** The policies that findings recommend, as YAML. It is not indented, so that it can be copied. */
-export function policyLines(findings: readonly LockFinding[]): readonly string[] {
+export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
   const policies = findings.flatMap(({ policy }) => policy ?? []);
   return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
 /** The colour of a finding. Red means that nobody leads, or that several pods do. */
-export function findingStyleOf(code: FindingCode): Style {
-  if (!isProblem(code)) return 'gray';
+export function colourOfFinding(code: FindingCode): TerminalTextStyle {
+  if (!findingNeedsAttention(code)) return 'gray';
   return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
     ? 'red'
     : 'yellow';
 }
 
 /** One line for all locks that are excluded on purpose; empty if there are none. */
-export function excludedLine(locks: readonly { readonly namespace: string }[]): string {
+export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
   if (locks.length === 0) return '';
   const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];
   const places = groups.slice(0, namedMax + 1).map(([namespace, { length }]) => `${length} in ${namespace}`);

@@ -1,11 +1,11 @@
 /** Prints incidents for people. Those with a common cause are shown together. Pure. */
-import { describeLeaderlessTime, type Incident } from '../../../reports/diagnosis/incident.ts';
-import { lockInWords } from '../../../reports/diagnosis/lock-names.ts';
+import { describeLeaderlessTime, type LockLossIncident } from '../../../reports/diagnosis/incident.ts';
+import { describePartlyNamedLock } from '../../../reports/diagnosis/lock-names.ts';
 import { slowFailoverWarning } from '../../../reports/diagnosis/remedy/durations.ts';
-import { isUndated } from '../../../reports/diagnosis/timing.ts';
-import { painter, type Style } from '../../../text/print/terminal.ts';
+import { isPlaceholderLogTimestamp } from '../../../reports/diagnosis/timing.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted, instantText } from '../../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
 /** LIMIT: a paragraph lists this many incidents, enough to see a pattern. `-o json` has all of them. */
 const linesMax = 8;
@@ -16,15 +16,15 @@ const paragraphsMax = 25;
  * One paragraph for each group of incidents: faults in the order of their latest incident, then the orderly handovers.
  * The incidents in `stepped` are printed with the steps of their remedy.
  */
-export function incidentParagraphs(
-  incidents: readonly Incident[],
+export function formatLockLossesByCause(
+  incidents: readonly LockLossIncident[],
   colour: boolean,
-  stepped: readonly Incident[] = [],
+  stepped: readonly LockLossIncident[] = [],
 ): readonly string[] {
-  const grouped = (keyOf: (each: Incident) => string): Incident[][] => [
+  const grouped = (keyOf: (each: LockLossIncident) => string): LockLossIncident[][] => [
     ...Map.groupBy(incidents, (each) => `${each.cause} ${keyOf(each)}`).values(),
   ];
-  const orderOf = (group: readonly Incident[]): string => {
+  const orderOf = (group: readonly LockLossIncident[]): string => {
     const { cause, time = '', ledAgain } = group.at(-1) ?? {};
     // `ledAgain` breaks ties, because a theft and the end of the thief's term may begin in the same second.
     return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
@@ -37,18 +37,18 @@ export function incidentParagraphs(
 }
 
 /** Formats the time of an incident; null if its log has no times. */
-export function timeText(time: string): string | null {
+export function formatTimeOfLockLoss(time: string): string | null {
   const ms = Date.parse(time);
-  return isUndated(ms) ? null : instantText(ms);
+  return isPlaceholderLogTimestamp(ms) ? null : formatRfc3339Seconds(ms);
 }
 
-function adviceLine({ cause, advice, remedy }: Incident): string {
+function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
   // The advice ends with the summary of the remedy, which gets a line of its own.
   const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
 
-function summaryLines(remedy: Incident['remedy'], price = ''): readonly string[] {
+function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly string[] {
   if (remedy?.summary == null) return [];
   return [
     remedy.durations === null ? `Remedy: ${remedy.summary}` : `To survive it: ${remedy.summary}${price}`,
@@ -56,12 +56,15 @@ function summaryLines(remedy: Incident['remedy'], price = ''): readonly string[]
 }
 
 /** The whole remedy of each incident in `stepped`, or else only the recommended durations for the group's last incident. */
-function remedyLines(group: readonly Incident[], stepped: ReadonlySet<Incident>): readonly string[] {
+function remedyLines(
+  group: readonly LockLossIncident[],
+  stepped: ReadonlySet<LockLossIncident>,
+): readonly string[] {
   const shown = group.filter((each) => stepped.has(each));
   if (shown.length === 0) return summaryLines(group.at(-1)?.remedy ?? null, ` ${slowFailoverWarning}`);
   const hasOneLock = group.every(({ lock }) => lock === group[0]?.lock);
   return shown.flatMap(({ lock, remedy }) => [
-    ...(hasOneLock ? [] : [`For ${lockInWords(lock)}:`]),
+    ...(hasOneLock ? [] : [`For ${describePartlyNamedLock(lock)}:`]),
     ...summaryLines(remedy),
     // A command stands on lines of its own, so that it can be copied.
     ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
@@ -71,22 +74,29 @@ function remedyLines(group: readonly Incident[], stepped: ReadonlySet<Incident>)
   ]);
 }
 
-function paragraphOf(group: readonly Incident[], colour: boolean, stepped: ReadonlySet<Incident>): string {
+function paragraphOf(
+  group: readonly LockLossIncident[],
+  colour: boolean,
+  stepped: ReadonlySet<LockLossIncident>,
+): string {
   const last = group.at(-1);
   if (last === undefined) return '';
   const { cause } = last;
-  const style: Style =
+  const style: TerminalTextStyle =
     cause === 'Released' ? 'green' : group.some(({ ongoing }) => ongoing) ? 'red' : 'yellow';
   const count =
     group.length === 1 ? '' : ` (${group.length} ${cause === 'Released' ? 'handovers' : 'incidents'})`;
   const locks = new Set(group.map(({ lock }) => lock));
   const isOneGroup = group.every((each) => each.group === last.group);
   const subject = isOneGroup ? last.group : locks.size === 1 ? last.lock : `${locks.size} locks`;
-  const lineOf = (each: Incident): string => {
-    const parts = [each.lock === subject ? null : lockInWords(each.lock), describeLeaderlessTime(each)];
-    return `${timeText(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
+  const lineOf = (each: LockLossIncident): string => {
+    const parts = [
+      each.lock === subject ? null : describePartlyNamedLock(each.lock),
+      describeLeaderlessTime(each),
+    ];
+    return `${formatTimeOfLockLoss(each.time) ?? ''}  ${parts.filter((part) => part !== null).join(': ')}`.trim();
   };
-  const since = timeText(group[0]?.time ?? last.time);
+  const since = formatTimeOfLockLoss(group[0]?.time ?? last.time);
   const details =
     cause === 'Released'
       ? []
@@ -108,28 +118,31 @@ function paragraphOf(group: readonly Incident[], colour: boolean, stepped: Reado
       .filter((line) => line !== ''),
     ...details,
   ];
-  const title = `${painter(colour)(style, cause)}: ${printable(subject === last.lock ? lockInWords(subject) : subject)}${count}`;
+  const title = `${createTextStyler(colour)(style, cause)}: ${printable(subject === last.lock ? describePartlyNamedLock(subject) : subject)}${count}`;
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
 
 /** The incidents as paragraphs for the report of another command than `diagnose`; empty if no leader was lost. */
-export function lostLeaderParagraphs(incidents: readonly Incident[] = [], colour = false): readonly string[] {
+export function lostLeadersReportSection(
+  incidents: readonly LockLossIncident[] = [],
+  colour = false,
+): readonly string[] {
   if (incidents.length === 0) return [];
-  const paragraphs = incidentParagraphs(incidents, colour);
+  const paragraphs = formatLockLossesByCause(incidents, colour);
   const more =
     paragraphs.length > linesMax
       ? ` The latest ${linesMax} causes follow; \`lockwarden diagnose\` shows all.`
       : '';
-  return [`Leaders were lost: ${incidentSummaryOf(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
+  return [`Leaders were lost: ${describeLockLossCounts(incidents)}.${more}`, ...paragraphs.slice(-linesMax)];
 }
 
-export function incidentSummaryOf(incidents: readonly Incident[]): string {
+export function describeLockLossCounts(incidents: readonly LockLossIncident[]): string {
   const faults = incidents.filter(({ cause }) => cause !== 'Released');
   const handovers = incidents.length - faults.length;
   const locks = new Set(faults.map(({ lock }) => lock)).size;
   const found =
     faults.length === 0
       ? 'No incident'
-      : `${counted(faults.length, 'incident')} on ${counted(locks, 'lock')}`;
-  return handovers === 0 ? found : `${found}, and ${counted(handovers, 'orderly handover')}`;
+      : `${countWithNoun(faults.length, 'incident')} on ${countWithNoun(locks, 'lock')}`;
+  return handovers === 0 ? found : `${found}, and ${countWithNoun(handovers, 'orderly handover')}`;
 }

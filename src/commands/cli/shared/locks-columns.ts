@@ -1,26 +1,30 @@
 /** The columns of `lockwarden locks`. */
 import type { LockRef } from '../../../core/lock.ts';
-import { span } from '../../../core/span.ts';
-import { isGuessedPod } from '../../inspect/cluster/pods/pod-index.ts';
-import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
+import {
+  problemsOfLockRow,
+  findingsToPrintForLock,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
 import { protectionStates } from '../../../enforcement/claims/protection.ts';
-import { clockCell, durationCell, emptyCell } from '../../../text/print/cells.ts';
+import { clockOffsetCell, durationCell, emptyCell } from '../../../text/print/cells.ts';
 import type { Column } from '../../../text/print/table.ts';
-import { findingStyleOf } from './finding-text.ts';
+import { colourOfFinding } from './finding-text.ts';
 
 /** A change that a watch has seen: a lock as it is now, or which one was deleted. */
-export type RowChange = LockRow | (LockRef & { readonly deleted: true });
+export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
 const protection: Column<LockRow> = ['PROTECTION', protectionCell];
 const findings: Column<LockRow> = [
   'FINDINGS',
   (row) =>
-    shownFindings(row)
+    findingsToPrintForLock(row)
       .map(({ code }) => code)
       .join(',') || emptyCell,
   // The cell takes the colour of the first finding, which is the most severe.
-  (row) => problemsOf(row).map(({ code }) => findingStyleOf(code))[0] ?? null,
+  (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
 ];
 
 /** The narrow table shows the holder's pod name, which says more than its identity and is half as long. */
@@ -37,24 +41,27 @@ const wide: readonly Column<LockRow>[] = [
   ['STATE', ({ lease }) => lease],
   ['EVIDENCE', ({ evidence }) => evidence ?? emptyCell],
   ['EVERY', ({ renewedEveryMs }) => durationCell(renewedEveryMs)],
-  ['CLOCK', ({ clockOffsetMs }) => clockCell(clockOffsetMs)],
+  ['CLOCK', ({ clockOffsetMs }) => clockOffsetCell(clockOffsetMs)],
   ['CLIENT', ({ client }) => client ?? emptyCell],
   ['IF HOLDER DIES', ({ ifHolderDies }) => ifHolderDies?.action ?? emptyCell],
   ['FENCES', ({ fences }) => (fences === null || fences.length === 0 ? emptyCell : fences.join(', '))],
   findings,
 ];
 
-export function columnsOf(isWide: boolean, allNamespaces: boolean): readonly Column<RowChange>[] {
-  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<RowChange> => [
+export function locksTableColumns(
+  isWide: boolean,
+  allNamespaces: boolean,
+): readonly Column<ChangedOrDeletedLockRow>[] {
+  const ofLock = (isWide ? wide : narrow).map(([title, text, style]): Column<ChangedOrDeletedLockRow> => [
     title,
     (row) => ('deleted' in row ? (title === 'PROTECTION' ? '(deleted)' : '') : text(row)),
     (row) => ('deleted' in row ? null : (style?.(row) ?? null)),
   ]);
-  const namespace: Column<RowChange> = ['NAMESPACE', (row) => row.namespace];
-  return [...(allNamespaces ? [namespace] : []), ['LOCK', shortLockName], ...ofLock];
+  const namespace: Column<ChangedOrDeletedLockRow> = ['NAMESPACE', (row) => row.namespace];
+  return [...(allNamespaces ? [namespace] : []), ['LOCK', lockKindSlashName], ...ofLock];
 }
 
-export function shortLockName({ kind, name }: LockRef): string {
+export function lockKindSlashName({ kind, name }: LockRef): string {
   return `${kind.toLowerCase()}/${name}`;
 }
 
@@ -72,14 +79,15 @@ function protectionCell({ protection, hasLease }: LockRow): string {
 function podCell({ pod, namespace }: LockRow): string {
   if (pod === null) return emptyCell;
   const name = pod.namespace === namespace ? pod.name : `${pod.namespace}/${pod.name}`;
-  if (isGuessedPod(pod, namespace)) return `${name} (${pod.state === 'gone' ? 'a guess, gone' : 'a guess'})`;
+  if (isPodGuessedAcrossNamespaces(pod, namespace))
+    return `${name} (${pod.state === 'gone' ? 'a guess, gone' : 'a guess'})`;
   return { runs: name, gone: `${name} (gone)`, unknown: `${name} (?)` }[pod.state];
 }
 
 function ageCell({ renewedAgoMs, evidence }: LockRow): string {
   if (renewedAgoMs === null || evidence === null) return emptyCell;
   const { min, max } = renewedAgoMs;
-  return max === null ? `≥${span(min)}` : span((min + max) / 2);
+  return max === null ? `≥${formatTimeSpan(min)}` : formatTimeSpan((min + max) / 2);
 }
 
 function policyCell({ policies, enforcement, arePoliciesKnown }: LockRow): string {

@@ -1,45 +1,49 @@
 /** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import { describeGap, keyOfGap } from '../../../enforcement/claims/gaps.ts';
+import { describeProtectionGap, protectionGapGroupingKey } from '../../../enforcement/claims/gaps.ts';
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
   type ProtectionState,
 } from '../../../enforcement/claims/protection.ts';
-import { addOnCommand, addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
-import { counted, uncapitalised } from '../../../text/print/words.ts';
-import { lockedOutLocks } from '../../inspect/cluster/causes.ts';
-import { isAbandoned, problemsOf, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { isUncoveredAddOn, type LockListing } from '../../inspect/locks/lock-listing.ts';
+import { listAddOnLocksCommand, addOnNamespace, kubeSystemWebhookWarning } from '../../../policy/add-ons.ts';
+import { countWithNoun, uncapitalised } from '../../../text/print/words.ts';
+import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
+import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { isAddOnLockWithoutPolicy, type LockListing } from '../../inspect/locks/lock-listing.ts';
 
 /** Whether a lock is excluded by design, such as the Leases of nodes, of the control plane and of lockwarden itself. */
-export function isExcludedOnPurpose(row: LockRow): boolean {
-  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isUncoveredAddOn(row);
+export function isLockExcludedByDesign(row: LockRow): boolean {
+  return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
 }
 
 /**
  * Says that locks of add-ons are not protected. The policy for them is long, so only a list of `kube-system` prints it.
  * It is not indented, so that it can be copied.
  */
-export function addOnLines(
+export function excludedAddOnLocksAdvice(
   rows: readonly LockRow[],
   policy: string | null,
   namespace: string | null,
 ): readonly string[] {
   if (policy === null) return [];
-  const locks = counted(rows.filter(isUncoveredAddOn).length, 'lock of an add-on is', 'locks of add-ons are');
+  const locks = countWithNoun(
+    rows.filter(isAddOnLockWithoutPolicy).length,
+    'lock of an add-on is',
+    'locks of add-ons are',
+  );
   const fact = `${locks} excluded, like all of ${addOnNamespace}.`;
-  if (namespace === null) return [`${fact} \`${addOnCommand}\` prints a policy.`];
-  return [fact, providersCaveat, 'This policy covers no other lock:', '', policy.trimEnd()];
+  if (namespace === null) return [`${fact} \`${listAddOnLocksCommand}\` prints a policy.`];
+  return [fact, kubeSystemWebhookWarning, 'This policy covers no other lock:', '', policy.trimEnd()];
 }
 
-export function firstLine({ rows, cause, lockedOut, namespace, limits }: LockListing): string {
-  const noLeader = lockedOutLocks({ lockedOut })?.headline;
+export function locksTableHeadline({ rows, cause, lockedOut, namespace, limits }: LockListing): string {
+  const noLeader = rejectedCandidatesProblem({ lockedOut })?.headline;
   if (noLeader != null) return noLeader;
-  const locks = `${counted(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
+  const locks = `${countWithNoun(rows.length, 'lock')}${namespace === null ? '' : ` of ${namespace}`}`;
   const ofLocks = (some: readonly LockRow[], one: string, many = one): string | null =>
     some.length === 0 ? null : `${some.length} of ${locks} ${some.length === 1 ? one : many}.`;
-  const troubled = rows.filter((row) => problemsOf(row).length > 0);
+  const troubled = rows.filter((row) => problemsOfLockRow(row).length > 0);
   const problems = ofLocks(troubled, 'has a problem', 'have problems');
   if (cause !== null) return `${cause.headline ?? `${cause.why}.`} ${problems ?? ''}`.trimEnd();
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
@@ -47,11 +51,11 @@ export function firstLine({ rows, cause, lockedOut, namespace, limits }: LockLis
     problems ??
     ofLocks(rows.filter(canBeStolen), 'can be stolen') ??
     ofLocks(leaseless, 'cannot be protected') ??
-    ofLocks(rows.filter(isAbandoned), 'seems to be abandoned', 'seem to be abandoned') ??
+    ofLocks(rows.filter(isAbandonedLock), 'seems to be abandoned', 'seem to be abandoned') ??
     `No problem was found in ${locks}${limits.length === 0 ? '' : ', but not everything could be checked'}.`;
   const counts = emptyProtectionCounts();
   for (const row of rows)
-    if (row.protection !== null && row.hasLease && !isExcludedOnPurpose(row)) counts[row.protection] += 1;
+    if (row.protection !== null && row.hasLease && !isLockExcludedByDesign(row)) counts[row.protection] += 1;
   const parts = [
     describeProtectionCounts(counts),
     leaseless.length === 0 ? '' : `${leaseless.length} without a lease`,
@@ -61,18 +65,18 @@ export function firstLine({ rows, cause, lockedOut, namespace, limits }: LockLis
 
 function canBeStolen(row: LockRow): boolean {
   const isOpen = ![null, 'Enforcing', 'FailingClosed'].includes(row.protection);
-  return isOpen && row.hasLease && !isExcludedOnPurpose(row);
+  return isOpen && row.hasLease && !isLockExcludedByDesign(row);
 }
 
 /** Explains why the table says "protected" although the first line doubts it. Empty if the two agree. */
-export function doubtLine({ rows, cause }: LockListing): string {
+export function uncertainProtectionNote({ rows, cause }: LockListing): string {
   return cause !== null && rows.some(({ protection }) => protection === 'Enforcing')
     ? 'PROTECTION shows what the settings would give. The first line says why that may not hold.'
     : '';
 }
 
 /** One line for the locks whose record has no lease duration; empty if there are none. */
-export function leaselessLine(rows: readonly LockRow[]): string {
+export function durationlessLocksNote(rows: readonly LockRow[]): string {
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
   if (leaseless.length === 0) return '';
   const programs = [...new Set(leaseless.flatMap((row) => row.leaseless?.program ?? []))].sort();
@@ -95,7 +99,10 @@ function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
 }
 
 /** One line for each cause for which a theft passes although lockwarden runs. */
-export function gapLines(rows: readonly LockRow[], nameOf: (row: LockRow) => string): readonly string[] {
+export function whyLocksCanBeStolenLines(
+  rows: readonly LockRow[],
+  nameOf: (row: LockRow) => string,
+): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
       // Only a lock's first gap is shown, which is the easiest theft. `explain` has the others.
@@ -104,27 +111,31 @@ export function gapLines(rows: readonly LockRow[], nameOf: (row: LockRow) => str
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
-        return { row, key: mild ?? keyOfGap(gap), why: mild ?? describeGap(gap).why };
+        return {
+          row,
+          key: mild ?? protectionGapGroupingKey(gap),
+          why: mild ?? describeProtectionGap(gap).why,
+        };
       }),
   );
   return [...Map.groupBy(gaps, ({ key }) => key).values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
-    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other')}`;
+    const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other')}`;
     return [`${nameOf(first.row)}${more} can be stolen: ${first.why}`];
   });
 }
 
-export function nextStep({
+export function nextStepAdviceForLocks({
   rows,
   state,
   cause,
   lockedOut,
   namespace,
 }: Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
-  const noLeader = lockedOutLocks({ lockedOut });
+  const noLeader = rejectedCandidatesProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
   // `untimed` needs no next step, because nothing that the reader can do gives such a lock a lease.
-  const problems = rows.flatMap(problemsOf).filter(({ code }) => code !== 'untimed');
+  const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
     return `${diagnoseCommand(namespace)} says why leaders were lost.`;
@@ -133,9 +144,9 @@ export function nextStep({
   const exposed = rows.find(
     (row) => row.protection !== 'Enforcing' && row.hasLease && row.enforcement !== null,
   );
-  if (exposed === undefined && rows.some(isUncoveredAddOn))
+  if (exposed === undefined && rows.some(isAddOnLockWithoutPolicy))
     return namespace === null
-      ? `\`${addOnCommand}\` shows how to protect the add-ons.`
+      ? `\`${listAddOnLocksCommand}\` shows how to protect the add-ons.`
       : 'to protect the add-ons, give the policy above to `kubectl apply -f -`.';
   if (exposed === undefined) return stepWithoutProblem(rows, namespace);
   return exposed.policies.length === 0 && mildRulesOf(exposed) !== undefined
@@ -144,15 +155,15 @@ export function nextStep({
 }
 
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
-  if (rows.some(isAbandoned))
+  if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
   // Excluded locks do not count, because every cluster has those of its nodes and of its control plane.
-  const hasNoLock = namespace === null && rows.every(isExcludedOnPurpose);
-  return hasNoLock ? stepWithoutLock(namespace) : 'nothing needs to be done.';
+  const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
+  return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
 }
 
 /** The next step if no lock was found. A program that lacks the permission to create its lock shows that only in its own log. */
-export function stepWithoutLock(namespace: string | null): string {
+export function adviceWhenNoLockFound(namespace: string | null): string {
   return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
 }
 

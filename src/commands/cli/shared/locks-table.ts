@@ -1,40 +1,49 @@
 /** Prints the locks of `lockwarden locks`. */
 import { describeLock } from '../../../core/lock.ts';
-import { releaseCommand } from '../../../core/message.ts';
-import { addOnNamespace, providersCaveat } from '../../../policy/add-ons.ts';
-import { printData, printItem } from '../../../text/print/data.ts';
+import { releaseCommandLine } from '../../../core/message.ts';
+import { addOnNamespace, kubeSystemWebhookWarning } from '../../../policy/add-ons.ts';
+import { formatAsJsonOrYaml, formatJsonOrYamlStreamItem } from '../../../text/print/data.ts';
 import { Table } from '../../../text/print/table.ts';
-import { painter, takesColour, lineWidthOf, type Paint } from '../../../text/print/terminal.ts';
+import {
+  createTextStyler,
+  supportsColour,
+  terminalWidthOrDefault,
+  type TextStyler,
+} from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { describeLimit, limitLines, type UnreadData } from '../../inspect/cluster/limits.ts';
-import { problemsOf, shownFindings, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
-import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
-import { describeUnmatched } from '../../inspect/cluster/unmatched-policies.ts';
-import type { LockListing } from '../../inspect/locks/lock-listing.ts';
-import type { Io } from '../io.ts';
+import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../../inspect/cluster/limits.ts';
 import {
-  findingLines,
-  policyLines,
-  remedyLines,
-  fenceRemarkLines,
-  findingStyleOf,
-  excludedLine,
+  problemsOfLockRow,
+  findingsToPrintForLock,
+  type LockRow,
+} from '../../inspect/cluster/rows/lock-rows.ts';
+import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
+import type { LockListing } from '../../inspect/locks/lock-listing.ts';
+import type { CommandIo } from '../io.ts';
+import {
+  formatLockFindings,
+  recommendedPolicyYamlLines,
+  formatFindingRemedy,
+  fenceAdviceForSplitBrain,
+  colourOfFinding,
+  excludedLocksSummaryLine,
 } from './finding-text.ts';
 import { joinParagraphs } from './report-text.ts';
-import { columnsOf, shortLockName, type RowChange } from './locks-columns.ts';
+import { locksTableColumns, lockKindSlashName, type ChangedOrDeletedLockRow } from './locks-columns.ts';
 import {
-  addOnLines,
-  doubtLine,
-  firstLine,
-  gapLines,
-  isExcludedOnPurpose,
-  leaselessLine,
-  nextStep,
-  stepWithoutLock,
+  excludedAddOnLocksAdvice,
+  uncertainProtectionNote,
+  locksTableHeadline,
+  whyLocksCanBeStolenLines,
+  isLockExcludedByDesign,
+  durationlessLocksNote,
+  nextStepAdviceForLocks,
+  adviceWhenNoLockFound,
 } from './locks-summary.ts';
 
-export interface PrintOptions {
+export interface LocksPrinterOptions {
   /** `wide` has more columns, `name` prints `lease/NAME`. */
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
   readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
@@ -43,33 +52,33 @@ export interface PrintOptions {
 }
 
 /** The sort keys of `--sort-by`. The lowest rank comes first, and rows with the same rank stay in the order of their names. */
-const ranks: Readonly<Record<PrintOptions['sortBy'], (row: LockRow) => number>> = {
+const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => number>> = {
   name: () => 0,
   age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
   lease: ({ leaseDurationMs }) => leaseDurationMs ?? Number.MAX_VALUE,
   changes: ({ transitions }) => -(transitions ?? -1),
-  findings: (row) => -problemsOf(row).length,
+  findings: (row) => -problemsOfLockRow(row).length,
 };
 
 /** Prints all locks, and then the changes in the same columns. */
 export class LocksPrinter {
-  readonly #options: PrintOptions;
-  readonly #io: Io;
-  readonly #table: Table<RowChange>;
-  readonly #paint: Paint;
+  readonly #options: LocksPrinterOptions;
+  readonly #io: CommandIo;
+  readonly #table: Table<ChangedOrDeletedLockRow>;
+  readonly #paint: TextStyler;
   readonly #printedLimits = new Set<string>();
   #printedRows: ReadonlyMap<string, LockRow> = new Map();
 
-  constructor(options: PrintOptions, io: Io) {
-    const colour = takesColour(io.stdout, io.env);
+  constructor(options: LocksPrinterOptions, io: CommandIo) {
+    const colour = supportsColour(io.stdout, io.env);
     this.#options = options;
     this.#io = io;
-    this.#paint = painter(colour);
+    this.#paint = createTextStyler(colour);
     const isWide = options.output === 'wide';
     const fit = isWide
       ? undefined
-      : { width: lineWidthOf(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
-    this.#table = new Table(columnsOf(isWide, options.allNamespaces), { colour, fit });
+      : { width: terminalWidthOrDefault(io.stdout), shorten: ['HOLDER'], omit: ['RENEWED', 'HOLDER'] };
+    this.#table = new Table(locksTableColumns(isWide, options.allNamespaces), { colour, fit });
   }
 
   printAll(listing: LockListing): void {
@@ -79,13 +88,13 @@ export class LocksPrinter {
     const { lockedOut } = listing;
     const locks = this.#sorted(listing.rows);
     if (!watch && (output === 'json' || output === 'yaml')) {
-      const addOns = policy !== null && { addOns: { policy, caveat: providersCaveat } };
+      const addOns = policy !== null && { addOns: { policy, caveat: kubeSystemWebhookWarning } };
       const unmatched = unmatchedPolicies.length > 0 && { unmatchedPolicies };
       stdout.write(
-        printData(
+        formatAsJsonOrYaml(
           {
             locks,
-            limits: limits.map(describeLimit),
+            limits: limits.map(describeUnreadData),
             notChecked: needWatch,
             blindSpots,
             ...(lockedOut.length > 0 && { lockedOut }),
@@ -105,15 +114,16 @@ export class LocksPrinter {
     this.#printedRows = byLock(locks);
     // A lock that nobody can take may have no row, because it was deleted or could never be created.
     const hasOnlyLockouts = isTable && !isText && lockedOut.length > 0;
-    if (hasOnlyLockouts) stdout.write(`${printable(firstLine(listing))}\n`);
+    if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
     else if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
     if (isTable && !isText) for (const line of unmatchedLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
     // The next step is printed last, so that on a terminal it follows the limits.
-    if ((isText || hasOnlyLockouts) && !watch) stdout.write(`Next: ${printable(nextStep(shown))}\n`);
+    if ((isText || hasOnlyLockouts) && !watch)
+      stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
     // Standard error is used because scripts take an empty standard output for an empty list, as with kubectl.
-    else if (isTable && !watch) stderr.write(`Next: ${stepWithoutLock(namespace)}\n`);
+    else if (isTable && !watch) stderr.write(`Next: ${adviceWhenNoLockFound(namespace)}\n`);
   }
 
   /** Prints the rows that changed since they were last printed. */
@@ -122,16 +132,22 @@ export class LocksPrinter {
     const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
     const deleted = [...this.#printedRows.values()]
       .filter((row) => !current.has(describeLock(row)))
-      .map(({ kind, namespace, name }): RowChange => ({ kind, namespace, name, deleted: true }));
+      .map(({ kind, namespace, name }): ChangedOrDeletedLockRow => ({
+        kind,
+        namespace,
+        name,
+        deleted: true,
+      }));
     for (const change of [...this.#sorted(changed), ...deleted]) this.#io.stdout.write(this.#format(change));
     this.#printedRows = current;
   }
 
   /** Prints what could not be seen or checked, each limit only once. */
   printLimits(limits: readonly UnreadData[]): void {
-    const unprinted = limits.filter((each) => !this.#printedLimits.has(describeLimit(each)));
-    for (const line of limitLines(unprinted)) this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
-    for (const each of unprinted) this.#printedLimits.add(describeLimit(each));
+    const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
+    for (const line of unreadDataWarningLines(unprinted))
+      this.#io.stderr.write(`lockwarden: ${printable(line)}\n`);
+    for (const each of unprinted) this.#printedLimits.add(describeUnreadData(each));
   }
 
   #sorted(rows: readonly LockRow[]): readonly LockRow[] {
@@ -140,17 +156,17 @@ export class LocksPrinter {
   }
 
   /** Formats a change. In a table, the row is followed by a sentence about each new finding. */
-  #format(change: RowChange): string {
+  #format(change: ChangedOrDeletedLockRow): string {
     const { output } = this.#options;
-    if (output === 'json' || output === 'yaml') return printItem(change, output);
-    if (output === 'name') return `${shortLockName(change)}\n`;
+    if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
+    if (output === 'name') return `${lockKindSlashName(change)}\n`;
     const known = codesOf(this.#printedRows.get(describeLock(change)));
-    const sentences = ('deleted' in change ? [] : shownFindings(change))
+    const sentences = ('deleted' in change ? [] : findingsToPrintForLock(change))
       .filter(({ code }) => !known.includes(code))
       .flatMap((each) => [
-        `  ${this.#paint(findingStyleOf(each.code), each.code)}: ${each.message}`,
-        ...remedyLines(each),
-        ...policyLines([each]),
+        `  ${this.#paint(colourOfFinding(each.code), each.code)}: ${each.message}`,
+        ...formatFindingRemedy(each),
+        ...recommendedPolicyYamlLines([each]),
       ]);
     return `${this.#table.print([change])}${sentences.map((line) => `${line}\n`).join('')}`;
   }
@@ -158,45 +174,49 @@ export class LocksPrinter {
   #report(listing: LockListing): string {
     const { rows, state, namespace, needWatch, blindSpots, addOnPolicy } = listing;
     const { output, allNamespaces, watch } = this.#options;
-    const nameOf = allNamespaces ? describeLock : shortLockName;
-    const isQuiet = (row: LockRow): boolean => isExcludedOnPurpose(row) && shownFindings(row).length === 0;
+    const nameOf = allNamespaces ? describeLock : lockKindSlashName;
+    const isQuiet = (row: LockRow): boolean =>
+      isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
     // Excluded locks are not folded into one line in kube-system, because a user who asks for that namespace wants to
     // see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
-    const named = rows.map((row) => ({ name: nameOf(row), findings: shownFindings(row) }));
+    const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
     // `release` is suggested if the holder's pod is gone: a candidate has to wait until the lease expires, but a person
     // need not.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
-      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommand(row)}`);
-    const gaps = state === 'Running' ? gapLines(rows, nameOf) : [];
+      .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommandLine(row)}`);
+    const gaps = state === 'Running' ? whyLocksCanBeStolenLines(rows, nameOf) : [];
     const notes = [
-      doubtLine(listing),
+      uncertainProtectionNote(listing),
       ...unmatchedLines(listing),
-      leaselessLine(rows),
-      isFolded ? excludedLine(rows.filter(isQuiet)) : '',
-      ...(state === 'Running' ? fenceRemarkLines(rows.flatMap(shownFindings)) : []),
+      durationlessLocksNote(rows),
+      isFolded ? excludedLocksSummaryLine(rows.filter(isQuiet)) : '',
+      ...(state === 'Running' ? fenceAdviceForSplitBrain(rows.flatMap(findingsToPrintForLock)) : []),
       watch || needWatch.length === 0 ? '' : `Not checked without --watch: ${needWatch.join(', ')}.`,
       ...blindSpots.map((each) => `Not checked: ${each}.`),
     ];
     return joinParagraphs([
-      printable(firstLine(listing)),
+      printable(locksTableHeadline(listing)),
       this.#table.print(isFolded ? rows.filter((row) => !isQuiet(row)) : rows),
-      [...findingLines(named, this.#paint), ...releasable, ...gaps].join('\n'),
-      state === 'Running' ? addOnLines(rows, addOnPolicy, namespace).join('\n') : '',
+      [...formatLockFindings(named, this.#paint), ...releasable, ...gaps].join('\n'),
+      state === 'Running' ? excludedAddOnLocksAdvice(rows, addOnPolicy, namespace).join('\n') : '',
       notes.filter((note) => note !== '').join('\n'),
     ]);
   }
 }
 
 function unmatchedLines({ unmatchedPolicies }: LockListing): readonly string[] {
-  return unmatchedPolicies.map((each) => printable(describeUnmatched(each)));
+  return unmatchedPolicies.map((each) => printable(describeUnmatchedPolicy(each)));
 }
 
 function withoutOutage(row: LockRow, { state, ownNamespace }: LockListing): LockRow {
   if (state !== 'Down') return row;
-  return { ...row, findings: row.findings.filter(({ code }) => !followsFromOutage(code, row, ownNamespace)) };
+  return {
+    ...row,
+    findings: row.findings.filter(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
+  };
 }
 
 function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {

@@ -1,11 +1,13 @@
 import type { JsonObject } from '../../../core/locks/json.ts';
-import { printData, printYaml } from '../../../text/print/data.ts';
+import { formatAsJsonOrYaml, printYaml } from '../../../text/print/data.ts';
 
 /** Formats objects for `kubectl apply -f -`. */
-export const objectPrinters: Readonly<Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>> = {
+export const manifestFormatters: Readonly<
+  Record<'yaml' | 'json', (objects: readonly JsonObject[]) => string>
+> = {
   yaml: (objects) =>
     objects
       .map((object) => printYaml(object, { lineWidth: 110, aliasDuplicateObjects: false }))
       .join('---\n'),
-  json: (items) => printData({ apiVersion: 'v1', kind: 'List', items }, 'json'),
+  json: (items) => formatAsJsonOrYaml({ apiVersion: 'v1', kind: 'List', items }, 'json'),
 };

@@ -18,7 +18,10 @@ const policyPattern =
  *
  * @throws LockwardenError `UsageInvalid` for a file that cannot be read
  */
-export async function policyFiles(paths: readonly string[], stdin: StandardInput): Promise<SourceFile[]> {
+export async function readPolicyFilesAndFolders(
+  paths: readonly string[],
+  stdin: StandardInput,
+): Promise<SourceFile[]> {
   const files: SourceFile[] = [];
   for (const path of paths) {
     // If `stat` fails, `readText` reports why.

@@ -1,15 +1,19 @@
 /** Prints rejections as a table, JSON, YAML or CSV. Pure. */
-import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
-import { printItem } from '../../../text/print/data.ts';
-import { instantText } from '../../../text/print/words.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import { formatJsonOrYamlStreamItem } from '../../../text/print/data.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { durationCell, emptyCell } from '../../../text/print/cells.ts';
 import { Table, type Column, type TableOptions } from '../../../text/print/table.ts';
-import type { Rejection } from '../../inspect/logs/entry.ts';
-import { outcomeOf, outcomeStyles, writerOf } from '../../inspect/logs/rejections.ts';
+import type { LoggedViolation } from '../../inspect/logs/entry.ts';
+import {
+  violationOutcomeLabelOf,
+  outcomeColorByEnforcement,
+  writerPodOrUsername,
+} from '../../inspect/logs/rejections.ts';
 import { printable } from '../../../text/print/text.ts';
-import { painter, type Style } from '../../../text/print/terminal.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../../text/print/terminal.ts';
 
-export type ReviewFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
+export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
 export interface TableLayout {
   readonly colour: boolean;
@@ -17,23 +21,23 @@ export interface TableLayout {
   readonly width: number | null;
 }
 
-type SizedColumn = readonly [title: string, cell: (rejection: Rejection) => string, width: number];
+type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
 
 /** The columns of the table. Each number is the column's fixed width with `--follow`. */
 const table: readonly SizedColumn[] = [
-  ['TIME', ({ atMs }) => instantText(atMs), 20],
-  ['LOCK', ({ record }) => lockOfRecord(record), 22],
+  ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
+  ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
   ['HOLDER', ({ record }) => record.holder ?? emptyCell, 24],
   ['WOULD-BE HOLDER', ({ record }) => record.wouldBeHolder ?? emptyCell, 24],
-  ['WHO', ({ record }) => writerOf(record), 16],
+  ['WHO', ({ record }) => writerPodOrUsername(record), 16],
   ['REASON', ({ record }) => record.reason, 19],
-  ['OUTCOME', outcomeOf, 8],
+  ['OUTCOME', violationOutcomeLabelOf, 8],
   ['COUNT', ({ record }) => String(record.count), 5],
 ];
 
 const wide: readonly SizedColumn[] = [
   ...table,
-  ['LAST', ({ lastMs }) => instantText(lastMs), 20],
+  ['LAST', ({ lastMs }) => formatRfc3339Seconds(lastMs), 20],
   ['RULE', ({ record }) => record.rule, 4],
   ['POLICY', ({ record }) => record.policy, 24],
   ['EVIDENCE', ({ record }) => record.evidence, 8],
@@ -46,15 +50,15 @@ const wide: readonly SizedColumn[] = [
 /** A narrow terminal omits the columns of the holders, because the pod that wrote matters most. */
 const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
 
-export function rejectionsCsv(rejections: readonly Rejection[]): string {
+export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
   return csvHeader + rejections.map(csvRow).join('');
 }
 
 /** The table alone, without a final newline. */
-export function rejectionTable(rows: readonly Rejection[], { colour, width }: TableLayout): string {
+export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
   const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
-    const styled = columns.map(([title, cell]): Column<Rejection> =>
-      cell === outcomeOf ? [title, cell, outcomeStyle] : [title, cell],
+    const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
+      cell === violationOutcomeLabelOf ? [title, cell, colourOfRejectionOutcome] : [title, cell],
     );
     return new Table(styled, options).print(rows).trimEnd();
   };
@@ -68,37 +72,37 @@ export function rejectionTable(rows: readonly Rejection[], { colour, width }: Ta
 }
 
 /** Shorter columns, which leave room for the lock and the writer. The period above the table has the whole date. */
-function tight(rows: readonly Rejection[]): readonly SizedColumn[] {
-  const days = new Set(rows.map(({ atMs }) => instantText(atMs).slice(0, 'YYYY-MM-DD'.length)));
+function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
+  const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
-  const time: SizedColumn = ['TIME', ({ atMs }) => instantText(atMs).slice(from), 0];
+  const time: SizedColumn = ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs).slice(from), 0];
   const hasRepeats = rows.some(({ record }) => record.count > 1);
   return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
 }
 
 /** The printer for `--follow`. Its columns have fixed widths, because the header is printed before any row is known. */
-export function streamPrinter(
-  format: ReviewFormat,
+export function rejectionPrinterForFollow(
+  format: RejectionOutputFormat,
   colour: boolean,
-): { header: string; row: (rejection: Rejection) => string } {
+): { header: string; row: (rejection: LoggedViolation) => string } {
   if (format === 'csv') return { header: csvHeader, row: csvRow };
   if (format === 'json' || format === 'yaml')
-    return { header: '', row: ({ record }) => printItem(record, format) };
-  const paint = painter(colour);
+    return { header: '', row: ({ record }) => formatJsonOrYamlStreamItem(record, format) };
+  const paint = createTextStyler(colour);
   const columns = format === 'wide' ? wide : narrow;
   const titles = columns.map(([title, , width]) => title.padEnd(width));
-  const row = (rejection: Rejection): string => {
+  const row = (rejection: LoggedViolation): string => {
     const cells = columns.map(([, cell, width]) => {
       const text = printable(cell(rejection)).padEnd(width);
-      return cell === outcomeOf ? paint(outcomeStyle(rejection), text) : text;
+      return cell === violationOutcomeLabelOf ? paint(colourOfRejectionOutcome(rejection), text) : text;
     });
     return `${cells.join('  ').trimEnd()}\n`;
   };
   return { header: `${paint('bold', titles.join('  ').trimEnd())}\n`, row };
 }
 
-export function outcomeStyle({ record }: Pick<Rejection, 'record'>): Style {
-  return outcomeStyles[record.enforcement];
+export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'record'>): TerminalTextStyle {
+  return outcomeColorByEnforcement[record.enforcement];
 }
 
 /** Formats a range of durations, such as `1s..2s` or `>=1s`. */
@@ -115,7 +119,7 @@ const csvHeader =
   'elapsedMaxMs,leaseDurationMs,remainingMinMs,remainingMaxMs,dryRun,instance,reviewUid\r\n';
 const csvKeys = csvHeader.trimEnd().split(',');
 
-function csvRow({ record }: Pick<Rejection, 'record'>): string {
+function csvRow({ record }: Pick<LoggedViolation, 'record'>): string {
   return `${csvKeys.map((key) => csvCell(record[key])).join(',')}\r\n`;
 }
 

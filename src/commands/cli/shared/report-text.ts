@@ -1,5 +1,5 @@
 /** The parts that the tables of `replay` and `preflight` have in common. */
-import { counted, instantText } from '../../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
 /** Joins the paragraphs that are not empty, with a final newline. */
 export function joinParagraphs(texts: readonly string[]): string {
@@ -18,11 +18,14 @@ interface LogExtent {
   readonly to: number | string | null;
 }
 
-export function seenInLog(name: string, { lines, from, to }: LogExtent): string {
-  const period = from === null || to === null ? '' : `, from ${wholeSeconds(from)} to ${wholeSeconds(to)}`;
-  return `Seen in ${counted(lines, 'line')} of ${name}${period}`;
+export function describeLogSizeAndPeriod(name: string, { lines, from, to }: LogExtent): string {
+  const period =
+    from === null || to === null
+      ? ''
+      : `, from ${formatReportTimeToSeconds(from)} to ${formatReportTimeToSeconds(to)}`;
+  return `Seen in ${countWithNoun(lines, 'line')} of ${name}${period}`;
 }
 
-export function wholeSeconds(time: number | string): string {
-  return instantText(new Date(time).getTime());
+export function formatReportTimeToSeconds(time: number | string): string {
+  return formatRfc3339Seconds(new Date(time).getTime());
 }

@@ -2,23 +2,23 @@
 import { addAbortSignal } from 'node:stream';
 import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import type { LogSources, SourceIo } from '../../inspect/logs/sources/options.ts';
-import { durationMs } from '../../../policy/duration.ts';
+import type { LogSourceOptions, LogReaderIo } from '../../inspect/logs/sources/options.ts';
+import { parseDurationToMs } from '../../../policy/duration.ts';
 import { printable } from '../../../text/print/text.ts';
-import { processIo, type Io } from '../io.ts';
+import { processIo, type CommandIo } from '../io.ts';
 
 /** Selects the logs or replicas to read. flags.ts describes each option. */
-export interface ReviewSourceOptions extends Omit<LogSources, 'sinceMs'> {
+export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
   readonly since?: string;
 }
 
-export interface ReviewIo extends Omit<Io, 'stdin'> {
+export interface ReviewCommandIo extends Omit<CommandIo, 'stdin'> {
   /** Ends early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
 }
 
-export function processReviewIo(): ReviewIo {
+export function processIoForReviewCommand(): ReviewCommandIo {
   return { ...processIo(), stdin: readStdin, stdinIsTerminal: process.stdin.isTTY };
 }
 
@@ -37,19 +37,19 @@ const sinceMsMax = 366 * 24 * 3_600_000;
 export function parseSince(text: string | undefined): number | null {
   if (text === undefined) return null;
   const days = /^(\d{1,3})d$/.exec(text)?.[1];
-  const ms = days === undefined ? durationMs(text) : Number(days) * 24 * 3_600_000;
+  const ms = days === undefined ? parseDurationToMs(text) : Number(days) * 24 * 3_600_000;
   if (ms !== null && ms > 0 && ms <= sinceMsMax) return ms;
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }
 
 /** @throws LockwardenError for an invalid namespace or duration */
-export function sourcesOf({ since, ...options }: ReviewSourceOptions): LogSources {
+export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
   return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
 }
 
 /** Caveats go to standard error, so that they are seen with every output format. */
-export function sourceIoOf(io: ReviewIo): SourceIo {
+export function ioForReadingLogSources(io: ReviewCommandIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

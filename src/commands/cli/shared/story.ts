@@ -1,35 +1,35 @@
 /** Explains one rejection to an on-call engineer, from its record and the other log entries about the lock. Pure. */
 import { sharedIdentityRemedy } from '../../../reports/records/shared-identity.ts';
 import { textAt } from '../../../core/locks/json.ts';
-import { quote, seconds } from '../../../core/message.ts';
-import { reasons } from '../../../core/reasons.ts';
-import { span as duration } from '../../../core/span.ts';
-import { isPolicyKey } from '../../../policy/policy-ref.ts';
-import { shellWord } from '../../../text/print/shell.ts';
-import { counted, instantText } from '../../../text/print/words.ts';
-import { clauseTexts } from './clauses.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from '../../../core/message.ts';
+import { violationReasonDescriptions } from '../../../core/reasons.ts';
+import { formatTimeSpan as duration } from '../../../core/span.ts';
+import { isPolicyRefString } from '../../../policy/policy-ref.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { ruleSpecificationTextsById } from './clauses.ts';
 import {
-  lockTitle,
+  lockDisplayName,
   type LoggedHolderChange,
   type LockLogEntry,
-  type Rejection,
+  type LoggedViolation,
 } from '../../inspect/logs/entry.ts';
 import {
-  countWrites,
-  isOfSecondPod,
-  groupKey,
-  isReplayed,
-  outcomeOf,
+  countViolatingWrites,
+  isDuplicateIdentityRejection,
+  repeatedRejectionKey,
+  isFromAuditLogReplay,
+  violationOutcomeLabelOf,
   shortUsername,
 } from '../../inspect/logs/rejections.ts';
-import { withoutFailedCreations } from '../../inspect/logs/sightings.ts';
-import { timelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
+import { withoutFailedLockCreations } from '../../inspect/logs/sightings.ts';
+import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 
 /** The output of `review show -o json`. */
-export interface Story {
+export interface RejectionExplanation {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
-  readonly record: Rejection['record'];
+  readonly record: LoggedViolation['record'];
 }
 
 interface Chapter {
@@ -40,21 +40,26 @@ interface Chapter {
 }
 
 /** Builds the explanation of a rejection. All `entries` must be about the lock of that rejection. */
-export function storyOf(rejection: Rejection, entries: readonly LockLogEntry[]): Story {
+export function explainRejection(
+  rejection: LoggedViolation,
+  entries: readonly LockLogEntry[],
+): RejectionExplanation {
   const { record, atMs } = rejection;
-  const key = groupKey(rejection);
-  const isIncluded = entries.some((entry) => entry.kind === 'rejection' && groupKey(entry) === key);
-  const timeline = timelineOf(record, isIncluded ? entries : [...entries, rejection]);
-  const changes = withoutFailedCreations(entries).filter((entry) => entry.kind === 'change');
+  const key = repeatedRejectionKey(rejection);
+  const isIncluded = entries.some(
+    (entry) => entry.kind === 'rejection' && repeatedRejectionKey(entry) === key,
+  );
+  const timeline = lockTimelineOf(record, isIncluded ? entries : [...entries, rejection]);
+  const changes = withoutFailedLockCreations(entries).filter((entry) => entry.kind === 'change');
   const held =
     record.holder === null
       ? ['Nobody held the lock, as far as the record tells.']
       : [heldSince(record.holder, atMs, timeline), nextChange(atMs, changes)];
-  const policy = isPolicyKey(record.policy)
+  const policy = isPolicyRefString(record.policy)
     ? `It was checked against ${record.policy}.`
     : 'No policy covered the lock: the built-in defaults held.';
   return {
-    headline: `${instantText(atMs)}  ${lockTitle(record)}: ${outcomeOf(rejection)}, ${record.reason}`,
+    headline: `${formatRfc3339Seconds(atMs)}  ${lockDisplayName(record)}: ${violationOutcomeLabelOf(rejection)}, ${record.reason}`,
     chapters: [
       { title: 'Who', sentences: [...writer(rejection)] },
       { title: 'Tried', sentences: [...attempt(rejection, changes)] },
@@ -69,14 +74,14 @@ export function storyOf(rejection: Rejection, entries: readonly LockLogEntry[]):
   };
 }
 
-function* writer({ record }: Rejection): Iterable<string> {
+function* writer({ record }: LoggedViolation): Iterable<string> {
   const { pod, podUid, requester, instance } = record;
   const user = shortUsername(requester) || 'an unknown user';
   if (pod === null) yield `The write came from ${user}; its token named no pod.`;
   else
-    yield `The write came from the pod ${quote(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
-  if (isReplayed(record)) yield '`lockwarden replay` checked it afterwards.';
-  else if (instance !== '') yield `The replica ${quote(instance)} checked it.`;
+    yield `The write came from the pod ${quoteUntrustedText(pod)}${podUid === null ? '' : ` (uid ${podUid})`} as ${user}.`;
+  if (isFromAuditLogReplay(record)) yield '`lockwarden replay` checked it afterwards.';
+  else if (instance !== '') yield `The replica ${quoteUntrustedText(instance)} checked it.`;
 }
 
 const attempts = {
@@ -105,33 +110,38 @@ const replayedEndings = {
   Audit: 'lockwarden would have let it through and recorded it.',
 } as const;
 
-function* attempt({ record }: Rejection, changes: readonly LoggedHolderChange[]): Iterable<string> {
+function* attempt({ record }: LoggedViolation, changes: readonly LoggedHolderChange[]): Iterable<string> {
   const { transition, operation, wouldBeHolder, reviewUid } = record;
   const action = textAt(attempts, transition) || `${operation || 'write'} the lock`;
-  yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quote(wouldBeHolder)} as its holder`}.`;
+  yield `It tried to ${action}${wouldBeHolder === null ? '' : `, with ${quoteUntrustedText(wouldBeHolder)} as its holder`}.`;
   const releaseReason = changes.find((change) => change.record.reviewUid === reviewUid)?.record.releaseReason;
-  if (releaseReason != null) yield `It was \`lockwarden release\`, for this reason: ${quote(releaseReason)}.`;
-  yield (isReplayed(record) ? replayedEndings : endings)[record.enforcement];
+  if (releaseReason != null)
+    yield `It was \`lockwarden release\`, for this reason: ${quoteUntrustedText(releaseReason)}.`;
+  yield (isFromAuditLogReplay(record) ? replayedEndings : endings)[record.enforcement];
   if (record.dryRun) yield 'It was a dry run: nothing would have been stored in any case.';
 }
 
 function heldSince(holder: string, atMs: number, { spans }: LockTimeline): string {
   const span = spans.findLast(({ fromMs }) => fromMs <= atMs);
   if (span?.holder !== holder || !span.isFromKnown)
-    return `${quote(holder)} held it; since when these logs do not tell.`;
-  const taker = span.pod === null ? shortUsername(span.requester ?? '') : `the pod ${quote(span.pod)}`;
+    return `${quoteUntrustedText(holder)} held it; since when these logs do not tell.`;
+  const taker =
+    span.pod === null ? shortUsername(span.requester ?? '') : `the pod ${quoteUntrustedText(span.pod)}`;
   const takenBy = taker === '' ? '' : `, taken by ${taker}`;
-  return `${quote(holder)} had held it since ${instantText(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
+  return `${quoteUntrustedText(holder)} had held it since ${formatRfc3339Seconds(span.fromMs)}, for ${duration(atMs - span.fromMs)}${takenBy}.`;
 }
 
 function nextChange(atMs: number, changes: readonly LoggedHolderChange[]): string {
   const [next] = changes.filter((change) => change.atMs > atMs).sort((a, b) => a.atMs - b.atMs);
   if (next === undefined) return 'These logs tell of no change of holder after it.';
   const { newHolder, requester, releaseReason } = next.record;
-  const event = newHolder === null ? 'the lock became free' : `${quote(newHolder)} took the lock`;
+  const event =
+    newHolder === null ? 'the lock became free' : `${quoteUntrustedText(newHolder)} took the lock`;
   const cause =
-    releaseReason === null ? '' : `: ${shortUsername(requester)} freed it by hand (${quote(releaseReason)})`;
-  return `${duration(next.atMs - atMs)} later, at ${instantText(next.atMs)}, ${event}${cause}.`;
+    releaseReason === null
+      ? ''
+      : `: ${shortUsername(requester)} freed it by hand (${quoteUntrustedText(releaseReason)})`;
+  return `${duration(next.atMs - atMs)} later, at ${formatRfc3339Seconds(next.atMs)}, ${event}${cause}.`;
 }
 
 const evidenceSources = {
@@ -140,11 +150,11 @@ const evidenceSources = {
   recorded: 'Only the holder’s own record tells of the last renewal',
 };
 
-function evidence({ record }: Rejection): readonly string[] {
+function evidence({ record }: LoggedViolation): readonly string[] {
   const { elapsedMinMs, elapsedMaxMs, leaseDurationMs, remainingMinMs, remainingMaxMs } = record;
   const source = textAt(evidenceSources, record.evidence);
   if (source === '' || elapsedMinMs === null) return ['No promise with a time stood in the way.'];
-  const lease = leaseDurationMs === null ? '' : `, of a lease of ${seconds(leaseDurationMs)}`;
+  const lease = leaseDurationMs === null ? '' : `, of a lease of ${formatDurationInSeconds(leaseDurationMs)}`;
   const age = `${source}: ${range(elapsedMinMs, elapsedMaxMs)} before the write${lease}.`;
   if (remainingMaxMs === null) return [age];
   if (remainingMaxMs <= 0) return [age, 'The lease had expired.'];
@@ -153,28 +163,34 @@ function evidence({ record }: Rejection): readonly string[] {
 }
 
 function range(min: number, max: number | null): string {
-  if (max === null) return `at least ${seconds(min)}`;
-  return seconds(min) === seconds(max) ? seconds(min) : `${seconds(min)} to ${seconds(max)}`;
+  if (max === null) return `at least ${formatDurationInSeconds(min)}`;
+  return formatDurationInSeconds(min) === formatDurationInSeconds(max)
+    ? formatDurationInSeconds(min)
+    : `${formatDurationInSeconds(min)} to ${formatDurationInSeconds(max)}`;
 }
 
-function* rule({ record }: Rejection): Iterable<string> {
+function* rule({ record }: LoggedViolation): Iterable<string> {
   const { reason, alsoViolated, detail } = record;
-  yield `${reason}: ${textAt(reasons, reason) || 'not known to this version'}.`;
-  const clause = textAt(clauseTexts, record.rule);
+  yield `${reason}: ${textAt(violationReasonDescriptions, reason) || 'not known to this version'}.`;
+  const clause = textAt(ruleSpecificationTextsById, record.rule);
   if (clause !== '') yield `docs/semantics.md, ${record.rule}: “${clause}”`;
   if (alsoViolated.length > 0) yield `It also broke ${alsoViolated.join(', ')}.`;
-  if (detail !== '') yield `The client ${isReplayed(record) ? 'would have been' : 'was'} told: ${detail}`;
+  if (detail !== '')
+    yield `The client ${isFromAuditLogReplay(record) ? 'would have been' : 'was'} told: ${detail}`;
 }
 
-function* frequency(rejection: Rejection, { rejections }: LockTimeline): Iterable<string> {
-  const group = rejections.find((each) => groupKey(each) === groupKey(rejection)) ?? rejection;
+function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): Iterable<string> {
+  const group =
+    rejections.find((each) => repeatedRejectionKey(each) === repeatedRejectionKey(rejection)) ?? rejection;
   const { record, atMs, lastMs } = group;
   if (record.count === 1) yield 'Once.';
-  else yield `${record.count} times in the same way, from ${instantText(atMs)} to ${instantText(lastMs)}.`;
+  else
+    yield `${record.count} times in the same way, from ${formatRfc3339Seconds(atMs)} to ${formatRfc3339Seconds(lastMs)}.`;
   const others = rejections.filter((each) => each !== group);
   const otherReasons = [...new Set(others.map((each) => each.record.reason))].sort();
   if (others.length === 0) yield 'These logs tell of no other violation on this lock.';
-  else yield `This lock had ${counted(countWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
+  else
+    yield `This lock had ${countWithNoun(countViolatingWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
 /** Advice for reasons that depend on a field of the policy. */
@@ -193,25 +209,25 @@ const fieldAdvice = {
 const releasable = ['PrematureTakeover', 'ForeignRelease'];
 const thefts = ['PrematureTakeover', 'PrematureRecreation'];
 
-function* advice(rejection: Rejection): Iterable<string> {
+function* advice(rejection: LoggedViolation): Iterable<string> {
   const { reason, policy } = rejection.record;
-  if (isOfSecondPod(rejection.record)) {
+  if (isDuplicateIdentityRejection(rejection.record)) {
     yield `The policy keeps this pod a standby, so that only one leads. ${sharedIdentityRemedy}`;
     return;
   }
   if (Object.hasOwn(fieldAdvice, reason)) yield textAt(fieldAdvice, reason);
   const setting = `rules: [{ reason: ${/^\w+$/.test(reason) ? reason : 'REASON'}, enforcement: Warn }]`;
-  const target = isPolicyKey(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
+  const target = isPolicyRefString(policy) ? `\`${policy}\`` : 'a LockPolicy for this lock';
   yield `To let such writes through while you look, say \`${setting}\` in ${target}.`;
-  if (isPolicyKey(policy))
+  if (isPolicyRefString(policy))
     yield 'A more specific policy or a floor can override that, which `lockwarden explain` shows.';
   if (thefts.includes(reason))
     yield 'A taker that may cut in (a failover tool, an operator’s script) belongs in `exempt` instead.';
   if (releasable.includes(reason)) yield '`lockwarden release` frees the lock of a holder that is dead.';
 }
 
-function* commands({ record: { lockKind, name, namespace, reason } }: Rejection): Iterable<string> {
-  const lock = `${shellWord(`${lockKind.toLowerCase()}/${name}`)} -n ${shellWord(namespace)}`;
+function* commands({ record: { lockKind, name, namespace, reason } }: LoggedViolation): Iterable<string> {
+  const lock = `${quoteForShell(`${lockKind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)}`;
   yield `lockwarden explain ${lock}`;
   yield `lockwarden review timeline ${lock} --cluster`;
   yield `kubectl get ${lock} -o yaml --show-managed-fields`;

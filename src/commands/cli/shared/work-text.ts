@@ -1,57 +1,68 @@
 /** Prints for people whether two pods worked at once. Pure. */
-import type { ConcurrentWork } from '../../../reports/diagnosis/work/concurrent-work.ts';
-import type { WorkReport } from '../../inspect/diagnose/work.ts';
-import { painter } from '../../../text/print/terminal.ts';
+import type { ConcurrentPodWritesReport } from '../../../reports/diagnosis/work/concurrent-work.ts';
+import type { SplitBrainWritesReport } from '../../inspect/diagnose/work.ts';
+import { createTextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted, instantText, listed } from '../../../text/print/words.ts';
+import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
 
 /** LIMIT: a few paragraphs and resources are enough to see a pattern. `-o json` has all of them. */
 const [paragraphsMax, resourcesMax] = [10, 5];
 
 /** The sentence that reports pods which worked at once; empty if none did. */
-export function workVerdict(cases: readonly ConcurrentWork[], scope: string): string {
+export function concurrentPodWorkHeadline(
+  cases: readonly ConcurrentPodWritesReport[],
+  scope: string,
+): string {
   const certain = cases.filter(({ isTwoLeaders }) => isTwoLeaders).length;
   const fenced = cases.filter(({ isFenced }) => isFenced).length;
   const others = cases.length - certain - fenced;
   if (fenced > 0 && fenced === cases.length)
-    return `A fence rejected the late changes of ${counted(fenced, 'former leader')}${scope}.`;
+    return `A fence rejected the late changes of ${countWithNoun(fenced, 'former leader')}${scope}.`;
   const parts = [
-    certain > 0 && `${counted(certain, 'case')} of two leaders`,
-    fenced > 0 && `${counted(fenced, 'case')} that a fence stopped`,
-    others > 0 && `${counted(others, 'case')} that may be on purpose`,
+    certain > 0 && `${countWithNoun(certain, 'case')} of two leaders`,
+    fenced > 0 && `${countWithNoun(fenced, 'case')} that a fence stopped`,
+    others > 0 && `${countWithNoun(others, 'case')} that may be on purpose`,
   ].filter((each) => each !== false);
-  return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${listed(parts)}.`;
+  return cases.length === 0 ? '' : `Two pods worked at once${scope}: ${joinAsEnglishList(parts)}.`;
 }
 
 /**
  * A paragraph for each case of concurrent work, those with two leaders first.
  * Without cases, it says which writes were compared.
  */
-export function workParagraphs(work: WorkReport | null, colour: boolean): readonly string[] {
+export function concurrentPodWorkParagraphs(
+  work: SplitBrainWritesReport | null,
+  colour: boolean,
+): readonly string[] {
   if (work === null || work.writes === 0) return [];
   const { concurrent, writes, resources } = work;
   const more = resources.length - resourcesMax;
-  const named = listed([...resources.slice(0, resourcesMax), ...(more > 0 ? [`${more} more`] : [])]);
+  const named = joinAsEnglishList([
+    ...resources.slice(0, resourcesMax),
+    ...(more > 0 ? [`${more} more`] : []),
+  ]);
   if (concurrent.length === 0)
     return [
-      `No pods were seen to write in turn, or after losing a lock. Compared: ${counted(writes, 'write')} to ${printable(named)}. An audit log shows no work outside the Kubernetes API.`,
+      `No pods were seen to write in turn, or after losing a lock. Compared: ${countWithNoun(writes, 'write')} to ${printable(named)}. An audit log shows no work outside the Kubernetes API.`,
     ];
   const shown = concurrent.toSorted((a, b) => Number(b.isTwoLeaders) - Number(a.isTwoLeaders));
   const left = shown.length - paragraphsMax;
   return [
     ...shown.slice(0, paragraphsMax).map((each) => paragraphOf(each, colour)),
-    left > 0 ? `${counted(left, 'more case is', 'more cases are')} left out: -o json` : '',
+    left > 0 ? `${countWithNoun(left, 'more case is', 'more cases are')} left out: -o json` : '',
   ];
 }
 
-function paragraphOf(work: ConcurrentWork, colour: boolean): string {
+function paragraphOf(work: ConcurrentPodWritesReport, colour: boolean): string {
   const { cause, isTwoLeaders, isFenced, user, locks, first, last, evidence, advice } = work;
-  const period = [...new Set([first, last].map((time) => instantText(Date.parse(time))))].join(' to ');
+  const period = [...new Set([first, last].map((time) => formatRfc3339Seconds(Date.parse(time))))].join(
+    ' to ',
+  );
   const lines = [
     `${period}  ${isTwoLeaders ? 'two led at once' : isFenced ? 'the fence held' : 'this may be on purpose'}`,
     ...evidence.map((each) => `- ${each}`),
     `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${advice}`,
   ];
-  const title = `${painter(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(listed(locks) || user)}`;
+  const title = `${createTextStyler(colour)(isTwoLeaders ? 'red' : 'yellow', cause)}: ${printable(joinAsEnglishList(locks) || user)}`;
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }

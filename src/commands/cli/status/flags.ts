@@ -16,7 +16,7 @@ A cluster is protected while the theft of a lock is rejected. This command store
 lockwarden, also if that only audits or warns. It is 1 if one does not, if their clocks differ, if lockwarden is suspended, if a lock has
 no leader because of lockwarden, if a failing task limits protection, or if --enforcing is not met. It is 2 for wrong usage.`;
 
-export function addStatus(program: CliCommand): void {
+export function addStatusCommand(program: CliCommand): void {
   program
     .command('status')
     .description('Show whether a cluster is protected, by which replicas, and what is wrong.')
@@ -27,5 +27,5 @@ export function addStatus(program: CliCommand): void {
     .option('--enforcing', 'fail unless thefts are rejected; with --wait, wait for that', false)
     .option('--timeout <duration>', 'with --wait: give up after this time', '5m')
     .addHelpText('after', statusHelp)
-    .runs(async () => (await import('./status.ts')).status);
+    .runs(async () => (await import('./status.ts')).runStatusCommand);
 }

@@ -1,26 +1,26 @@
 /** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { span } from '../../../core/span.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
 import { describeFailure } from '../../../enforcement/claims/failures.ts';
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
-  protectionOrder,
+  protectionStatesInOrder,
 } from '../../../enforcement/claims/protection.ts';
-import { addOnCommand } from '../../../policy/add-ons.ts';
-import { painter, type Style } from '../../../text/print/terminal.ts';
+import { listAddOnLocksCommand } from '../../../policy/add-ons.ts';
+import { createTextStyler, type TerminalTextStyle } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted } from '../../../text/print/words.ts';
-import { letsTheftsPass } from '../../inspect/cluster/api-servers.ts';
-import { countsCaveat } from '../../inspect/cluster/assessment.ts';
-import { followsFromOutage } from '../../inspect/cluster/rows/row-findings.ts';
-import { describeUnmatched } from '../../inspect/cluster/unmatched-policies.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { faultLetsTheftsPass } from '../../inspect/cluster/api-servers.ts';
+import { protectedLockCountCaveat } from '../../inspect/cluster/assessment.ts';
+import { isCausedByLockwardenOutage } from '../../inspect/cluster/rows/row-findings.ts';
+import { describeUnmatchedPolicy } from '../../inspect/cluster/unmatched-policies.ts';
 import type { ClusterStatus, StatusReport } from '../../inspect/status/report.ts';
-import { fenceRemarkLines } from '../shared/finding-text.ts';
+import { fenceAdviceForSplitBrain } from '../shared/finding-text.ts';
 import { wrapText } from '../shared/wrap.ts';
 
 /** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
-type Topic = readonly [title: string, texts: readonly string[], style?: Style | undefined];
+type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
 
 /** LIMIT: messages are cut to this length, because they include the holder's identity, which can be arbitrarily long. */
 const textMax = 900;
@@ -42,7 +42,7 @@ const standInStates: Readonly<Record<ClusterStatus['switch'], string>> = {
 const styles = { good: 'green', doubtful: 'yellow', bad: 'red' } as const;
 
 export function statusTable(status: StatusReport, colour: boolean, width: number): string {
-  const paint = painter(colour);
+  const paint = createTextStyler(colour);
   const { headline, tone, next } = status.summary;
   const lines = topicsOf(status).flatMap(([title, texts, topicStyle]) =>
     texts
@@ -90,7 +90,7 @@ function topicsOf(status: StatusReport): readonly Topic[] {
     problems,
     ['Abandoned', firstOf(status.locks.abandoned.map(({ lock, message }) => `${lock}: ${message}`))],
     ['Policies', firstOf(policyLines(status)), 'red'],
-    ['Unmatched', firstOf((status.unmatchedPolicies ?? []).map(describeUnmatched))],
+    ['Unmatched', firstOf((status.unmatchedPolicies ?? []).map(describeUnmatchedPolicy))],
     ['Webhook', webhookLines(status)],
     ['API servers', serverLines(status), status.apiServers?.gap ? 'yellow' : undefined],
     ['Stand-in', standIn, status.switch === 'Missing' ? 'red' : undefined],
@@ -100,14 +100,14 @@ function topicsOf(status: StatusReport): readonly Topic[] {
       !hasCertificates ? [] : certificates.ok ? [validity] : certificates.findings,
       certificates.ok ? undefined : 'yellow',
     ],
-    ['Scope', state === 'Running' ? fenceRemarkLines(status.locks.problems) : []],
+    ['Scope', state === 'Running' ? fenceAdviceForSplitBrain(status.locks.problems) : []],
     unread,
   ];
 }
 
 function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
   return locks.problems
-    .filter(({ lock, code }) => !followsFromOutage(code, parseLockRef(lock), namespace))
+    .filter(({ lock, code }) => !isCausedByLockwardenOutage(code, parseLockRef(lock), namespace))
     .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
@@ -143,8 +143,8 @@ function webhookLines({
   // In states other than `Suspended`, the first line already says that no replica answers.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
   // If a fault of an API server lets thefts pass, the heartbeat's age means nothing: it is released, or follows another clock.
-  if (letsTheftsPass(apiServers?.gap ?? null)) return [];
-  const age = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
+  const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
     ? [`a replica answers, but the last heartbeat was ${age}`]
     : [`an API server called it ${age}`];
@@ -158,13 +158,13 @@ function lockLines({
   if (count === 0) return [isComplete ? 'none yet' : 'not known'];
   if (!isCertain) return [`${count}, whose protection is not known`];
   const rest = emptyProtectionCounts();
-  for (const state of protectionOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
+  for (const state of protectionStatesInOrder) rest[state] = locks[state] - leftOut[state] - leaseless[state];
   const meant = Object.values(leftOut).reduce((sum, each) => sum + each) - addOns.length;
   const onPurpose = `${meant} excluded on purpose, such as those of nodes and of the control plane`;
   const untimed = Object.values(leaseless).reduce((sum, each) => sum + each);
   const withoutLease = `${untimed} without a lease, which no setting can protect: see \`lockwarden locks -A\``;
   return [
-    `${describeProtectionCounts(rest)}${countsCaveat(summary.causes, rest)}`,
+    `${describeProtectionCounts(rest)}${protectedLockCountCaveat(summary.causes, rest)}`,
     addOnLine(addOns),
     untimed === 0 ? '' : withoutLease,
     meant === 0 ? '' : onPurpose,
@@ -174,7 +174,7 @@ function lockLines({
 function addOnLine(locks: readonly string[]): string {
   if (locks.length === 0) return '';
   const names = firstOf(locks.map((lock) => parseLockRef(lock).name)).join(', ');
-  return `${counted(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${addOnCommand}\`): ${names}`;
+  return `${countWithNoun(locks.length, 'of an add-on', 'of add-ons')} excluded (see \`${listAddOnLocksCommand}\`): ${names}`;
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
@@ -182,7 +182,7 @@ function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterSt
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
   return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
     const because = cause === 'ReplicaFails' ? 'of that failure' : why;
-    const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+    const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other lock')}`;
     return `${first}${more}: ${remedy === null ? '' : 'even with enforcement, '}${thief}, because ${because}`;
   });
 }

@@ -17,7 +17,7 @@ Examples:
 The exit code is 0 once an API server calls lockwarden and a dry run gets the answer that the policies demand, 1 if that is not proven in time,
 2 for wrong usage.`;
 
-export function addSuspension(program: CliCommand): void {
+export function addSuspendAndResumeCommands(program: CliCommand): void {
   program
     .command('suspend')
     .description('Stop all rejections and early releases, until `lockwarden resume`.')
@@ -26,7 +26,7 @@ export function addSuspension(program: CliCommand): void {
     .requiredOption('--reason <text>', 'the reason, which is shown with your user name (required)')
     .option('--for <duration>', 'resume automatically after this time')
     .addHelpText('after', suspendHelp)
-    .runs(async () => (await import('./suspend.ts')).suspend);
+    .runs(async () => (await import('./suspend.ts')).runSuspendCommand);
 
   program
     .command('resume')
@@ -35,5 +35,5 @@ export function addSuspension(program: CliCommand): void {
     .ownNamespaceFlag()
     .option('--timeout <duration>', 'give up waiting after this time', '1m')
     .addHelpText('after', resumeHelp)
-    .runs(async () => (await import('./resume.ts')).resume);
+    .runs(async () => (await import('./resume.ts')).runResumeCommand);
 }

@@ -1,15 +1,19 @@
 /** `lockwarden suspend`: stores a suspension, and checks that nothing rejects any more. */
 import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from '../../inspect/cluster/connect.ts';
-import { checkSuspension, recordSuspension, storeSuspension } from '../../inspect/suspend/suspension.ts';
-import { describeSuspension, suspensionTextMax } from '../../../enforcement/judge/suspension.ts';
-import { durationMs } from '../../../policy/duration.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
+import {
+  verifySuspensionTookEffect,
+  recordSuspensionEvent,
+  storeSuspension,
+} from '../../inspect/suspend/suspension.ts';
+import { describeSuspension, suspensionTextLengthMax } from '../../../enforcement/judge/suspension.ts';
+import { parseDurationToMs } from '../../../policy/duration.ts';
 import { printable } from '../../../text/print/text.ts';
-import { counted } from '../../../text/print/words.ts';
-import { exitCodeIfFound, processIo, type Io } from '../io.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 
-export interface SuspendOptions extends ClusterFlags {
+export interface SuspendOptions extends KubeconfigFlags {
   /** lockwarden's own namespace. */
   readonly namespace: string;
   readonly reason: string;
@@ -21,33 +25,36 @@ const durationMaxMs = 365 * 86_400_000;
 const lineMax = 1_024;
 
 /** Resolves to the exit code: 0, or 3 if something still rejects or could not be checked. */
-export async function suspend(options: SuspendOptions, io: Io = processIo()): Promise<number> {
+export async function runSuspendCommand(
+  options: SuspendOptions,
+  io: CommandIo = processIo(),
+): Promise<number> {
   const namespace = parseNamespace(options.namespace);
   const reason = reasonOf(options.reason);
   const forMs = options.for === undefined ? null : lengthOf(options.for);
   const say = (line: string): unknown => io.stdout.write(`${printable(line, lineMax)}\n`);
-  return withClient(kubeconfigOf(options), async (client) => {
+  return withKubeClient(kubeconfigOf(options), async (client) => {
     const suspension = await storeSuspension(client, namespace, reason, forMs);
     say(`lockwarden is ${describeSuspension(suspension)}`);
-    const { problems, passed } = await checkSuspension(client, namespace, io);
-    await recordSuspension(client, namespace, suspension);
+    const { problems, passed } = await verifySuspensionTookEffect(client, namespace, io);
+    await recordSuspensionEvent(client, namespace, suspension);
     for (const problem of problems) say(`But ${problem}`);
-    if (problems.length === 0) say(`Nothing rejects any more: ${counted(passed, 'dry run')} passed.`);
+    if (problems.length === 0) say(`Nothing rejects any more: ${countWithNoun(passed, 'dry run')} passed.`);
     say('To end the suspension: lockwarden resume');
-    return problems.length === 0 ? 0 : exitCodeIfFound;
+    return problems.length === 0 ? 0 : exitCodeForFindings;
   });
 }
 
 function reasonOf(text: string): string {
   const reason = text.trim();
   if (reason === '') throw usageError('--reason is empty: say why lockwarden is suspended');
-  if (reason.length > suspensionTextMax)
-    throw usageError(`--reason has more than ${suspensionTextMax} characters`);
+  if (reason.length > suspensionTextLengthMax)
+    throw usageError(`--reason has more than ${suspensionTextLengthMax} characters`);
   return reason;
 }
 
 function lengthOf(text: string): number {
-  const ms = durationMs(text) ?? 0;
+  const ms = parseDurationToMs(text) ?? 0;
   if (ms >= 1_000 && ms <= durationMaxMs) return ms;
   throw usageError(
     `--for does not take \`${text}\`: give a duration between 1s and a year, such as 30m or 48h`,

@@ -1,7 +1,7 @@
 /** The style and the script of the pages. */
-import { drawingStyles } from '../shared/drawing/html.ts';
+import { timelineCss } from '../shared/drawing/html.ts';
 
-export const pageStyle = `${drawingStyles}
+export const pageStyle = `${timelineCss}
 :root { --accent: #2f6f9f; } @media (prefers-color-scheme: dark) { :root { --accent: #7db7e0; } }
 * { box-sizing: border-box; } a { color: var(--accent); text-decoration: none; } a:hover { text-decoration: underline; }
 :focus-visible { outline: 2px solid var(--accent); outline-offset: 2px; border-radius: 4px; }

@@ -2,13 +2,13 @@
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
-  protectionOrder,
+  protectionStatesInOrder,
 } from '../../../enforcement/claims/protection.ts';
-import { answerWords, type ProtectionAnswer } from '../../inspect/cluster/causes.ts';
-import type { ShownProtection } from '../../inspect/ui/live-locks.ts';
+import { protectionAnswerLabels, type IsProtectedAnswer } from '../../inspect/cluster/causes.ts';
+import type { ProtectionStatusShownInUi } from '../../inspect/ui/live-locks.ts';
 import { escapeHtml } from '../shared/drawing/html.ts';
 
-const styles: Readonly<Record<ProtectionAnswer, string>> = {
+const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   yes: 'good',
   partly: 'doubtful',
   'not known': 'doubtful',
@@ -18,14 +18,19 @@ const styles: Readonly<Record<ProtectionAnswer, string>> = {
 /** LIMIT: the banner lists this many locks that nobody can take. More would push the other locks off the screen. */
 const lockoutsMax = 5;
 
-export function banner({ verdict, countsCaveat = '', lockedOut, notice }: ShownProtection): string {
-  const [style, headline] = [styles[verdict.answer], answerWords[verdict.answer]];
+export function renderProtectionBanner({
+  verdict,
+  countsCaveat = '',
+  lockedOut,
+  notice,
+}: ProtectionStatusShownInUi): string {
+  const [style, headline] = [styles[verdict.answer], protectionAnswerLabels[verdict.answer]];
   const counts = countsOf(verdict);
   const lines = lockedOut
     .slice(0, lockoutsMax)
     .map(({ lock, message }) => `<p class="bad"><b>No leader</b> ${escapeHtml(`${lock}: ${message}`)}</p>`);
   const meets = counts === '' ? '' : `<small>Locks: ${counts}${countsCaveat}</small>`;
-  lines.push(`<p class="${style}"><b>${headline}</b> ${withCode(verdict.sentence)}${meets}</p>`);
+  lines.push(`<p class="${style}"><b>${headline}</b> ${backticksToHtmlCode(verdict.sentence)}${meets}</p>`);
   if (notice != null) lines.push(`<p class="doubtful">${escapeHtml(notice)}</p>`);
   return `<section id="protection" role="status">${lines.join('')}</section>`;
 }
@@ -38,10 +43,10 @@ function countsOf({
   locks,
   leftOut = emptyProtectionCounts(),
   isCertain,
-}: ShownProtection['verdict']): string {
+}: ProtectionStatusShownInUi['verdict']): string {
   if (locks === undefined || isCertain === false) return '';
   const checked = emptyProtectionCounts();
-  for (const state of protectionOrder) checked[state] = locks[state] - leftOut[state];
+  for (const state of protectionStatesInOrder) checked[state] = locks[state] - leftOut[state];
   const excluded = Object.values(leftOut).reduce((sum, each) => sum + each);
   return [describeProtectionCounts(checked), excluded === 0 ? '' : `${excluded} excluded`]
     .filter(Boolean)
@@ -49,6 +54,6 @@ function countsOf({
 }
 
 /** Escapes a sentence, and shows its quoted words as code. */
-export function withCode(sentence: string): string {
+export function backticksToHtmlCode(sentence: string): string {
   return escapeHtml(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
 }

@@ -1,6 +1,6 @@
 /** The flags and help of `lockwarden ui`. */
 import type { CliCommand } from '../command.ts';
-import { allNamespacesFlag, withLiveFlags } from '../shared/live-flags.ts';
+import { allNamespacesFlag, addReplicaReadApiFlags } from '../shared/live-flags.ts';
 
 const uiHelp = `
 Examples:
@@ -12,8 +12,8 @@ Examples:
 It uses your permissions, installs nothing and writes nothing. Only this machine can open the page. The exit code is 0 after Ctrl-C,
 1 if no locks can be watched, 2 for wrong usage.`;
 
-export function addUi(program: CliCommand): void {
-  withLiveFlags(program.command('ui').clusterFlags())
+export function addUiCommand(program: CliCommand): void {
+  addReplicaReadApiFlags(program.command('ui').clusterFlags())
     .description('Show all locks on a live page: holders, handovers, gaps and rejections.')
     .argument('[files...]', 'log files to read instead of the logs of lockwarden’s pods')
     .option('-n, --namespace <name>', 'show one namespace; by default all')
@@ -21,5 +21,5 @@ export function addUi(program: CliCommand): void {
     .option('--port <port>', 'port on 127.0.0.1; by default any free one', '0')
     .lockwardenNamespaceFlag()
     .addHelpText('after', uiHelp)
-    .runs(async () => (await import('./ui.ts')).ui);
+    .runs(async () => (await import('./ui.ts')).runUiCommand);
 }

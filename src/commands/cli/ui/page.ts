@@ -3,27 +3,38 @@
  *
  * INVARIANT: every text goes through `escapeHtml`: names and identities are untrusted.
  */
-import { span } from '../../../core/span.ts';
-import { findingCodes, isProblem } from '../../history/finding-codes.ts';
-import { problemsOf } from '../../inspect/cluster/rows/lock-rows.ts';
-import { counted, instantText } from '../../../text/print/words.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { findingCodes, findingNeedsAttention } from '../../history/finding-codes.ts';
+import { problemsOfLockRow } from '../../inspect/cluster/rows/lock-rows.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 import {
-  drawCoverage,
-  drawFigure,
-  drawLegend,
-  drawStrip,
+  renderLogCoverageHtml,
+  renderTimelineSvgFigure,
+  renderTimelineLegend,
+  renderOneRowTimelineSvg,
   escapeHtml,
-  spanTable,
+  renderHolderHistoryTable,
 } from '../shared/drawing/html.ts';
-import { lanesOf, visibleRejections } from '../shared/drawing/layout.ts';
-import type { LoggedLockName, Rejection } from '../../inspect/logs/entry.ts';
-import { outcomeOf, outcomes, writerOf } from '../../inspect/logs/rejections.ts';
-import { storyOf } from '../shared/story.ts';
+import { timelineLanesByHolder, rejectionsInDrawnPeriod } from '../shared/drawing/layout.ts';
+import type { LoggedLockName, LoggedViolation } from '../../inspect/logs/entry.ts';
+import {
+  violationOutcomeLabelOf,
+  outcomeLabelByEnforcement,
+  writerPodOrUsername,
+} from '../../inspect/logs/rejections.ts';
+import { explainRejection } from '../shared/story.ts';
 import type { LockTimeline } from '../../inspect/logs/timeline.ts';
-import { coverageOf, type Period } from '../../../reports/records/coverage.ts';
-import { banner, withCode } from './banner.ts';
-import type { ShownLock, PageContent } from '../../inspect/ui/live-locks.ts';
-import { periodOf, redrawEveryMs, timelineIn, windowDefault, windowMs, timeWindows } from './period.ts';
+import { computeReportTimeCoverage, type TimePeriod } from '../../../reports/records/coverage.ts';
+import { renderProtectionBanner, backticksToHtmlCode } from './banner.ts';
+import type { LockShownInUi, UiPageContent } from '../../inspect/ui/live-locks.ts';
+import {
+  periodToDraw,
+  redrawEveryMs,
+  lockTimelineForPeriod,
+  defaultTimeWindow,
+  timeWindowLengthMs,
+  selectableTimeWindows,
+} from './period.ts';
 
 /** LIMIT: a page lists this many locks, which fill a few screens. */
 const pageLength = 50;
@@ -48,14 +59,14 @@ function parseQuery(params: URLSearchParams): Query {
     lock: text('lock').toLowerCase(),
     holder: text('holder').toLowerCase(),
     problem: text('problem'),
-    window: Object.hasOwn(timeWindows, text('for')) ? text('for') : windowDefault,
+    window: Object.hasOwn(selectableTimeWindows, text('for')) ? text('for') : defaultTimeWindow,
     page: Math.max(1, Math.floor(Number(text('page'))) || 1),
   };
 }
 
 function urlOf(path: string, query: Query, more: Readonly<Record<string, string>> = {}): string {
   const { window, page, ...filters } = query;
-  const when = window === windowDefault ? '' : window;
+  const when = window === defaultTimeWindow ? '' : window;
   const all = { ...filters, for: when, page: page === 1 ? '' : String(page), ...more };
   const params = new URLSearchParams(Object.entries(all).filter(([, value]) => value !== '')).toString();
   return params === '' ? path : `${path}?${params}`;
@@ -66,26 +77,29 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
 }
 
 /** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
-function chipsOf({ row, entries }: ShownLock, { nowMs }: PageContent, query: Query): readonly string[] {
-  const sinceMs = nowMs - windowMs(query.window);
+function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
+  const sinceMs = nowMs - timeWindowLengthMs(query.window);
   const found = entries.map(
-    (each) => each.kind === 'rejection' && each.lastMs >= sinceMs && outcomes[each.record.enforcement],
+    (each) =>
+      each.kind === 'rejection' &&
+      each.lastMs >= sinceMs &&
+      outcomeLabelByEnforcement[each.record.enforcement],
   );
-  const violations = Object.values(outcomes).filter((each) => found.includes(each));
+  const violations = Object.values(outcomeLabelByEnforcement).filter((each) => found.includes(each));
   return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
 }
 
 /** The number of problems, as `lockwarden status` counts them. A rejection is no problem: it shows that protection works. */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
-  row === null ? 0 : problemsOf(row).length;
+  row === null ? 0 : problemsOfLockRow(row).length;
 
 interface LockWithProblems {
-  readonly lock: ShownLock;
+  readonly lock: LockShownInUi;
   readonly problems: readonly string[];
 }
 
 /** The page of all locks that match the filters, those with problems first. */
-export function locksPage(content: PageContent, params: URLSearchParams): string {
+export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
   const query = parseQuery(params);
   const searched = content.locks
     .filter((lock) => matchesSearch(lock, query))
@@ -95,12 +109,12 @@ export function locksPage(content: PageContent, params: URLSearchParams): string
     .sort(
       (a, b) =>
         countProblems(b) - countProblems(a) ||
-        b.problems.filter(isProblem).length - a.problems.filter(isProblem).length,
+        b.problems.filter(findingNeedsAttention).length - a.problems.filter(findingNeedsAttention).length,
     );
   const pages = Math.max(1, Math.ceil(matching.length / pageLength));
   const page = Math.min(query.page, pages);
   const shown = matching.slice((page - 1) * pageLength, page * pageLength);
-  const period = periodOf(
+  const period = periodToDraw(
     shown.map(({ lock }) => lock),
     query.window,
     content.nowMs,
@@ -116,7 +130,7 @@ export function locksPage(content: PageContent, params: URLSearchParams): string
 ${problemLinks(searched, query)}
 ${seenIn(content, query)}
 ${notes(content)}
-<div class="scale">${drawLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${span(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
+<div class="scale">${renderTimelineLegend(['held', 'free', 'unknown', 'Deny', 'Warn'])}<p><span>${formatTimeSpan(period.toMs - period.fromMs)} ago</span><span>now</span></p></div>
 <ol class="locks">
 ${rows}
 </ol>
@@ -128,17 +142,17 @@ ${pager(matching.length, page, pages, query)}
 }
 
 /** The page's title. It says that all is well only if the banner does. */
-function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: PageContent): string {
+function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
   const locks = found.filter(({ lock }) => lock.row !== null).length;
   const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
   if (locks === 0) return 'No locks';
-  if (problems > 0) return `${counted(locks, 'lock')}, ${counted(problems, 'problem')}`;
+  if (problems > 0) return `${countWithNoun(locks, 'lock')}, ${countWithNoun(problems, 'problem')}`;
   const { verdict, lockedOut, notice } = protection;
   const isWell = verdict.answer === 'yes' && lockedOut.length === 0 && notice == null && isOutdated !== true;
-  return `${counted(locks, 'lock')}${isWell ? ', no problems' : ''}`;
+  return `${countWithNoun(locks, 'lock')}${isWell ? ', no problems' : ''}`;
 }
 
-function matchesSearch({ namespace, name, now, entries }: ShownLock, query: Query): boolean {
+function matchesSearch({ namespace, name, now, entries }: LockShownInUi, query: Query): boolean {
   if (!`${namespace}/${name}`.toLowerCase().includes(query.lock)) return false;
   if (query.holder === '') return true;
   const holders = entries.flatMap(({ kind, record }) => [
@@ -156,7 +170,7 @@ function hasProblem(found: LockWithProblems, problem: string): boolean {
 function filters({ lock, holder, problem, window }: Query): string {
   const input = (label: string, name: string, value: string, example: string): string =>
     `<label>${label} <input name="${name}" type="search" value="${escapeHtml(value)}" placeholder="${example}" autocomplete="off" spellcheck="false"></label>`;
-  const times = Object.entries(timeWindows).map(
+  const times = Object.entries(selectableTimeWindows).map(
     ([key, [, name]]) => `<option value="${key}"${key === window ? ' selected' : ''}>${name}</option>`,
   );
   return `<form role="search">
@@ -170,7 +184,7 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 
 /** A filter link for each problem, with the number of affected locks. */
 function problemLinks(found: readonly LockWithProblems[], query: Query): string {
-  const links = ['', 'any', ...Object.values(outcomes), ...findingCodes].map((problem) => {
+  const links = ['', 'any', ...Object.values(outcomeLabelByEnforcement), ...findingCodes].map((problem) => {
     const name = problem === 'any' ? 'any problem' : problem || 'all';
     const count = found.filter((each) => hasProblem(each, problem)).length;
     const current = problem === query.problem;
@@ -182,18 +196,20 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
 }
 
 /** The part of the chosen time window for which rejections are known. */
-function seenIn({ seen, nowMs }: PageContent, { window }: Query): string {
+function seenIn({ seen, nowMs }: UiPageContent, { window }: Query): string {
   const toMs = nowMs - (nowMs % redrawEveryMs);
-  return drawCoverage(coverageOf({ fromMs: toMs - windowMs(window), toMs }, seen));
+  return renderLogCoverageHtml(
+    computeReportTimeCoverage({ fromMs: toMs - timeWindowLengthMs(window), toMs }, seen),
+  );
 }
 
-function notes({ caveats }: PageContent): string {
+function notes({ caveats }: UiPageContent): string {
   if (caveats.length === 0) return '';
   const items = caveats.map((caveat) => `<li>${escapeHtml(caveat)}</li>`).join('');
   return `<details class="notes"><summary>Not everything is known</summary><ul>${items}</ul></details>`;
 }
 
-function lockRow(lock: ShownLock, problems: readonly string[], period: Period, query: Query): string {
+function lockRow(lock: LockShownInUi, problems: readonly string[], period: TimePeriod, query: Query): string {
   const { lockKind, namespace, name, now, row } = lock;
   const holder = now.holder ?? (row === null ? 'deleted' : 'nobody');
   const chips = problems.map((each) => `<i class="${each}">${each}</i>`).join(' ');
@@ -201,7 +217,7 @@ function lockRow(lock: ShownLock, problems: readonly string[], period: Period, q
 <span class="name"><b>${escapeHtml(name)}</b><small>${escapeHtml(lockKind.toLowerCase())} in ${escapeHtml(namespace)}</small></span>
 <span class="holder${now.holder === null ? ' none' : ''}" title="${escapeHtml(holder)}"><span>${escapeHtml(holder.slice(0, -tailLength))}</span><span>${escapeHtml(holder.slice(-tailLength))}</span></span>
 <span class="chips">${chips}</span>
-${drawStrip(timelineIn(lock, period))}</a></li>`;
+${renderOneRowTimelineSvg(lockTimelineForPeriod(lock, period))}</a></li>`;
 }
 
 function pager(count: number, page: number, pages: number, query: Query): string {
@@ -216,11 +232,15 @@ function pager(count: number, page: number, pages: number, query: Query): string
 }
 
 /** The page of one lock, with its history and the selected rejection (by default the newest). Null if there is no such lock. */
-export function lockPage(content: PageContent, path: string, params: URLSearchParams): string | null {
+export function renderLockDetailPage(
+  content: UiPageContent,
+  path: string,
+  params: URLSearchParams,
+): string | null {
   const lock = content.locks.find((each) => pathOf(each) === path);
   if (lock === undefined) return null;
   const query = parseQuery(params);
-  const history = timelineIn(lock, periodOf([lock], query.window, content.nowMs));
+  const history = lockTimelineForPeriod(lock, periodToDraw([lock], query.window, content.nowMs));
   const linkTo = (refusal: string): string => `${urlOf(path, query, { refusal })}#story`;
   const newestFirst = history.rejections.toReversed();
   const selected =
@@ -235,43 +255,46 @@ export function lockPage(content: PageContent, path: string, params: URLSearchPa
 ${findings(lock)}
 ${seenIn(content, query)}
 ${notes(content)}
-<div class="wide">${drawFigure(history, linkTo)}</div>
+<div class="wide">${renderTimelineSvgFigure(history, linkTo)}</div>
 ${narrowFigure(history)}
 ${selected === undefined ? '<p class="none">No rejections in the time that was seen.</p>' : rejectionSection(newestFirst, selected, lock, linkTo)}
 <h2>Holders</h2>
-${spanTable(history)}
+${renderHolderHistoryTable(history)}
 </div>`,
   );
 }
 
 /** The drawing for a phone: each lane has its label above it, so nothing scrolls out of view. */
 function narrowFigure(history: LockTimeline): string {
-  const lanes = lanesOf(history).map(
+  const lanes = timelineLanesByHolder(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
   );
   const newestFirst =
-    visibleRejections(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
+    rejectionsInDrawnPeriod(history).length === 0 ? [] : [['rejections', { ...history, spans: [] }] as const];
   const items = [...lanes, ...newestFirst].map(
-    ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${drawStrip(lane)}</li>`,
+    ([label, lane]) => `<li><small>${escapeHtml(label)}</small>${renderOneRowTimelineSvg(lane)}</li>`,
   );
-  const scale = `<p><span>${span(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
+  const scale = `<p><span>${formatTimeSpan(history.toMs - history.fromMs)} ago</span><span>now</span></p>`;
   return `<div class="narrow"><ol>${items.join('')}</ol>${scale}</div>`;
 }
 
-function stateOf({ now: { holder, sinceMs }, row }: ShownLock, { nowMs }: PageContent): string {
+function stateOf({ now: { holder, sinceMs }, row }: LockShownInUi, { nowMs }: UiPageContent): string {
   if (row === null) return 'This lock does not exist any more.';
   if (holder === null) return 'Nobody holds this lock.';
   if (row.findings.some(({ code }) => code === 'expired'))
     return `Nobody leads. The last holder was <b>${escapeHtml(holder)}</b>.`;
   const since =
-    sinceMs === null ? '' : ` since ${instantText(sinceMs)}, for ${span(Math.max(0, nowMs - sinceMs))}`;
-  const lease = row.leaseDurationMs === null ? '' : ` Its lease lasts ${span(row.leaseDurationMs)}.`;
+    sinceMs === null
+      ? ''
+      : ` since ${formatRfc3339Seconds(sinceMs)}, for ${formatTimeSpan(Math.max(0, nowMs - sinceMs))}`;
+  const lease =
+    row.leaseDurationMs === null ? '' : ` Its lease lasts ${formatTimeSpan(row.leaseDurationMs)}.`;
   return `Held by <b>${escapeHtml(holder)}</b>${since}.${lease}`;
 }
 
-function findings({ row }: ShownLock): string {
+function findings({ row }: LockShownInUi): string {
   const items = row?.findings.map(({ code, message, remedy, policy }) => {
-    const advice = remedy === undefined ? '' : `<p>${withCode(remedy)}</p>`;
+    const advice = remedy === undefined ? '' : `<p>${backticksToHtmlCode(remedy)}</p>`;
     const yaml = policy === undefined ? '' : `<pre>${escapeHtml(policy)}</pre>`;
     return `<li><i class="${code}">${code}</i> ${escapeHtml(message)}${advice}${yaml}</li>`;
   });
@@ -279,36 +302,36 @@ function findings({ row }: ShownLock): string {
 }
 
 function rejectionSection(
-  newestFirst: readonly Rejection[],
-  selected: Rejection,
-  { entries }: ShownLock,
+  newestFirst: readonly LoggedViolation[],
+  selected: LoggedViolation,
+  { entries }: LockShownInUi,
   linkTo: (reviewUid: string) => string,
 ): string {
   const items = newestFirst.slice(0, rejectionsMax).map((each) => {
     const { record, atMs } = each;
     const current = each === selected ? ' aria-current="true"' : '';
     const times = record.count === 1 ? '' : `, ${record.count} times`;
-    return `<li><a href="${escapeHtml(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escapeHtml(record.reason)}</b><small>${instantText(atMs)}<br>${escapeHtml(`${outcomeOf(each)}${times}, by ${writerOf(record)}`)}</small></a></li>`;
+    return `<li><a href="${escapeHtml(linkTo(record.reviewUid))}"${current}><b class="${record.enforcement}">${escapeHtml(record.reason)}</b><small>${formatRfc3339Seconds(atMs)}<br>${escapeHtml(`${violationOutcomeLabelOf(each)}${times}, by ${writerPodOrUsername(record)}`)}</small></a></li>`;
   });
-  const { chapters } = storyOf(selected, entries);
+  const { chapters } = explainRejection(selected, entries);
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
     // The page shows only the first sentence about the rule.
     // The other sentences quote the specification, and repeat earlier chapters.
     const text =
       title === 'Rule'
-        ? `${withCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
-        : sentences.map(withCode).join(' ');
+        ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
+        : sentences.map(backticksToHtmlCode).join(' ');
     return `<dt>${title}</dt><dd>${text}${lines.map((line) => `<pre>${escapeHtml(line)}</pre>`).join('')}</dd>`;
   });
   return `<section class="rejections"><ol>${items.join('')}</ol>
-<article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${outcomeOf(selected)}, ${instantText(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
+<article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${violationOutcomeLabelOf(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
 }
 
 /** The logo is a padlock. */
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 
-function document(title: string, { context, protection, isOutdated }: PageContent, body: string): string {
+function document(title: string, { context, protection, isOutdated }: UiPageContent, body: string): string {
   const status = isOutdated === true ? ' class="lost">no connection to the cluster' : '>';
   return `<!doctype html>
 <html lang="en">
@@ -324,7 +347,7 @@ function document(title: string, { context, protection, isOutdated }: PageConten
 <body>
 <header><a href="/">${logo}lockwarden</a><span class="context">${escapeHtml(context)}</span><span id="status" role="status"${status}</span></header>
 <main>
-${banner(protection)}
+${renderProtectionBanner(protection)}
 ${body}
 </main>
 </body>
@@ -332,7 +355,7 @@ ${body}
 `;
 }
 
-export function notFoundPage(content: PageContent): string {
+export function notFoundPage(content: UiPageContent): string {
   const body = '<h1>There is no such lock, or not any more</h1><p><a href="/">All locks</a></p>';
   return document('Not found', content, body);
 }

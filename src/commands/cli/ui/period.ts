@@ -1,10 +1,10 @@
 /** The time range that a page draws. Pure. */
-import { timelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { historyWindowMs, type ShownLock } from '../../inspect/ui/live-locks.ts';
+import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { historyWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
 
 /** The time windows, by their name in the URL. `auto` is at most an hour, and begins with the oldest event in that hour. */
-export const timeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
+export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
   auto: [3_600_000, 'Fit to events'],
   '5m': [300_000, 'Last 5 minutes'],
   '15m': [900_000, 'Last 15 minutes'],
@@ -12,9 +12,10 @@ export const timeWindows: Readonly<Record<string, readonly [ms: number, name: st
   '6h': [21_600_000, 'Last 6 hours'],
   '24h': [historyWindowMs, 'Last 24 hours'],
 };
-export const windowDefault = 'auto';
+export const defaultTimeWindow = 'auto';
 
-export const windowMs = (window: string): number => timeWindows[window]?.[0] ?? historyWindowMs;
+export const timeWindowLengthMs = (window: string): number =>
+  selectableTimeWindows[window]?.[0] ?? historyWindowMs;
 
 /** LIMIT: a drawing that moves more often is distracting. */
 export const redrawEveryMs = 5_000;
@@ -26,9 +27,9 @@ const stepMs = 30_000;
  */
 const creationSlackMs = 3_000;
 
-export function periodOf(locks: readonly ShownLock[], window: string, nowMs: number): Period {
+export function periodToDraw(locks: readonly LockShownInUi[], window: string, nowMs: number): TimePeriod {
   const toMs = Math.ceil(nowMs / redrawEveryMs) * redrawEveryMs;
-  const fromMs = toMs - windowMs(window);
+  const fromMs = toMs - timeWindowLengthMs(window);
   const oldestMs = locks
     .flatMap(({ createdMs, now, entries }) => [
       createdMs,
@@ -46,11 +47,11 @@ export function periodOf(locks: readonly ShownLock[], window: string, nowMs: num
 }
 
 /** Nothing is drawn before a lock was created, unless the logs show an earlier object of that name. */
-export function timelineIn(
-  { entries, now, observed, createdMs = null, ...lock }: ShownLock,
-  period: Period,
+export function lockTimelineForPeriod(
+  { entries, now, observed, createdMs = null, ...lock }: LockShownInUi,
+  period: TimePeriod,
 ): LockTimeline {
   const isFirst = createdMs !== null && entries.every(({ atMs }) => atMs >= createdMs - creationSlackMs);
   const fromMs = isFirst ? Math.max(period.fromMs, createdMs) : period.fromMs;
-  return { ...timelineOf(lock, entries, { ...period, fromMs }, now, observed), fromMs: period.fromMs };
+  return { ...lockTimelineOf(lock, entries, { ...period, fromMs }, now, observed), fromMs: period.fromMs };
 }

@@ -4,16 +4,21 @@ import { parsePort } from '../../../replica/config.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { printable } from '../../../text/print/text.ts';
 import { listenOn } from '../../../replica/webhook/listen.ts';
-import { sourceIoOf, sourcesOf, type ReviewIo, type ReviewSourceOptions } from '../shared/review-io.ts';
+import {
+  ioForReadingLogSources,
+  logSourcesFromFlags,
+  type ReviewCommandIo,
+  type ReviewCommandSourceFlags,
+} from '../shared/review-io.ts';
 import { pageScript, pageStyle } from './assets.ts';
-import { LiveLocks } from '../../inspect/ui/live-locks.ts';
-import { lockPage, locksPage, notFoundPage } from './page.ts';
+import { LiveUiDataSource } from '../../inspect/ui/live-locks.ts';
+import { renderLockDetailPage, renderLockListPage, notFoundPage } from './page.ts';
 
-export interface UiOptions extends Omit<ReviewSourceOptions, 'cluster' | 'previous' | 'since'> {
+export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'previous' | 'since'> {
   readonly port: string;
 }
 
-export interface ServedUi {
+export interface RunningUiServer {
   readonly url: string;
   /** This promise rejects when no locks can be watched any more. */
   readonly watching: Promise<unknown>;
@@ -21,10 +26,16 @@ export interface ServedUi {
 }
 
 /** Rejections are read from the logs of the cluster, unless files or `live` name another source. */
-export async function serveUi({ port, ...options }: UiOptions, io: ReviewIo): Promise<ServedUi> {
+export async function serveUi(
+  { port, ...options }: UiOptions,
+  io: ReviewCommandIo,
+): Promise<RunningUiServer> {
   const portNumber = parsePort('--port', port);
   const cluster = options.files.length === 0 && options.live !== true;
-  const locks = await LiveLocks.start(sourcesOf({ ...options, cluster, previous: false }), sourceIoOf(io));
+  const locks = await LiveUiDataSource.start(
+    logSourcesFromFlags({ ...options, cluster, previous: false }),
+    ioForReadingLogSources(io),
+  );
   const server = createServer((request, response) => {
     answer(locks, request).then(
       ([status, type, body]) =>
@@ -66,7 +77,7 @@ const headers = {
 
 type Answer = readonly [status: number, type: string, body: string];
 
-async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answer> {
+async function answer(locks: LiveUiDataSource, request: IncomingMessage): Promise<Answer> {
   if (!ownHosts.test(request.headers.host ?? ''))
     return [403, 'plain', 'this page is for the machine that serves it: open it by a loopback address\n'];
   if (request.method !== 'GET' && request.method !== 'HEAD') return [405, 'plain', 'use GET\n'];
@@ -75,6 +86,7 @@ async function answer(locks: LiveLocks, request: IncomingMessage): Promise<Answe
   if (path === '/live.js') return [200, 'javascript', pageScript];
   const params = new URLSearchParams(query);
   const content = await locks.content();
-  const page = path === '/' ? locksPage(content, params) : lockPage(content, path, params);
+  const page =
+    path === '/' ? renderLockListPage(content, params) : renderLockDetailPage(content, path, params);
   return page === null ? [404, 'html', notFoundPage(content)] : [200, 'html', page];
 }

@@ -1,9 +1,12 @@
 /** `lockwarden ui`: serves a live page of a cluster's locks, with the permissions of the user's kubeconfig. */
-import { processReviewIo, type ReviewIo } from '../shared/review-io.ts';
+import { processIoForReviewCommand, type ReviewCommandIo } from '../shared/review-io.ts';
 import { serveUi, type UiOptions } from './server.ts';
 
 /** Serves the page until Ctrl-C. Resolves to the exit code. */
-export async function ui(options: UiOptions, io: ReviewIo = processReviewIo()): Promise<number> {
+export async function runUiCommand(
+  options: UiOptions,
+  io: ReviewCommandIo = processIoForReviewCommand(),
+): Promise<number> {
   const served = await serveUi(options, io);
   try {
     io.stdout.write(`The locks are shown at ${served.url} until Ctrl-C.\n`);

@@ -1,33 +1,44 @@
 /** Extracts the webhook entries, CAs, replicas and leader from the objects of an installation. Pure. */
 import type { KubeObject, Lease, ObjectMeta, Secret, Webhook } from '../../../api-server/objects.ts';
-import { unixMs } from '../../../api-server/unix-ms.ts';
+import { timestampToUnixMs } from '../../../api-server/unix-ms.ts';
 import { objectAt } from '../../../core/locks/json.ts';
-import type { AuthorityReading, AuthorityState } from '../../../certificates/authority-state.ts';
-import { bundleOf } from '../../../certificates/observed-bundle.ts';
+import type { CaSecretReadResult, CaSecretState } from '../../../certificates/authority-state.ts';
+import { caBundleOfWebhook } from '../../../certificates/observed-bundle.ts';
 import {
   rotationPhaseOf,
   rotationPhases,
   type RotationPhase,
   type RotationRequest,
 } from '../../../certificates/plan.ts';
-import { readAuthority } from '../../../certificates/read-authority.ts';
+import { parseCaSecret } from '../../../certificates/read-authority.ts';
 import { rotationRequestIn } from '../../../certificates/secret-store.ts';
-import { recordOf } from '../../../election/record.ts';
-import { recentlyReportingReplicas, readReplicas, type ReplicaReport } from '../../../stored/presence.ts';
-import { objectOf, type InstallationObjects, type ObjectReadResult } from '../cluster/installation.ts';
+import { leaseRecordFromSpec } from '../../../election/record.ts';
+import {
+  recentlyReportingReplicas,
+  readReplicaReports,
+  type ReplicaReport,
+} from '../../../stored/presence.ts';
+import {
+  foundObjectOrNull,
+  type InstallationCertObjects,
+  type ObjectReadResult,
+} from '../cluster/installation.ts';
 
 /** A webhook entry, with its CA bundle (PEM) and the host name that it calls. */
 export type WebhookEntry = Readonly<Record<'name' | 'bundle' | 'host', string>>;
 
 /** Null means that a value does not exist or may not be read. */
-export interface CertsFacts extends Pick<InstallationObjects, 'namespace' | 'namespaceExists' | 'nowMs'> {
+export interface InstallationCertsInfo extends Pick<
+  InstallationCertObjects,
+  'namespace' | 'namespaceExists' | 'nowMs'
+> {
   /** One message for each read that RBAC denied. */
   readonly rejections: readonly string[];
   readonly entries: readonly WebhookEntry[] | null;
   /** The source of an external certificate. If there is one, `authority`, `state` and `phase` are null. */
   readonly external: string | null;
-  readonly authority: AuthorityReading | null;
-  readonly state: AuthorityState | null;
+  readonly authority: CaSecretReadResult | null;
+  readonly state: CaSecretState | null;
   readonly phase: RotationPhase | null;
   /** The latest rotation request, whether or not the leader has handled it. */
   readonly request: RotationRequest | null;
@@ -42,11 +53,11 @@ export interface CertsFacts extends Pick<InstallationObjects, 'namespace' | 'nam
   readonly leading: ReplicaReport | null;
 }
 
-export function certsFactsOf(installation: InstallationObjects): CertsFacts {
+export function installationCertsInfoOf(installation: InstallationCertObjects): InstallationCertsInfo {
   const { namespace, namespaceExists, nowMs, configuration, secret, lease } = installation;
   const reads = [configuration, secret, installation.replicas, lease];
   const entries = parse(configuration, (object) => (object?.webhooks ?? []).map(entryOf));
-  const replicas = parse(installation.replicas, readReplicas);
+  const replicas = parse(installation.replicas, readReplicaReports);
   const alive = recentlyReportingReplicas(replicas ?? [], nowMs);
   const leader = parse(lease, (object) => leaderOf(object, nowMs));
   const leading = replicas?.find(({ name }) => leader?.leads && name === leader.replica) ?? null;
@@ -54,7 +65,7 @@ export function certsFactsOf(installation: InstallationObjects): CertsFacts {
   const latest = staying.length > 0 ? staying : (replicas ?? []);
   const external = latest.find((each) => each.brought !== undefined)?.brought ?? null;
   const authority =
-    external === null ? parse(secret, (object) => readAuthority(object?.data ?? {}, nowMs)) : null;
+    external === null ? parse(secret, (object) => parseCaSecret(object?.data ?? {}, nowMs)) : null;
   return {
     namespace,
     namespaceExists,
@@ -77,10 +88,10 @@ export function certsFactsOf(installation: InstallationObjects): CertsFacts {
 
 function parse<From, To>(result: ObjectReadResult<From>, parser: (object: From | null) => To): To | null {
   if (result.kind === 'unread') return null;
-  return parser(objectOf(result));
+  return parser(foundObjectOrNull(result));
 }
 
-function storedPhase(authority: AuthorityReading | null, entries: WebhookEntry[] | null, nowMs: number) {
+function storedPhase(authority: CaSecretReadResult | null, entries: WebhookEntry[] | null, nowMs: number) {
   if (authority === null || (authority.kind === 'state' && entries === null)) return null;
   return rotationPhaseOf({ authority, bundles: entries?.map(({ bundle }) => bundle) ?? [], nowMs });
 }
@@ -96,7 +107,7 @@ function entryOf(entry: Webhook): WebhookEntry {
   const host =
     URL.parse(url)?.hostname.replace(/^\[(.*)\]$/u, '$1') ??
     `${service?.name ?? ''}.${service?.namespace ?? ''}.svc`;
-  return { name: entry.name ?? '', bundle: bundleOf(entry), host };
+  return { name: entry.name ?? '', bundle: caBundleOfWebhook(entry), host };
 }
 
 /** LIMIT: the API server reports its time in whole seconds, and a renewal takes a moment to be written. */
@@ -104,10 +115,10 @@ const lateMs = 2_000;
 
 /** The holder of the election Lease. It `leads` if it has renewed in time. */
 function leaderOf(lease: Lease | null, nowMs: number) {
-  const { holder, renewTime, durationSeconds } = recordOf(lease?.spec);
+  const { holder, renewTime, durationSeconds } = leaseRecordFromSpec(lease?.spec);
   const identity = holder || null;
   const ownsRenewal = ({ fieldsV1 }: Stamp) => 'f:renewTime' in objectAt(fieldsV1, 'f:spec');
-  const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? unixMs(renewTime);
+  const renewedAtMs = stampedAtMs(lease, ownsRenewal) ?? timestampToUnixMs(renewTime);
   const durationMs = durationSeconds * 1_000;
   const leads = identity !== null && renewedAtMs !== null && nowMs - renewedAtMs <= durationMs + lateMs;
   return { identity, replica: identity?.replace(/_[^_]*$/, '') ?? null, renewedAtMs, leads };
@@ -115,7 +126,7 @@ function leaderOf(lease: Lease | null, nowMs: number) {
 
 function writtenAtMs(secret: Secret | null): number | null {
   const stamp = stampedAtMs(secret, ({ manager }) => manager === 'lockwarden');
-  return stamp ?? unixMs(secret?.metadata?.creationTimestamp);
+  return stamp ?? timestampToUnixMs(secret?.metadata?.creationTimestamp);
 }
 
 type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
@@ -123,6 +134,6 @@ type Stamp = NonNullable<ObjectMeta['managedFields']>[number];
 /** The newest time among the matching `managedFields` entries. The API server sets these times. */
 function stampedAtMs(object: KubeObject | null, matches: (entry: Stamp) => boolean): number | null {
   const entries = (object?.metadata?.managedFields ?? []).filter(matches);
-  const stamps = entries.flatMap((entry) => unixMs(entry.time) ?? []);
+  const stamps = entries.flatMap((entry) => timestampToUnixMs(entry.time) ?? []);
   return stamps.length === 0 ? null : Math.max(...stamps);
 }

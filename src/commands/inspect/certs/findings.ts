@@ -1,17 +1,17 @@
 /** Finds problems with a cluster's certificates. Each finding is a sentence with advice. Pure. */
-import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
-import { authoritiesMissingFrom, replicasNotServing, splitBundle } from '../../../certificates/bundle.ts';
+import { caBundleOfSecretState, type CaSecretState } from '../../../certificates/authority-state.ts';
+import { authoritiesMissingFrom, replicasNotServingLeaf, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf } from '../../../certificates/certificate.ts';
-import { whyNotServable } from '../../../certificates/verify.ts';
+import { whyLeafWouldBeRejected } from '../../../certificates/verify.ts';
 import { configurationName } from '../../../enforcement/cel/webhook-configuration.ts';
-import { blockingFailureOf, describeFailure } from '../../../enforcement/claims/failures.ts';
-import { electionName } from '../../../stored/names.ts';
+import { findFailureThatBlocks, describeFailure } from '../../../enforcement/claims/failures.ts';
+import { ownElectionLeaseName } from '../../../stored/names.ts';
 import { replicasConfigMapName, type ReplicaReport } from '../../../stored/presence.ts';
 import { authoritySecretName } from '../../../certificates/secret-store.ts';
-import type { CertsFacts, WebhookEntry } from './facts.ts';
-import { span } from '../../../core/span.ts';
+import type { InstallationCertsInfo, WebhookEntry } from './facts.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
 import { quotedList, shortFingerprint } from './words.ts';
-import { instantText, listed } from '../../../text/print/words.ts';
+import { formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
 
 /** LIMIT: replicas load a new leaf within a second. A minute allows for one that is busy or briefly disconnected. */
 const catchUpMs = 60_000;
@@ -29,9 +29,10 @@ const [nearEndMs, nearEndShare] = [7 * 86_400_000, 1 / 4];
  * `NotStarted`: no replica has ever reported. `Standalone`: none has, but a process outside the cluster has registered itself. `Down`: none
  * has reported lately. `Unread`: the user may not read everything.
  */
-export type CertsState = 'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
+export type CertsInstallationState =
+  'NotInstalled' | 'NotStarted' | 'Standalone' | 'Unread' | 'Down' | 'Running';
 
-export function certsStateOf({
+export function certsInstallationStateOf({
   namespaceExists,
   rejections,
   authority,
@@ -39,7 +40,7 @@ export function certsStateOf({
   alive,
   leader,
   entries,
-}: CertsFacts): CertsState {
+}: InstallationCertsInfo): CertsInstallationState {
   if (!namespaceExists) return 'NotInstalled';
   if (rejections.length > 0) return 'Unread';
   if (authority?.kind === 'missing' && replicas?.length === 0 && leader?.identity === null)
@@ -54,9 +55,9 @@ function isRegisteredByUrl({ host, bundle }: WebhookEntry): boolean {
 const standaloneHint =
   'a process without --leader-elect keeps its certificates in memory, where this command cannot see them';
 
-export function* certsFindingsIn(facts: CertsFacts): Generator<string> {
+export function* certificateProblemsIn(facts: InstallationCertsInfo): Generator<string> {
   const { namespace } = facts;
-  const state = certsStateOf(facts);
+  const state = certsInstallationStateOf(facts);
   yield* facts.rejections;
   if (state === 'NotInstalled') {
     yield `the namespace \`${namespace}\` does not exist: if lockwarden runs in another, name that with -n`;
@@ -77,7 +78,7 @@ export function* certsFindingsIn(facts: CertsFacts): Generator<string> {
   }
 }
 
-function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator<string> {
+function* aboutTrust({ entries, external, state, nowMs }: InstallationCertsInfo): Generator<string> {
   if (entries === null) return;
   if (entries.length === 0) {
     yield `the webhook configuration \`${configurationName}\` does not exist or has no entries, so nothing is protected: where it exists, the leader fills it in once it can serve, and its log says what keeps it; where it does not, repeat the command that installed lockwarden`;
@@ -87,7 +88,7 @@ function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator
       ? 'the leader mends this within seconds; when it does not, its log says why'
       : `put the authority of the certificate into \`ca.crt\` of ${external}`;
   // The next CA is left out, because it may not be published yet.
-  const inUse = state === null ? '' : bundleFor({ ...state, next: null }, nowMs);
+  const inUse = state === null ? '' : caBundleOfSecretState({ ...state, next: null }, nowMs);
   for (const { name, bundle } of grouped(entries)) {
     const missing = authoritiesMissingFrom(bundle, inUse).map(commonNameOf);
     if (splitBundle(bundle).every((each) => each.isExpiredAt(nowMs)))
@@ -97,7 +98,7 @@ function* aboutTrust({ entries, external, state, nowMs }: CertsFacts): Generator
   }
 }
 
-function* aboutAuthority(facts: CertsFacts): Generator<string> {
+function* aboutAuthority(facts: InstallationCertsInfo): Generator<string> {
   const { authority, state, namespace, nowMs } = facts;
   const secret = `\`secret/${authoritySecretName}\` in \`${namespace}\``;
   if (authority?.kind === 'missing') yield `${secret} does not exist: a replica that leads makes a new one`;
@@ -108,41 +109,41 @@ function* aboutAuthority(facts: CertsFacts): Generator<string> {
   if (leaf === null)
     yield `${secret} has no leaf yet: a replica that leads issues one once every webhook entry trusts its authority`;
   if (current?.certificate.isExpiredAt(nowMs)) {
-    yield `the authority \`${commonNameOf(current.certificate)}\` expired at ${instantText(current.certificate.notAfterMs)}: a replica that leads makes a new one; start one, or see why the leader does not`;
+    yield `the authority \`${commonNameOf(current.certificate)}\` expired at ${formatRfc3339Seconds(current.certificate.notAfterMs)}: a replica that leads makes a new one; start one, or see why the leader does not`;
   }
   yield* aboutLeaf(facts, state);
 }
 
 /** Reasons why API servers would reject the leaf in the Secret. */
-function* aboutLeaf({ entries, nowMs }: CertsFacts, { leaf }: AuthorityState): Generator<string> {
+function* aboutLeaf({ entries, nowMs }: InstallationCertsInfo, { leaf }: CaSecretState): Generator<string> {
   if (leaf === null) return;
   const problems = new Map<string, string[]>();
   for (const { name, bundle, host } of grouped(entries ?? [])) {
-    const why = whyNotServable(leaf, bundle, { hosts: [host], nowMs });
+    const why = whyLeafWouldBeRejected(leaf, bundle, { hosts: [host], nowMs });
     if (why !== null) problems.set(why, [...(problems.get(why) ?? []), name]);
   }
   if (leaf.certificate.isExpiredAt(nowMs) && problems.size === 0) {
-    problems.set(`the certificate expired at ${instantText(leaf.certificate.notAfterMs)}`, []);
+    problems.set(`the certificate expired at ${formatRfc3339Seconds(leaf.certificate.notAfterMs)}`, []);
   }
   for (const [why, names] of problems) {
-    const called = names.length === 0 ? '' : ` when called by ${listed(names)}`;
+    const called = names.length === 0 ? '' : ` when called by ${joinAsEnglishList(names)}`;
     yield `the leaf in the Secret cannot be served${called}: ${why}; a replica that leads renews it; start one, or see why the leader does not`;
   }
 }
 
-function* aboutLeader({ leader, namespace, nowMs }: CertsFacts): Generator<string> {
+function* aboutLeader({ leader, namespace, nowMs }: InstallationCertsInfo): Generator<string> {
   if (leader === null || leader.leads) return;
-  const since = leader.renewedAtMs === null ? '' : ` for ${span(nowMs - leader.renewedAtMs)}`;
+  const since = leader.renewedAtMs === null ? '' : ` for ${formatTimeSpan(nowMs - leader.renewedAtMs)}`;
   const what = leader.identity === null ? 'nobody holds' : `\`${leader.identity}\` has not renewed`;
-  yield `nobody leads: ${what} \`lease/${electionName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
+  yield `nobody leads: ${what} \`lease/${ownElectionLeaseName}\` in \`${namespace}\`${since}; certificates are not renewed until a replica takes over, which takes seconds; when none does, see that one runs and may write Leases there`;
 }
 
-function* aboutReplicas(facts: CertsFacts): Generator<string> {
+function* aboutReplicas(facts: InstallationCertsInfo): Generator<string> {
   const { alive, replicas, namespace, nowMs } = facts;
   if (replicas === null) return;
   if (alive.length === 0) {
     const last = Math.max(...replicas.map(({ saidAtMs }) => saidAtMs));
-    const since = replicas.length === 0 ? '' : ` for ${span(nowMs - last)}`;
+    const since = replicas.length === 0 ? '' : ` for ${formatTimeSpan(nowMs - last)}`;
     yield `no replica has told of itself in \`configmap/${replicasConfigMapName}\`${since}, so none serves: see \`kubectl -n ${namespace} get pods\``;
   }
   for (const replica of facts.staying) {
@@ -151,8 +152,8 @@ function* aboutReplicas(facts: CertsFacts): Generator<string> {
   }
 }
 
-function* aboutOwn(replica: ReplicaReport, facts: CertsFacts): Generator<string> {
-  const failure = blockingFailureOf(replica.failures ?? [], 'calls');
+function* aboutOwn(replica: ReplicaReport, facts: InstallationCertsInfo): Generator<string> {
+  const failure = findFailureThatBlocks(replica.failures ?? [], 'calls');
   const problem = replicaProblem(replica, facts);
   const isHindered = problem !== null || facts.authority?.kind === 'missing';
   const why = isHindered && failure !== undefined ? describeFailure(failure) : problem;
@@ -171,7 +172,7 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
     const advice = isRejected ? '' : '; it serves the last good one, so correct that before any restart';
     yield `cannot use the certificate from ${source}: ${failure.reason}${advice}`;
   } else if (isRejected) {
-    const blocker = blockingFailureOf(failures, 'calls');
+    const blocker = findFailureThatBlocks(failures, 'calls');
     const why =
       blocker === undefined ? (hesitates ?? 'it has not read one yet') : `it ${describeFailure(blocker)}`;
     yield `has no certificate from ${source} that API servers accept: ${why}`;
@@ -179,18 +180,18 @@ function* aboutExternal(replica: ReplicaReport, nowMs: number): Generator<string
   if (isRejected || leafNotAfterMs === null) return;
   const lifeMs = leafNotAfterMs - (endsWith?.notBeforeMs ?? -Infinity);
   if (leafNotAfterMs - nowMs < Math.min(nearEndMs, lifeMs * nearEndShare))
-    yield `can be called only until ${instantText(leafNotAfterMs)}, when ${endsWith?.what ?? 'the certificate'} expires: have its issuer renew ${source}`;
+    yield `can be called only until ${formatRfc3339Seconds(leafNotAfterMs)}, when ${endsWith?.what ?? 'the certificate'} expires: have its issuer renew ${source}`;
 }
 
 function replicaProblem(
   { servesLeaf, leafNotAfterMs, hesitates }: ReplicaReport,
-  facts: CertsFacts,
+  facts: InstallationCertsInfo,
 ): string | null {
   const { state, phase, nowMs, secretWrittenAtMs } = facts;
   const advice = 'its log says more, and restarting it does no harm';
   if (servesLeaf === null) return `serves nothing: ${hesitates ?? 'it has no certificate yet'}; ${advice}`;
   if (leafNotAfterMs !== null && leafNotAfterMs <= nowMs)
-    return `serves a leaf that expired at ${instantText(leafNotAfterMs)}; ${advice}`;
+    return `serves a leaf that expired at ${formatRfc3339Seconds(leafNotAfterMs)}; ${advice}`;
   if (hesitates !== null) return `serves a leaf that API servers reject: ${hesitates}; ${advice}`;
   const leaf = state?.leaf?.certificate.fingerprint;
   if (leaf === undefined || leaf === servesLeaf || phase === 'Switched') return null;
@@ -198,17 +199,17 @@ function replicaProblem(
   return `serves the leaf ${shortFingerprint(servesLeaf)} and not ${shortFingerprint(leaf)}, which is in the Secret; ${advice}`;
 }
 
-function* aboutRotation({ leading, state, phase, alive, nowMs }: CertsFacts): Generator<string> {
+function* aboutRotation({ leading, state, phase, alive, nowMs }: InstallationCertsInfo): Generator<string> {
   if (leading?.plan !== undefined) {
     const { what, atMs, why } = leading.plan.next;
     if (atMs !== null && nowMs - atMs > overdueMs)
-      yield `the step \`${what}\` has been due for ${span(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what keeps it`;
+      yield `the step \`${what}\` has been due for ${formatTimeSpan(nowMs - atMs)} (${why}): the log of the leader, \`${leading.name}\`, says what keeps it`;
   }
   if (phase !== 'Switched' || state?.switchedAtMs == null) return;
   const waitedMs = nowMs - state.switchedAtMs;
-  const names = replicasNotServing(state.leaf, alive);
+  const names = replicasNotServingLeaf(state.leaf, alive);
   if (waitedMs >= confirmMs && names.length > 0)
-    yield `the rotation has waited for ${span(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
+    yield `the rotation has waited for ${formatTimeSpan(waitedMs)} for ${quotedList(names)} to serve the new leaf: see their logs, or restart them`;
 }
 
 /** Merges entries with the same host and CA bundle. The `name` of a result describes its group. */

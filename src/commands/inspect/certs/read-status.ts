@@ -1,17 +1,17 @@
 /** Reads what `certs status` reports from a cluster. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { readInstallation } from '../cluster/installation.ts';
+import { readInstallationCertObjects } from '../cluster/installation.ts';
 import { findOwnNamespace } from '../cluster/own-namespace.ts';
-import { certsFactsOf } from './facts.ts';
+import { installationCertsInfoOf } from './facts.ts';
 import { certsStatusOf, type CertsStatus } from './report.ts';
 
 /** @throws KubeError */
 export async function readCertsStatus(client: KubeClient, namespace: string): Promise<CertsStatus> {
-  return certsStatusOf(certsFactsOf(await readInstallation(client, namespace)));
+  return certsStatusOf(installationCertsInfoOf(await readInstallationCertObjects(client, namespace)));
 }
 
 /** The namespace of lockwarden, if the status is empty because another one was asked about. @throws KubeError */
-export async function installedElsewhere(
+export async function findOtherInstallNamespace(
   client: KubeClient,
   { state, namespace }: CertsStatus,
 ): Promise<string | null> {

@@ -1,11 +1,11 @@
 /** Builds the report of `lockwarden certs status`. Its keys are a public interface. Pure. */
-import { bundleFor, type AuthorityState } from '../../../certificates/authority-state.ts';
+import { caBundleOfSecretState, type CaSecretState } from '../../../certificates/authority-state.ts';
 import { authoritiesMissingFrom, splitBundle } from '../../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
-import { instantText } from '../../../text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import type { ReplicaReport } from '../../../stored/presence.ts';
-import type { CertsFacts, WebhookEntry } from './facts.ts';
-import { certsFindingsIn, certsStateOf, type CertsState } from './findings.ts';
+import type { InstallationCertsInfo, WebhookEntry } from './facts.ts';
+import { certificateProblemsIn, certsInstallationStateOf, type CertsInstallationState } from './findings.ts';
 
 /** The role of a CA in a rotation. `other`: the CA is not in lockwarden's Secret. */
 type Role = 'current' | 'next' | 'retired' | 'other';
@@ -14,7 +14,7 @@ type Role = 'current' | 'next' | 'retired' | 'other';
 export interface CertsStatus {
   readonly namespace: string;
   readonly at: string;
-  readonly state: CertsState;
+  readonly state: CertsInstallationState;
   readonly ok: boolean;
   readonly findings: readonly string[];
   /** `own`, or the source of an external certificate. */
@@ -29,13 +29,13 @@ export interface CertsStatus {
   readonly replicas: readonly ReturnType<typeof replicaOf>[] | null;
 }
 
-export function certsStatusOf(facts: CertsFacts): CertsStatus {
+export function certsStatusOf(facts: InstallationCertsInfo): CertsStatus {
   const { namespace, nowMs, state, leader, entries, replicas, external } = facts;
-  const findings = [...certsFindingsIn(facts)];
+  const findings = [...certificateProblemsIn(facts)];
   return {
     namespace,
-    at: instantText(nowMs),
-    state: certsStateOf(facts),
+    at: formatRfc3339Seconds(nowMs),
+    state: certsInstallationStateOf(facts),
     ok: findings.length === 0,
     findings,
     source: external ?? 'own',
@@ -49,31 +49,31 @@ export function certsStatusOf(facts: CertsFacts): CertsStatus {
   };
 }
 
-function endOf({ state, external, staying }: CertsFacts): number | null {
+function endOf({ state, external, staying }: InstallationCertsInfo): number | null {
   if (external === null) return state?.leaf?.certificate.notAfterMs ?? null;
   const ends = staying.flatMap(({ leafNotAfterMs }) => leafNotAfterMs ?? []);
   return ends.length === 0 ? null : Math.min(...ends);
 }
 
-function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<CertsFacts['leader']>) {
+function leaderOf({ identity, replica, renewedAtMs, leads }: NonNullable<InstallationCertsInfo['leader']>) {
   return { identity, replica, renewedAt: optionalInstant(renewedAtMs), leads };
 }
 
-function rotationOf({ phase, request, state, leading, alive }: CertsFacts) {
+function rotationOf({ phase, request, state, leading, alive }: InstallationCertsInfo) {
   const isPending = request !== null && state !== null && state.rotatedFor !== request.token;
   const next = leading?.plan && {
     what: leading.plan.next.what,
     at: optionalInstant(leading.plan.next.atMs),
     why: leading.plan.next.why,
     saidBy: leading.name,
-    saidAt: instantText(leading.saidAtMs),
+    saidAt: formatRfc3339Seconds(leading.saidAtMs),
     old: !alive.includes(leading),
   };
   const confirmedAt = optionalInstant(state?.confirmedAtMs ?? null);
   return { phase, asked: isPending ? request.what : null, confirmedAt, next: next ?? null };
 }
 
-function authoritiesOf({ current, next, retired, switchedAtMs }: AuthorityState, nowMs: number) {
+function authoritiesOf({ current, next, retired, switchedAtMs }: CaSecretState, nowMs: number) {
   return [
     current && authorityOf(current.certificate, 'current', switchedAtMs, nowMs),
     next && authorityOf(next.certificate, 'next', next.preparedAtMs, nowMs),
@@ -91,7 +91,7 @@ function leafOf(certificate: Certificate, nowMs: number) {
   return { ...certificateOf(certificate, nowMs), hosts };
 }
 
-function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: CertsFacts) {
+function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: InstallationCertsInfo) {
   const known = state && authoritiesOf(state, nowMs);
   const trusts = splitBundle(bundle).map((certificate) => {
     const found = known?.find(({ fingerprint }) => fingerprint === certificate.fingerprint);
@@ -100,11 +100,11 @@ function entryOf({ name, bundle }: WebhookEntry, { state, nowMs }: CertsFacts) {
   return {
     name,
     trusts,
-    lacks: state && authoritiesMissingFrom(bundle, bundleFor(state, nowMs)).map(commonNameOf),
+    lacks: state && authoritiesMissingFrom(bundle, caBundleOfSecretState(state, nowMs)).map(commonNameOf),
   };
 }
 
-function replicaOf(replica: ReplicaReport, { state, alive, leading }: CertsFacts) {
+function replicaOf(replica: ReplicaReport, { state, alive, leading }: InstallationCertsInfo) {
   return {
     name: replica.name,
     serves: replica.servesLeaf,
@@ -112,7 +112,7 @@ function replicaOf(replica: ReplicaReport, { state, alive, leading }: CertsFacts
     ...(replica.endsWith && { endsWith: replica.endsWith.what }),
     isInSecret: state?.leaf ? state.leaf.certificate.fingerprint === replica.servesLeaf : null,
     hesitates: replica.hesitates,
-    saidAt: instantText(replica.saidAtMs),
+    saidAt: formatRfc3339Seconds(replica.saidAtMs),
     lives: alive.includes(replica),
     ...(replica.leaves && { leaves: true }),
     leads: replica === leading,
@@ -124,12 +124,12 @@ function certificateOf(certificate: Certificate, nowMs: number) {
   return {
     name: commonNameOf(certificate),
     fingerprint: certificate.fingerprint,
-    notBefore: instantText(certificate.notBeforeMs),
-    notAfter: instantText(certificate.notAfterMs),
+    notBefore: formatRfc3339Seconds(certificate.notBeforeMs),
+    notAfter: formatRfc3339Seconds(certificate.notAfterMs),
     expired: certificate.isExpiredAt(nowMs),
   };
 }
 
 function optionalInstant(ms: number | null): string | null {
-  return ms === null ? null : instantText(ms);
+  return ms === null ? null : formatRfc3339Seconds(ms);
 }

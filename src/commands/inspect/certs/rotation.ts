@@ -1,11 +1,11 @@
 /** Follows a requested rotation. It remembers earlier polls, so that a later rotation is not mistaken for this one. */
-import type { AuthorityState } from '../../../certificates/authority-state.ts';
-import { replicasNotServing, trustsAll } from '../../../certificates/bundle.ts';
+import type { CaSecretState } from '../../../certificates/authority-state.ts';
+import { replicasNotServingLeaf, bundleContainsAllCas } from '../../../certificates/bundle.ts';
 import { commonNameOf, type Certificate } from '../../../certificates/certificate.ts';
 import type { RotationRequest } from '../../../certificates/plan.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { instantText } from '../../../text/print/words.ts';
-import type { CertsFacts } from './facts.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import type { InstallationCertsInfo } from './facts.ts';
 import { quotedList, shortFingerprint } from './words.ts';
 
 export interface RotationProgress {
@@ -25,20 +25,20 @@ export class RotationTracker {
   }
 
   /** @throws LockwardenError if another request has replaced this one */
-  update(facts: CertsFacts): RotationProgress {
+  update(facts: InstallationCertsInfo): RotationProgress {
     const { state, request, leader, leading } = facts;
     const { what, token } = this.#request;
     if (state === null) return { done: [], waitsFor: 'an authority that can be used' };
     this.#isHandled ||= state.rotatedFor === token;
     if (this.#isHandled) return what === 'leaf' ? leafProgress(facts, state) : this.#caProgress(facts, state);
     if (request !== null && request.token !== token)
-      throw rotationFailed('another request replaced this one before the leader handled it; try again');
+      throw rotationFailedError('another request replaced this one before the leader handled it; try again');
     if (state.next !== null && leading?.plan !== undefined)
       return waitForLeader(facts, [], `the rotation that is under way (${leading.plan.next.why})`);
     return waitForLeader(facts, [], `the leader \`${leader?.replica ?? ''}\` to handle the request`);
   }
 
-  #caProgress(facts: CertsFacts, state: AuthorityState): RotationProgress {
+  #caProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
     const { current, next, retired, confirmedAtMs } = state;
     const isInUse = (ca?: Certificate): boolean =>
       [current, ...retired].some((each) => each !== null && each.certificate.pem === ca?.pem);
@@ -48,13 +48,14 @@ export class RotationTracker {
     if (ca === undefined) return { done: [], waitsFor: 'an authority that can be used' };
 
     const done = [`prepared: \`${commonNameOf(ca)}\` is the next authority`];
-    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !trustsAll(bundle, ca.pem)))
+    if (!isInUse(ca) && facts.entries?.some(({ bundle }) => !bundleContainsAllCas(bundle, ca.pem)))
       return waitForLeader(facts, done, 'every webhook entry to trust it');
 
     done.push('published: every webhook entry trusts it');
     if (!isInUse(ca)) {
       const step = facts.leading?.plan?.next;
-      const until = step?.what === 'switch' && step.atMs !== null ? `, until ${instantText(step.atMs)}` : '';
+      const until =
+        step?.what === 'switch' && step.atMs !== null ? `, until ${formatRfc3339Seconds(step.atMs)}` : '';
       return waitForLeader(facts, done, `API servers to load it${until}`);
     }
 
@@ -69,25 +70,29 @@ export class RotationTracker {
   }
 }
 
-function leafProgress(facts: CertsFacts, state: AuthorityState): RotationProgress {
+function leafProgress(facts: InstallationCertsInfo, state: CaSecretState): RotationProgress {
   if (state.leaf === null) return waitForLeader(facts, [], 'a leaf to be issued');
   const { fingerprint, notAfterMs } = state.leaf.certificate;
-  const renewed = `renewed: the leaf ${shortFingerprint(fingerprint)} is in the Secret, valid until ${instantText(notAfterMs)}`;
+  const renewed = `renewed: the leaf ${shortFingerprint(fingerprint)} is in the Secret, valid until ${formatRfc3339Seconds(notAfterMs)}`;
   const waitsFor = pendingReplicas(facts, state);
   return { done: waitsFor === null ? [renewed, 'confirmed: every replica serves it'] : [renewed], waitsFor };
 }
 
-function pendingReplicas({ alive }: CertsFacts, { leaf }: AuthorityState): string | null {
+function pendingReplicas({ alive }: InstallationCertsInfo, { leaf }: CaSecretState): string | null {
   if (alive.length === 0) return 'a replica to report that it serves the new leaf';
-  const names = replicasNotServing(leaf, alive);
+  const names = replicasNotServingLeaf(leaf, alive);
   return names.length === 0 ? null : `${quotedList(names)} to serve the new leaf`;
 }
 
 /** A wait for a step that only a leader can take. */
-function waitForLeader({ leader }: CertsFacts, done: readonly string[], step: string): RotationProgress {
+function waitForLeader(
+  { leader }: InstallationCertsInfo,
+  done: readonly string[],
+  step: string,
+): RotationProgress {
   return { done, waitsFor: leader?.leads === false ? 'a replica to become the leader' : step };
 }
 
-export function rotationFailed(message: string): LockwardenError {
+export function rotationFailedError(message: string): LockwardenError {
   return new LockwardenError('RotationFailed', message);
 }

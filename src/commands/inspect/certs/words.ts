@@ -1,5 +1,5 @@
 /** Formats certificates and names for display. */
-import { listed } from '../../../text/print/words.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
 
 /** LIMIT: 64 bits distinguish a cluster's leaves, and leave room for other columns. */
 export function shortFingerprint(fingerprint: string): string {
@@ -7,5 +7,5 @@ export function shortFingerprint(fingerprint: string): string {
 }
 
 export function quotedList(names: readonly string[]): string {
-  return listed(names.map((name) => `\`${name}\``));
+  return joinAsEnglishList(names.map((name) => `\`${name}\``));
 }

@@ -4,24 +4,24 @@
  */
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { MonotonicClock } from '../../../runtime/ports.ts';
-import { canaryThieves } from '../../../core/canary.ts';
-import { span } from '../../../core/span.ts';
-import { CanaryLease } from '../../../stored/canary-lease.ts';
+import { canaryTakeoverIdentities } from '../../../core/canary.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { CanaryLeaseClient } from '../../../stored/canary-lease.ts';
 import {
-  CanaryConnection,
-  isFailedCall,
-  proofsToBlame,
+  ApiServerProbeConnection,
+  isFailedWebhookCall,
+  passedProbesToRuleOutReplica,
   clockSkewOf,
-  type CanaryAttempt,
+  type CanaryLeaseTheftAttempt,
 } from '../../../replica/probe/canary-path.ts';
-import type { ApiServerReport } from '../../../enforcement/stand-in/server-report.ts';
-import { describeFailedCall } from './failed-call.ts';
+import type { ApiServerHealthReport } from '../../../enforcement/stand-in/server-report.ts';
+import { describeFailedWebhookCall } from './failed-call.ts';
 
 /**
  * A fault of some API servers. Thefts pass with `Uncalled` and `ClocksDiffer`. With `StaleView` and `Unproven`, it is not known whether
  * they do.
  */
-export interface ServerGap {
+export interface ApiServerFault {
   readonly kind: 'Uncalled' | 'ClocksDiffer' | 'StaleView' | 'Unproven';
   readonly why: string;
 }
@@ -33,41 +33,43 @@ const connections = 8;
  * What the command's own probes of the API servers have found. `uncalled`: the call of the webhook failed on every connection.
  * `intermittent`: some calls fail on any of them, as when a replica hangs. Null: nothing, as for a user who may not probe.
  */
-export type ApiServerProbeResult = ApiServerReport | 'uncalled' | 'intermittent' | null;
+export type ApiServerWebhookCallResult = ApiServerHealthReport | 'uncalled' | 'intermittent' | null;
 
 /** Probes the API servers, each on a new connection. Never rejects with a KubeError. */
-export async function probeApiServers(
+export async function checkApiServersCallWebhook(
   client: KubeClient,
   namespace: string,
   clock: MonotonicClock,
-): Promise<ApiServerProbeResult> {
-  const reading = await new CanaryLease(client, namespace).readLive();
+): Promise<ApiServerWebhookCallResult> {
+  const reading = await new CanaryLeaseClient(client, namespace).readLive();
   if (reading === null) return null;
   const options = { clock, namespace, address: null, signal: new AbortController().signal };
-  const opened = Array.from({ length: connections }, () => new CanaryConnection(client, options));
+  const opened = Array.from({ length: connections }, () => new ApiServerProbeConnection(client, options));
   try {
-    return await askAll(opened, (lease, signal) => lease.trySteal(reading, canaryThieves.refused, signal));
+    return await askAll(opened, (lease, signal) =>
+      lease.trySteal(reading, canaryTakeoverIdentities.refused, signal),
+    );
   } finally {
     for (const connection of opened) connection.close();
   }
 }
 
 async function askAll(
-  opened: readonly CanaryConnection[],
-  attempt: CanaryAttempt,
-): Promise<ApiServerProbeResult> {
+  opened: readonly ApiServerProbeConnection[],
+  attempt: CanaryLeaseTheftAttempt,
+): Promise<ApiServerWebhookCallResult> {
   const answers = (await Promise.all(opened.map((each) => ask(each, attempt)))).flat();
-  const failed = answers.filter(({ outcome }) => isFailedCall(outcome));
+  const failed = answers.filter(({ outcome }) => isFailedWebhookCall(outcome));
   const proven = answers.find(({ outcome }) => outcome === 'proven');
   if (proven === undefined) return failed.length > 0 && failed.length === answers.length ? 'uncalled' : null;
-  for (let proofs = 0; failed.length > 0 && proofs < proofsToBlame; proofs += 1) {
+  for (let proofs = 0; failed.length > 0 && proofs < passedProbesToRuleOutReplica; proofs += 1) {
     const { outcome } = await proven.connection.probe(attempt);
     if (outcome !== 'proven') return 'intermittent';
   }
   const servers = [...Map.groupBy(answers, ({ name }) => name)].map(([name, all]) => ({
     name,
     isProven: all.some(({ outcome }) => outcome === 'proven'),
-    failure: all.map(({ outcome }) => outcome).find(isFailedCall),
+    failure: all.map(({ outcome }) => outcome).find(isFailedWebhookCall),
   }));
   return {
     count: servers.length,
@@ -80,26 +82,29 @@ async function askAll(
   };
 }
 
-async function ask(connection: CanaryConnection, attempt: CanaryAttempt) {
+async function ask(connection: ApiServerProbeConnection, attempt: CanaryLeaseTheftAttempt) {
   const { name, offsetMs } = await connection.meet();
   if (name === null || offsetMs === null) return [];
   const first = await connection.probe(attempt);
   // One call may be lost to a replica that has just ended.
-  const { outcome } = isFailedCall(first.outcome) ? await connection.probe(attempt) : first;
+  const { outcome } = isFailedWebhookCall(first.outcome) ? await connection.probe(attempt) : first;
   return [{ connection, name, offsetMs, outcome }];
 }
 
 /** The worst gap; null if every API server is proven, or there is no report. Pure. */
-export function serverGapOf(report: ApiServerReport | null): ServerGap | null {
+export function worstApiServerFaultOf(report: ApiServerHealthReport | null): ApiServerFault | null {
   if (report === null) return null;
   const { count, proven, uncalled, clockSkewMs, isViewStale } = report;
   const [first] = uncalled;
   if (first !== undefined) {
     const names = uncalled.map(({ name }) => name).join(', ');
-    return { kind: 'Uncalled', why: `calls from the API server ${names} fail: ${describeFailedCall(first)}` };
+    return {
+      kind: 'Uncalled',
+      why: `calls from the API server ${names} fail: ${describeFailedWebhookCall(first)}`,
+    };
   }
   if (clockSkewMs !== null) {
-    const why = `the clocks of the API servers differ by at least ${span(clockSkewMs.min)}, so the age of a lease is in doubt, and thefts and fenced writes may pass`;
+    const why = `the clocks of the API servers differ by at least ${formatTimeSpan(clockSkewMs.min)}, so the age of a lease is in doubt, and thefts and fenced writes may pass`;
     return { kind: 'ClocksDiffer', why };
   }
   if (isViewStale)
@@ -111,6 +116,6 @@ export function serverGapOf(report: ApiServerReport | null): ServerGap | null {
   return { kind: 'Unproven', why: `only ${proven} of ${count} API servers are proven to call lockwarden` };
 }
 
-export function letsTheftsPass(gap: ServerGap | null): boolean {
+export function faultLetsTheftsPass(gap: ApiServerFault | null): boolean {
   return gap?.kind === 'Uncalled' || gap?.kind === 'ClocksDiffer';
 }

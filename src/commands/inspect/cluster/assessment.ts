@@ -1,26 +1,26 @@
 /** Sums up a snapshot for every command: its rows, its causes, and the answer whether the cluster is protected. Pure. */
-import { span } from '../../../core/span.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
 import type { ProtectionCounts } from '../../../enforcement/claims/protection.ts';
-import { counted } from '../../../text/print/words.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
 import {
-  answerWords,
+  protectionAnswerLabels,
   clusterProblemsOf,
-  enforcementRemedy,
-  type ProtectionAnswer,
+  howToEnforceByDefault,
+  type IsProtectedAnswer,
   type ClusterProblem,
   type ClusterProblemInputs,
 } from './causes.ts';
-import { lockedOut, type LockedOut } from './lockouts.ts';
-import { isJudgeKnown } from './rows/claims.ts';
-import { problemsOf, rowsOf, type LockRow } from './rows/lock-rows.ts';
-import type { Snapshot } from './snapshot.ts';
-import { surveyOf, type ProtectionSurvey } from './survey.ts';
+import { locksWithRejectedCandidates, type LockWithRejectedCandidates } from './lockouts.ts';
+import { isEnforcementStateKnown } from './rows/claims.ts';
+import { problemsOfLockRow, lockRowsOf, type LockRow } from './rows/lock-rows.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
+import { countLocksByProtection, type LockCountsByProtection } from './survey.ts';
 
-export interface ProtectionVerdict extends ProtectionSurvey {
+export interface ProtectionVerdict extends LockCountsByProtection {
   /**
    * `yes` only if every theft of every election lock is rejected, apart from locks that are excluded on purpose or have no lease duration.
    */
-  readonly answer: ProtectionAnswer;
+  readonly answer: IsProtectedAnswer;
   readonly sentence: string;
   /** False if something that the states of the locks depend on could not be read. */
   readonly isCertain: boolean;
@@ -32,7 +32,7 @@ export interface ProtectionVerdict extends ProtectionSurvey {
 
 export interface ClusterAssessment {
   readonly rows: readonly LockRow[];
-  readonly lockedOut: readonly LockedOut[];
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** What is wrong with the cluster, the worst first. */
   readonly causes: readonly ClusterProblem[];
   readonly verdict: ProtectionVerdict;
@@ -43,24 +43,30 @@ export interface ClusterAssessment {
 }
 
 export function assessCluster(
-  snapshot: Snapshot,
-  rows = rowsOf(snapshot),
+  snapshot: ClusterSnapshot,
+  rows = lockRowsOf(snapshot),
   hasCertificateFindings = false,
 ): ClusterAssessment {
-  const survey = surveyOf(snapshot, rows);
-  const evidence = { snapshot, rows, survey, lockedOut: lockedOut(snapshot, rows), hasCertificateFindings };
+  const survey = countLocksByProtection(snapshot, rows);
+  const evidence = {
+    snapshot,
+    rows,
+    survey,
+    lockedOut: locksWithRejectedCandidates(snapshot, rows),
+    hasCertificateFindings,
+  };
   const causes = clusterProblemsOf(evidence);
   const limiting = causes.filter(({ answer }) => answer !== null);
   const [worst] = limiting;
-  const notable = notableCause(causes);
+  const notable = worstNonTheftProblem(causes);
   const { lastProof } = snapshot.own;
-  const when = lastProof === null ? 'just now' : `${span(Math.max(0, lastProof.ageMs))} ago`;
+  const when = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   const verdict = {
     answer: worst?.answer ?? 'yes',
     sentence: worst?.why ?? `an API server asked lockwarden ${when}`,
-    isCertain: isJudgeKnown(snapshot) && rows.every(({ protection }) => protection !== null),
+    isCertain: isEnforcementStateKnown(snapshot) && rows.every(({ protection }) => protection !== null),
     isEnforced: limiting.every(({ fails }) => fails === 'never'),
-    remedy: enforcementRemedy(snapshot, survey),
+    remedy: howToEnforceByDefault(snapshot, survey),
     ...survey,
   } as const;
   const answer = worst === undefined ? protectedSentence(evidence, notable) : worst.headline;
@@ -87,13 +93,14 @@ function protectedSentence(
   notable: ClusterProblem | undefined,
 ): string {
   const { locks, addOns, leaseless } = survey;
-  const rejected = locks.Enforcing === 0 ? 'thefts' : `every theft of ${counted(locks.Enforcing, 'lock')}`;
+  const rejected =
+    locks.Enforcing === 0 ? 'thefts' : `every theft of ${countWithNoun(locks.Enforcing, 'lock')}`;
   const unprotected = Object.values(leaseless).reduce((sum, each) => sum + each, addOns.length);
-  const troubled = notable === undefined ? rows.filter((row) => problemsOf(row).length > 0).length : 0;
+  const troubled = notable === undefined ? rows.filter((row) => problemsOfLockRow(row).length > 0).length : 0;
   return [
-    `${answerWords.yes}: lockwarden rejects ${rejected}.`,
-    unprotected > 0 && `It does not protect ${counted(unprotected, 'other lock')}.`,
-    troubled > 0 && `But ${counted(troubled, 'lock has a problem', 'locks have problems')}.`,
+    `${protectionAnswerLabels.yes}: lockwarden rejects ${rejected}.`,
+    unprotected > 0 && `It does not protect ${countWithNoun(unprotected, 'other lock')}.`,
+    troubled > 0 && `But ${countWithNoun(troubled, 'lock has a problem', 'locks have problems')}.`,
     !snapshot.hasAllLocks && 'Not all locks could be checked.',
   ]
     .filter((each) => each !== false)
@@ -101,23 +108,31 @@ function protectedSentence(
 }
 
 /** A caveat to print after the number of protected locks, if the first line doubts the protection of all locks. Empty otherwise. */
-export function countsCaveat(causes: readonly ClusterProblem[], counts: ProtectionCounts): string {
-  return counts.Enforcing > 0 && generalCause(causes) !== null ? ', going by the settings alone' : '';
+export function protectedLockCountCaveat(
+  causes: readonly ClusterProblem[],
+  counts: ProtectionCounts,
+): string {
+  return counts.Enforcing > 0 && worstProblemForAllLocks(causes) !== null
+    ? ', going by the settings alone'
+    : '';
 }
 
 /** The worst cause that belongs in the first line although it lets no theft pass. */
-export function notableCause(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
+export function worstNonTheftProblem(causes: readonly ClusterProblem[]): ClusterProblem | undefined {
   return causes.find(({ answer, headline }) => answer === null && headline !== null);
 }
 
 /** The worst cause that limits the protection of all locks. Commands about some locks show the other causes in their rows. */
-export function generalCause(causes: readonly ClusterProblem[]): ClusterProblem | null {
+export function worstProblemForAllLocks(causes: readonly ClusterProblem[]): ClusterProblem | null {
   return (
     causes.find(({ answer, kind }) => answer !== null && kind !== 'MildDefault' && kind !== 'Exposed') ?? null
   );
 }
 
 /** Whether `status` exits with 1. */
-export function isFailure(causes: readonly ClusterProblem[], isEnforcingWanted: boolean): boolean {
+export function shouldStatusCommandFail(
+  causes: readonly ClusterProblem[],
+  isEnforcingWanted: boolean,
+): boolean {
   return causes.some(({ fails }) => fails === 'always' || (fails === 'enforcing' && isEnforcingWanted));
 }

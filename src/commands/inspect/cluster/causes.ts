@@ -5,38 +5,38 @@
  */
 import { describeLock } from '../../../core/lock.ts';
 import {
-  blockingFailureOf,
+  findFailureThatBlocks,
   describeFailure,
   failureHeadlineOf,
-  ownDryRunLabel,
-  taskTraitsOf,
+  replicaNameForCommandDryRun,
+  failedTaskTraitsOf,
   worstFailureOf,
-  type Failure,
+  type ReplicaTaskFailure,
 } from '../../../enforcement/claims/failures.ts';
-import { gapCausesInLock } from '../../../enforcement/claims/gaps.ts';
+import { gapCausesInLockOrHolder } from '../../../enforcement/claims/gaps.ts';
 import { protectionStates } from '../../../enforcement/claims/protection.ts';
 import { describeSuspension } from '../../../enforcement/judge/suspension.ts';
-import { addOnCommand } from '../../../policy/add-ons.ts';
+import { listAddOnLocksCommand } from '../../../policy/add-ons.ts';
 import { enforcementLabel } from '../../../policy/built-in.ts';
-import { bypassRemedy, type Bypass } from '../../../reports/records/bypass.ts';
-import { recentBypasses } from '../../../stored/bypasses.ts';
+import { webhookBypassAdvice, type WriteThatBypassedWebhook } from '../../../reports/records/bypass.ts';
+import { recentWebhookBypasses } from '../../../stored/bypasses.ts';
 import { printable } from '../../../text/print/text.ts';
-import { capitalised, counted, instantText } from '../../../text/print/words.ts';
-import { serverGapOf, letsTheftsPass } from './api-servers.ts';
-import type { WebhookObstacle } from './guard.ts';
-import { objectOf } from './installation.ts';
-import { factsUnreadMessage } from './lock-loader.ts';
-import type { LockedOut } from './lockouts.ts';
-import { invalidPoliciesIn, riskyPoliciesIn } from './policies.ts';
-import { isJudgeKnown } from './rows/claims.ts';
-import { isAbandoned, problemsOf, type LockRow } from './rows/lock-rows.ts';
-import { followsFromOutage } from './rows/row-findings.ts';
-import { failedReadIn, type Snapshot } from './snapshot.ts';
-import type { ProtectionSurvey } from './survey.ts';
+import { capitalised, countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { worstApiServerFaultOf, faultLetsTheftsPass } from './api-servers.ts';
+import type { WebhookNotCalledReason } from './guard.ts';
+import { foundObjectOrNull } from './installation.ts';
+import { holderPodsGuessedMessage } from './lock-loader.ts';
+import type { LockWithRejectedCandidates } from './lockouts.ts';
+import { invalidPoliciesIn, policiesRejectingCurrentHolder } from './policies.ts';
+import { isEnforcementStateKnown } from './rows/claims.ts';
+import { isAbandonedLock, problemsOfLockRow, type LockRow } from './rows/lock-rows.ts';
+import { isCausedByLockwardenOutage } from './rows/row-findings.ts';
+import { firstNonRbacReadError, type ClusterSnapshot } from './snapshot.ts';
+import type { LockCountsByProtection } from './survey.ts';
 
-export type ProtectionAnswer = 'yes' | 'partly' | 'no' | 'not known';
+export type IsProtectedAnswer = 'yes' | 'partly' | 'no' | 'not known';
 
-export const answerWords: Readonly<Record<ProtectionAnswer, string>> = {
+export const protectionAnswerLabels: Readonly<Record<IsProtectedAnswer, string>> = {
   yes: 'Protected',
   partly: 'Partly protected',
   no: 'Not protected',
@@ -46,7 +46,7 @@ export const answerWords: Readonly<Record<ProtectionAnswer, string>> = {
 export interface ClusterProblem {
   readonly kind: keyof typeof ranking;
   /** Whether the cluster is protected if this is the worst cause. Null if it lets no theft pass. */
-  readonly answer: Exclude<ProtectionAnswer, 'yes'> | null;
+  readonly answer: Exclude<IsProtectedAnswer, 'yes'> | null;
   /** A sentence for the first line. Null if it is not worth one. */
   readonly headline: string | null;
   /** The details of the cause, as a clause of a sentence. */
@@ -60,10 +60,10 @@ export interface ClusterProblem {
 }
 
 export interface ClusterProblemInputs {
-  readonly snapshot: Snapshot;
+  readonly snapshot: ClusterSnapshot;
   readonly rows: readonly LockRow[];
-  readonly survey: ProtectionSurvey;
-  readonly lockedOut: readonly LockedOut[];
+  readonly survey: LockCountsByProtection;
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** Only `status` reads the certificates. */
   readonly hasCertificateFindings: boolean;
 }
@@ -72,7 +72,7 @@ type Found = (Pick<ClusterProblem, 'remedy'> & Partial<Omit<ClusterProblem, 'kin
 
 /** The checks for each cause, the worst first. A cause that explains others comes before them, so that its remedy replaces theirs. */
 const ranking = {
-  LockedOut: lockedOutLocks,
+  LockedOut: rejectedCandidatesProblem,
   Terminating: terminating,
   TwoInstallations: twoInstallations,
   Suspended: suspended,
@@ -102,20 +102,20 @@ export function clusterProblemsOf(evidence: ClusterProblemInputs): readonly Clus
 }
 
 function limiting(
-  answer: Exclude<ProtectionAnswer, 'yes'>,
+  answer: Exclude<IsProtectedAnswer, 'yes'>,
   clause: string,
 ): Pick<ClusterProblem, 'answer' | 'headline' | 'why'> {
-  return { answer, headline: `${answerWords[answer]}: ${clause}.`, why: clause };
+  return { answer, headline: `${protectionAnswerLabels[answer]}: ${clause}.`, why: clause };
 }
 
 const failureRemedy =
   'Remove the cause that `lockwarden status` shows under "Failing". lockwarden then recovers by itself.';
 
-function logCommand({ ownNamespace }: Snapshot): string {
+function logCommand({ ownNamespace }: ClusterSnapshot): string {
   return `kubectl -n ${ownNamespace} logs -l app.kubernetes.io/name=lockwarden --tail=50`;
 }
 
-export function lockedOutLocks({
+export function rejectedCandidatesProblem({
   lockedOut: [first, ...others],
 }: Pick<ClusterProblemInputs, 'lockedOut'>): Found {
   if (first === undefined) return null;
@@ -129,7 +129,10 @@ export function lockedOutLocks({
 
 /** Replicas can create nothing in a namespace that is being deleted, and nobody can stop the deletion. */
 function terminating({ snapshot: { objects, own } }: ClusterProblemInputs): Found {
-  if (objectOf(objects.namespaceObject)?.status?.phase !== 'Terminating' || own.state === 'Elsewhere')
+  if (
+    foundObjectOrNull(objects.namespaceObject)?.status?.phase !== 'Terminating' ||
+    own.state === 'Elsewhere'
+  )
     return null;
   const clause = `the namespace ${objects.namespace} is being deleted`;
   return {
@@ -169,10 +172,11 @@ function notCalled(evidence: ClusterProblemInputs): Found {
   const { obstacle, failures, doubt } = evidence.snapshot.own;
   if (obstacle === null) return null;
   const { kind, why, awaited, isUnprovable = false } = obstacle;
-  const tried = kind === 'Starting' ? failures.find(({ replica }) => replica === ownDryRunLabel) : undefined;
+  const tried =
+    kind === 'Starting' ? failures.find(({ replica }) => replica === replicaNameForCommandDryRun) : undefined;
   const mayBeBlocked = kind === 'Starting' || kind === 'Down';
   const blocker = mayBeBlocked
-    ? (blockingFailureOf(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
+    ? (findFailureThatBlocks(failures, isUnprovable ? 'proof' : 'calls') ?? tried)
     : undefined;
   return {
     ...(blocker === undefined
@@ -189,7 +193,7 @@ function notCalled(evidence: ClusterProblemInputs): Found {
 }
 
 function wordsFor(
-  kind: WebhookObstacle['kind'],
+  kind: WebhookNotCalledReason['kind'],
   { snapshot, survey: { locks } }: ClusterProblemInputs,
 ): NonNullable<Found> {
   const { ownNamespace, objects, own } = snapshot;
@@ -227,23 +231,23 @@ function wordsFor(
           ? 'The API server itself rejects some thefts'
           : 'Thefts pass';
       return no(
-        `lockwarden does not answer${isJudgeKnown(snapshot) ? `. ${rest}` : ''}`,
+        `lockwarden does not answer${isEnforcementStateKnown(snapshot) ? `. ${rest}` : ''}`,
         `Look at its pods and their logs: ${pods}`,
       );
     }
   }
 }
 
-function firstFailure([first]: readonly Failure[]): string {
+function firstFailure([first]: readonly ReplicaTaskFailure[]): string {
   return first === undefined ? '' : ` (${printable(first.replica)} ${describeFailure(first)})`;
 }
 
-export const deniedClause = 'you may not read everything that it depends on';
+export const readPermissionDeniedMessage = 'you may not read everything that it depends on';
 
 function unreadWords(isDenied: boolean): NonNullable<Found> {
   return isDenied
     ? {
-        ...limiting('not known', deniedClause),
+        ...limiting('not known', readPermissionDeniedMessage),
         remedy: 'To know more, ask an administrator to run this command.',
       }
     : {
@@ -253,8 +257,8 @@ function unreadWords(isDenied: boolean): NonNullable<Found> {
 }
 
 function serverLetsPass({ snapshot }: ClusterProblemInputs): Found {
-  const gap = serverGapOf(snapshot.own.servers);
-  if (gap === null || !letsTheftsPass(gap)) return null;
+  const gap = worstApiServerFaultOf(snapshot.own.servers);
+  if (gap === null || !faultLetsTheftsPass(gap)) return null;
   const words =
     gap.kind === 'Uncalled'
       ? {
@@ -278,7 +282,7 @@ function sharedIdentity({ snapshot, rows }: ClusterProblemInputs): Found {
     findings.some(({ code }) => code === 'shared-identity'),
   );
   if (first === undefined || snapshot.own.state !== 'Running') return null;
-  const more = others.length === 0 ? '' : ` and ${counted(others.length, 'other lock')}`;
+  const more = others.length === 0 ? '' : ` and ${countWithNoun(others.length, 'other lock')}`;
   return {
     headline: `Several processes seem to lead ${describeLock(first)}${more}.`,
     remedy: `To see how to leave one leader: lockwarden locks ${others.length === 0 ? `-n ${first.namespace}` : '-A'}`,
@@ -300,22 +304,24 @@ function unread({ snapshot }: ClusterProblemInputs): Found {
 
 /** Reports that the pods of holders could not be read. The settings are known, so --enforcing is met. */
 function holdersUnread({ snapshot, rows }: ClusterProblemInputs): Found {
-  if (!isJudgeKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
-  const error = snapshot.context.limits.find(({ consequence }) => consequence === factsUnreadMessage)?.error;
+  if (!isEnforcementStateKnown(snapshot) || rows.every(({ protection }) => protection !== null)) return null;
+  const error = snapshot.context.limits.find(
+    ({ consequence }) => consequence === holderPodsGuessedMessage,
+  )?.error;
   const why = `an API server asks lockwarden, but the pods of holders are not known: ${error?.message ?? ''}`;
   return { ...unreadWords(error?.kind === 'forbidden'), why };
 }
 
 function readFailed({ snapshot }: ClusterProblemInputs): Found {
-  return failedReadIn(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
+  return firstNonRbacReadError(snapshot) && { remedy: unreadWords(false).remedy, fails: 'always' };
 }
 
-function rejectsAny({ locks }: ProtectionSurvey): boolean {
+function rejectsAny({ locks }: LockCountsByProtection): boolean {
   return locks.Enforcing + locks.Partial > 0;
 }
 
 function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
-  const remedy = enforcementRemedy(snapshot, survey);
+  const remedy = howToEnforceByDefault(snapshot, survey);
   if (remedy === null) return null;
   const [name, meaning] = protectionStates[survey.byDefault];
   const hasExceptions = rejectsAny(survey) || survey.byDefault === 'Partial';
@@ -329,15 +335,15 @@ function mildDefault({ snapshot, survey }: ClusterProblemInputs): Found {
 }
 
 /** The change that makes the default `Enforcing`. Null unless lockwarden runs, and the default is known to be milder. */
-export function enforcementRemedy(
-  { own, context, ownNamespace }: Snapshot,
-  { byDefault }: ProtectionSurvey,
+export function howToEnforceByDefault(
+  { own, context, ownNamespace }: ClusterSnapshot,
+  { byDefault }: LockCountsByProtection,
 ): string | null {
   const { store } = context.policies;
   if (
     own.state !== 'Running' ||
     own.doubt !== null ||
-    letsTheftsPass(serverGapOf(own.servers)) ||
+    faultLetsTheftsPass(worstApiServerFaultOf(own.servers)) ||
     byDefault === 'Enforcing'
   )
     return null;
@@ -352,7 +358,7 @@ function replicaFails({ snapshot }: ClusterProblemInputs): Found {
   const failure = worstFailureOf(snapshot.own.failures);
   if (failure === undefined) return null;
   return {
-    ...(taskTraitsOf(failure).outdatesSettings
+    ...(failedTaskTraitsOf(failure).outdatesSettings
       ? limiting('not known', failureHeadlineOf(failure))
       : limiting('partly', `${failureHeadlineOf(failure)}, so a theft in two steps may pass`)),
     why: `a replica ${describeFailure(failure)}`,
@@ -364,7 +370,7 @@ function replicaFails({ snapshot }: ClusterProblemInputs): Found {
 
 function serverInDoubt({ snapshot }: ClusterProblemInputs, kind: 'StaleView' | 'Unproven'): Found {
   const { servers } = snapshot.own;
-  const gap = serverGapOf(servers);
+  const gap = worstApiServerFaultOf(servers);
   if (servers === null || gap?.kind !== kind) return null;
   const clause =
     kind === 'Unproven'
@@ -384,14 +390,18 @@ function noHeartbeat({ snapshot }: ClusterProblemInputs): Found {
   // A replica that stops releases the heartbeat, and answers for some more seconds.
   const isReleased = lastProof?.replica === '';
   // If an API server lets thefts pass, the heartbeat is released on purpose, or follows another clock.
-  if (obstacle !== null || letsTheftsPass(serverGapOf(servers)) || (standIn !== 'Awake' && !isReleased))
+  if (
+    obstacle !== null ||
+    faultLetsTheftsPass(worstApiServerFaultOf(servers)) ||
+    (standIn !== 'Awake' && !isReleased)
+  )
     return null;
   const but = (clause: string, remedy: string): Found => ({
     headline: `But ${clause}.`,
     remedy,
     ...(isReleased && { awaited: `the first heartbeat of a replica${firstFailure(failures)}` }),
   });
-  const blocker = blockingFailureOf(failures, 'proof');
+  const blocker = findFailureThatBlocks(failures, 'proof');
   if (blocker !== undefined) return but(failureHeadlineOf(blocker), failureRemedy);
   return lastProof === null || isReleased
     ? but(
@@ -406,8 +416,8 @@ function exposed({ survey }: ClusterProblemInputs): Found {
   const [first] = stealable;
   if (first === undefined) return null;
   // No setting helps a lock that is exposed by the way its holder writes.
-  const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLock.includes(cause));
-  const clause = `${counted(stealable.length, 'lock')} can be stolen`;
+  const isByHolders = survey.exposed.every(({ cause }) => gapCausesInLockOrHolder.includes(cause));
+  const clause = `${countWithNoun(stealable.length, 'lock')} can be stolen`;
   return {
     ...limiting(rejectsAny(survey) || isByHolders ? 'partly' : 'no', clause),
     why: `${clause}; see \`lockwarden explain ${first}\``,
@@ -420,17 +430,19 @@ function exposed({ survey }: ClusterProblemInputs): Found {
 const distrustMs = 600_000;
 
 /** The writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
-export function bypassesIn({ objects: { bypasses, nowMs } }: Snapshot): readonly Bypass[] {
-  return bypasses.kind === 'found' ? recentBypasses(bypasses.object, nowMs) : [];
+export function recentWebhookBypassesIn({
+  objects: { bypasses, nowMs },
+}: ClusterSnapshot): readonly WriteThatBypassedWebhook[] {
+  return bypasses.kind === 'found' ? recentWebhookBypasses(bypasses.object, nowMs) : [];
 }
 
 /** Reports a write that bypassed lockwarden. It outweighs successful probes of the canary, which may reach another API server. */
 function bypassed({ snapshot }: ClusterProblemInputs): Found {
-  const [last] = bypassesIn(snapshot);
+  const [last] = recentWebhookBypassesIn(snapshot);
   if (last === undefined) return null;
-  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: bypassRemedy };
-  const clause = `a write to ${last.lock} bypassed lockwarden at ${instantText(last.atMs)}`;
-  return { ...limiting('partly', clause), remedy: bypassRemedy, fails: 'enforcing' };
+  if (snapshot.objects.nowMs - last.atMs > distrustMs) return { remedy: webhookBypassAdvice };
+  const clause = `a write to ${last.lock} bypassed lockwarden at ${formatRfc3339Seconds(last.atMs)}`;
+  return { ...limiting('partly', clause), remedy: webhookBypassAdvice, fails: 'enforcing' };
 }
 
 function bypassesUnread({
@@ -466,9 +478,12 @@ function frozenView({ snapshot: { own } }: ClusterProblemInputs): Found {
 /** The first thing that is left to do in a protected cluster. */
 function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProblemInputs): Found {
   const { own, context, ownNamespace } = snapshot;
-  const [policy] = [...riskyPoliciesIn(context.policies), ...invalidPoliciesIn(context.policies)];
+  const [policy] = [
+    ...policiesRejectingCurrentHolder(context.policies),
+    ...invalidPoliciesIn(context.policies),
+  ];
   const hasProblems = rows.some((row) =>
-    problemsOf(row).some(({ code }) => !followsFromOutage(code, row, ownNamespace)),
+    problemsOfLockRow(row).some(({ code }) => !isCausedByLockwardenOutage(code, row, ownNamespace)),
   );
   const remedy = [
     policy !== undefined && `Correct ${policy.policy}.`,
@@ -477,8 +492,9 @@ function chore({ snapshot, rows, survey, hasCertificateFindings }: ClusterProble
     own.standIn === 'Unproven' && 'To see whether the stand-in works, ask again in half a minute.',
     hasCertificateFindings && 'To see more about the certificates: lockwarden certs status',
     hasProblems && 'To see the problems of the locks: lockwarden locks -A',
-    survey.addOns.length > 0 && `To protect the add-ons too, see: ${addOnCommand}`,
-    rows.some(isAbandoned) && 'To see whether a pod fails to take an abandoned lock: lockwarden diagnose -A',
+    survey.addOns.length > 0 && `To protect the add-ons too, see: ${listAddOnLocksCommand}`,
+    rows.some(isAbandonedLock) &&
+      'To see whether a pod fails to take an abandoned lock: lockwarden diagnose -A',
   ].find((each) => each !== false);
   return remedy === undefined ? null : { remedy };
 }

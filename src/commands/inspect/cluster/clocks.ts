@@ -3,13 +3,13 @@
  */
 import type { Lease } from '../../../api-server/objects.ts';
 import type { ServerTimeSample } from '../../../api-server/server-time.ts';
-import { secondIntervalOf, serverMs, type Interval } from '../../../core/time.ts';
-import { apiServerReportIn } from '../../../enforcement/stand-in/server-report.ts';
-import type { LockStore } from '../../history/lock-store.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../core/time.ts';
+import { readApiServerReportAnnotation } from '../../../enforcement/stand-in/server-report.ts';
+import type { LockHistoryStore } from '../../history/lock-store.ts';
 
 /** Bounds on the clocks of all API servers while one of them shows `own`. Null unless the heartbeat says that they differ. Pure. */
 function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
-  const report = apiServerReportIn(heartbeat, own.min);
+  const report = readApiServerReportAnnotation(heartbeat, own.min);
   if (report?.clockSkewMs == null) return null;
   const skewMs = report.clockSkewMs.max;
   // The report in the heartbeat is dated by the slowest clock.
@@ -17,12 +17,16 @@ function allClocks(heartbeat: Lease | null, own: Interval): Interval | null {
 }
 
 /** The time of the slowest API server, by which replicas date their reports. */
-export function slowestTime(heartbeat: Lease | null, ownMs: number): number {
+export function slowestApiServerTimeMs(heartbeat: Lease | null, ownMs: number): number {
   return allClocks(heartbeat, { min: ownMs, max: ownMs })?.min ?? ownMs;
 }
 
 /** Tells `locks` whether the clocks differ. One that is ahead would make healthy locks look expired. */
-export function noteClockSpread(locks: LockStore, heartbeat: Lease | null, sample: ServerTimeSample): void {
-  const all = allClocks(heartbeat, secondIntervalOf(serverMs(sample.dateMs)));
+export function recordApiServerClockSkew(
+  locks: LockHistoryStore,
+  heartbeat: Lease | null,
+  sample: ServerTimeSample,
+): void {
+  const all = allClocks(heartbeat, oneSecondIntervalFrom(serverMs(sample.dateMs)));
   locks.setClockSpread(all && { min: all.min - sample.receivedAt, max: all.max - sample.sentAt });
 }

@@ -3,18 +3,21 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 
-export interface ClusterFlags {
+export interface KubeconfigFlags {
   readonly kubeconfig?: string;
   readonly context?: string;
 }
 
 /** @throws LockwardenError if there is no usable kubeconfig */
-export function kubeconfigOf({ kubeconfig, context }: ClusterFlags): KubeConfig {
+export function kubeconfigOf({ kubeconfig, context }: KubeconfigFlags): KubeConfig {
   return loadKubeconfig({ file: kubeconfig, context });
 }
 
 /** Closes the client's connections when `use` has ended. */
-export async function withClient<T>(config: KubeConfig, use: (client: KubeClient) => Promise<T>): Promise<T> {
+export async function withKubeClient<T>(
+  config: KubeConfig,
+  use: (client: KubeClient) => Promise<T>,
+): Promise<T> {
   const client = createKubeClient(config);
   try {
     return await use(client);

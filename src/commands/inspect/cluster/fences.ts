@@ -6,24 +6,24 @@ import {
   leases,
   namespaces,
 } from '../../../api-server/resources.ts';
-import { listOnce } from '../../../api-server/list.ts';
-import { getExisting } from '../../../api-server/requests.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
+import { getOrThrow } from '../../../api-server/requests.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, nullIf } from '../../../api-server/errors.ts';
-import { readPodNamed } from '../../../api-server/pod-reports.ts';
+import { isKubeErrorOfKind, nullOnErrorKind } from '../../../api-server/errors.ts';
+import { readPodByName } from '../../../api-server/pod-reports.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import type { LockFence } from '../../../enforcement/fence/api.ts';
 import {
-  podAccountOf,
-  comparedLeasesMax,
-  fenceHolderOf,
-  holderPodIn,
-  liveLease,
-  type LeaseFacts,
+  podServiceAccountInfoOf,
+  leasesComparedPerFenceMax,
+  fenceLockHolderOf,
+  holderPodNamedInIdentity,
+  leaseIfLive,
+  type FenceNamespaceLeases,
 } from '../../../enforcement/fence/lease-facts.ts';
-import { policyPrefix } from '../../../enforcement/fence/objects.ts';
-import type { FoundLock } from './one-lock.ts';
+import { fencePolicyNamePrefix } from '../../../enforcement/fence/objects.ts';
+import type { FetchedLockWithHolder } from './one-lock.ts';
 
 export interface AdmissionPolicies {
   readonly policies: readonly AdmissionPolicy[];
@@ -36,8 +36,8 @@ export async function readAdmissionPolicies(
   limits: { readonly timeoutMs?: number } = {},
 ): Promise<AdmissionPolicies | null> {
   const [policies, bindings] = await Promise.all([
-    listOnce(client, admissionPolicies, limits).catch(nullIf('forbidden')),
-    listOnce(client, admissionPolicyBindings, limits).catch(nullIf('forbidden')),
+    listWithoutPaging(client, admissionPolicies, limits).catch(nullOnErrorKind('forbidden')),
+    listWithoutPaging(client, admissionPolicyBindings, limits).catch(nullOnErrorKind('forbidden')),
   ]);
   return policies && bindings && { policies, bindings };
 }
@@ -46,21 +46,25 @@ export async function readAdmissionPolicies(
  * Reads the facts about a Lease that show the gaps of its fence. `unread` describes each gap that the user's permissions may hide. @throws
  * KubeError
  */
-export async function readLeaseFacts(
+export async function readLeaseInfoForFenceCheck(
   client: KubeClient,
   lock: LockRef,
-  { memory, now }: Pick<FoundLock, 'memory' | 'now'>,
-): Promise<LeaseFacts & { readonly unread: readonly string[] }> {
-  const [query, pod] = [{ limit: String(comparedLeasesMax) }, holderPodIn(lock, memory)];
+  { memory, now }: Pick<FetchedLockWithHolder, 'memory' | 'now'>,
+): Promise<FenceNamespaceLeases & { readonly unread: readonly string[] }> {
+  const [query, pod] = [{ limit: String(leasesComparedPerFenceMax) }, holderPodNamedInIdentity(lock, memory)];
   const [listed, account] = await Promise.all([
-    listOnce(client, { ...leases, namespace: lock.namespace }, { query }).catch(nullIf('forbidden')),
-    pod === null ? podAccountOf(null) : readPodNamed(client, pod).then(podAccountOf, nullIf('forbidden')),
+    listWithoutPaging(client, { ...leases, namespace: lock.namespace }, { query }).catch(
+      nullOnErrorKind('forbidden'),
+    ),
+    pod === null
+      ? podServiceAccountInfoOf(null)
+      : readPodByName(client, pod).then(podServiceAccountInfoOf, nullOnErrorKind('forbidden')),
   ]);
   const age = { observation: null, now };
   return {
-    holder: fenceHolderOf(memory, account ?? podAccountOf(null), age),
+    holder: fenceLockHolderOf(memory, account ?? podServiceAccountInfoOf(null), age),
     liveLeases: (listed ?? []).flatMap((lease) =>
-      liveLease(lease.metadata?.name ?? '', readLock('Lease', lease), age),
+      leaseIfLive(lease.metadata?.name ?? '', readLock('Lease', lease), age),
     ),
     unread: [
       ...(listed === null
@@ -74,7 +78,7 @@ export async function readLeaseFacts(
 }
 
 /** Finds which of the namespaces in the entries of fences do not exist. @throws KubeError */
-export async function readNamespaceFacts(
+export async function findMissingFenceNamespaces(
   client: KubeClient,
   fences: readonly LockFence[],
 ): Promise<{ readonly lacksNamespace: (name: string) => boolean; readonly unread: readonly string[] }> {
@@ -84,9 +88,9 @@ export async function readNamespaceFacts(
   );
   const [missing, unread] = [new Set<string>(), [] as string[]];
   for (const name of new Set(names))
-    await getExisting(client, { ...namespaces, name }).catch((error: unknown) => {
-      if (isKind(error, 'not-found')) missing.add(name);
-      else if (isKind(error, 'forbidden'))
+    await getOrThrow(client, { ...namespaces, name }).catch((error: unknown) => {
+      if (isKubeErrorOfKind(error, 'not-found')) missing.add(name);
+      else if (isKubeErrorOfKind(error, 'forbidden'))
         unread.push(`whether the namespace \`${name}\` exists is not known, because you may not get it`);
       else throw error;
     });
@@ -94,15 +98,19 @@ export async function readNamespaceFacts(
 }
 
 /** Maps each lock to its fences, such as `lockfence/team/operator (Deny)`. @throws KubeError */
-export async function readFences(client: KubeClient): Promise<ReadonlyMap<string, readonly string[]>> {
+export async function readFenceNamesByLock(
+  client: KubeClient,
+): Promise<ReadonlyMap<string, readonly string[]>> {
   // The bindings are not selected by label, because a kustomization may have replaced the labels.
-  const bindings = await listOnce(client, admissionPolicyBindings).catch(nullIf('not-found'));
+  const bindings = await listWithoutPaging(client, admissionPolicyBindings).catch(
+    nullOnErrorKind('not-found'),
+  );
   const fences = new Map<string, readonly string[]>();
   for (const { spec } of bindings ?? []) {
-    if (spec?.policyName?.startsWith(policyPrefix) !== true) continue;
+    if (spec?.policyName?.startsWith(fencePolicyNamePrefix) !== true) continue;
     const { namespace = '', name = '' } = spec.paramRef ?? {};
     const lock = describeLock({ kind: 'Lease', namespace, name });
-    const fenceName = spec.policyName.replace(policyPrefix, '').replace('.', '/');
+    const fenceName = spec.policyName.replace(fencePolicyNamePrefix, '').replace('.', '/');
     const fence = `lockfence/${fenceName} (${String(spec.validationActions?.[0])})`;
     // A fence may have several bindings.
     fences.set(lock, [...new Set([...(fences.get(lock) ?? []), fence])]);

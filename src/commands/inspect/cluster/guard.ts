@@ -1,47 +1,53 @@
 /** Derives from lockwarden's objects whether the API server calls it, whether it is suspended, and what fails. Pure. */
-import { instantOf } from '../../../core/locks/recorded-time.ts';
-import { span } from '../../../core/span.ts';
-import { recordOf, type LeaseRecord } from '../../../election/record.ts';
-import { isAdmissionPolicy, nameOf } from '../../../enforcement/cel/admission-paths.ts';
+import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { leaseRecordFromSpec, type LeaseRecord } from '../../../election/record.ts';
+import { isAdmissionPolicy, metadataNameOf } from '../../../enforcement/cel/admission-paths.ts';
 import {
-  blockingFailureOf,
-  doubtAboutSettings,
-  ownDryRunLabel,
-  type Failure,
+  findFailureThatBlocks,
+  whySettingsMayBeStale,
+  replicaNameForCommandDryRun,
+  type ReplicaTaskFailure,
 } from '../../../enforcement/claims/failures.ts';
 import type { InstallationState } from '../../../enforcement/claims/protection.ts';
 import { readSuspension, type Suspension } from '../../../enforcement/judge/suspension.ts';
-import { standInActiveUntilIn, hasIntermittentCalls } from '../../../enforcement/stand-in/failed-calls.ts';
-import { frozenViewsIn, ignoresFrozenViews } from '../../../enforcement/stand-in/frozen-view.ts';
+import {
+  readStandInActiveUntilMs,
+  hasIntermittentCallFailures,
+} from '../../../enforcement/stand-in/failed-calls.ts';
+import {
+  frozenLeaseViewsNotedIn,
+  policySkipsFrozenLeaseViews,
+} from '../../../enforcement/stand-in/frozen-view.ts';
 import {
   installationStateOf,
   isHeartbeatLive,
-  type InstallationFacts,
+  type InstallationStateInput,
 } from '../../../enforcement/stand-in/guard.ts';
 import { installedStandInScope } from '../../../enforcement/stand-in/installed.ts';
 import { heartbeatLeaseName, standInNames } from '../../../enforcement/stand-in/policies.ts';
 import {
-  notedSkewMs,
-  apiServerReportIn,
-  worseReportOf,
-  type ApiServerReport,
+  annotatedClockSkewMs,
+  readApiServerReportAnnotation,
+  worseApiServerReportOf,
+  type ApiServerHealthReport,
 } from '../../../enforcement/stand-in/server-report.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { isConclusiveFailure, type CanaryFailure } from '../../../stored/canary-outcome.ts';
-import { failuresInWarnings } from '../../../stored/failures.ts';
-import { isStoppedByOtherAdmission } from '../../../stored/own-objects.ts';
+import { provesWebhookIsNotWorking, type CanaryCheckFailure } from '../../../stored/canary-outcome.ts';
+import { replicaFailuresInWarnings } from '../../../stored/failures.ts';
+import { isRejectedByOtherAdmission } from '../../../stored/own-objects.ts';
 import {
   recentlyReportingReplicas,
   replicasConfigMapName,
-  readReplicas,
+  readReplicaReports,
   type ReplicaReport,
 } from '../../../stored/presence.ts';
-import { instantText } from '../../../text/print/words.ts';
-import { describeFailedCall } from './failed-call.ts';
-import type { GuardObjects } from './guard-objects.ts';
-import { objectOf, type ObjectReadResult } from './installation.ts';
-import { describeLimit } from './limits.ts';
-import { namespaceOfCanary } from './own-namespace.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { describeFailedWebhookCall } from './failed-call.ts';
+import type { LockwardenHealthObjects } from './guard-objects.ts';
+import { foundObjectOrNull, type ObjectReadResult } from './installation.ts';
+import { describeUnreadData } from './limits.ts';
+import { ownNamespaceInWebhookSelector } from './own-namespace.ts';
 import { policiesUnreadMessage, type LoadedPolicies } from './policies.ts';
 
 /** The last time that a replica has proven that an API server asks lockwarden. */
@@ -52,7 +58,7 @@ export interface WebhookCallProof {
 }
 
 /** Why the API server is not known to call lockwarden. `why` is a sentence, and `awaited` names what `status --wait` waits for. */
-export interface WebhookObstacle {
+export interface WebhookNotCalledReason {
   readonly kind: 'NotInstalled' | 'TurnedOff' | 'Elsewhere' | 'Starting' | 'Down' | 'Unread';
   readonly why: string;
   readonly awaited: string;
@@ -69,27 +75,30 @@ export type StandInState =
   'Ready' | 'Unproven' | 'Awake' | 'Off' | 'Missing' | 'Frozen' | 'Stuck' | 'Unknown';
 
 /** Why the protection that follows from the objects may be wrong. `Unreported`: no replica has said lately whether it works. */
-export interface ProtectionDoubt {
+export interface ProtectionUnknownReason {
   readonly kind: 'Denied' | 'ReadFailed' | 'Unreported' | 'ReplicaFails';
   readonly why: string;
 }
 
-export interface GuardState {
-  readonly state: WebhookObstacle['kind'] | 'Suspended' | 'Running';
-  readonly guard: InstallationState;
+export interface LockwardenHealth {
+  readonly state: WebhookNotCalledReason['kind'] | 'Suspended' | 'Running';
+  readonly installation: InstallationState;
   /** Why no API server is known to call lockwarden; null if one does. */
-  readonly obstacle: WebhookObstacle | null;
+  readonly obstacle: WebhookNotCalledReason | null;
   readonly lastProof: WebhookCallProof | null;
   /** The findings about single API servers. Null if there are none, or if there is an obstacle. */
-  readonly servers: ApiServerReport | null;
+  readonly servers: ApiServerHealthReport | null;
   readonly suspension: Suspension | null;
   readonly standIn: StandInState;
   /** The tasks that fail, one for each replica and task. */
-  readonly failures: readonly Failure[];
-  readonly doubt: ProtectionDoubt | null;
+  readonly failures: readonly ReplicaTaskFailure[];
+  readonly doubt: ProtectionUnknownReason | null;
 }
 
-export function guardStateOf(objects: GuardObjects, policies: LoadedPolicies): GuardState {
+export function lockwardenHealthOf(
+  objects: LockwardenHealthObjects,
+  policies: LoadedPolicies,
+): LockwardenHealth {
   const { nowMs } = objects;
   const facts = guardFactsOf(objects, policies.store);
   // One API server that calls is enough here. The findings about the others limit the protection.
@@ -98,10 +107,10 @@ export function guardStateOf(objects: GuardObjects, policies: LoadedPolicies): G
   const failures = failuresOf(objects, isCalled);
   const lastProof = proofOf(facts.heartbeat, nowMs);
   const obstacle = isCalled ? null : obstacleOf(objects, webhook, failures, lastProof);
-  const suspension = facts.isSuspended ? readSuspension(objectOf(objects.suspension) ?? {}) : null;
+  const suspension = facts.isSuspended ? readSuspension(foundObjectOrNull(objects.suspension) ?? {}) : null;
   return {
     state: suspension === null ? (obstacle?.kind ?? 'Running') : 'Suspended',
-    guard: { ...installationStateOf(facts), failures },
+    installation: { ...installationStateOf(facts), failures },
     obstacle,
     lastProof,
     servers: isCalled ? (facts.servers ?? null) : null,
@@ -113,28 +122,28 @@ export function guardStateOf(objects: GuardObjects, policies: LoadedPolicies): G
   };
 }
 
-function guardFactsOf(objects: GuardObjects, store: PolicyStore): InstallationFacts {
+function guardFactsOf(objects: LockwardenHealthObjects, store: PolicyStore): InstallationStateInput {
   const { configuration, canary, ownFindings, nowMs } = objects;
-  const heartbeat = objectOf(objects.heartbeat);
-  const record = heartbeat && recordOf(heartbeat.spec);
+  const heartbeat = foundObjectOrNull(objects.heartbeat);
+  const record = heartbeat && leaseRecordFromSpec(heartbeat.spec);
   const ownReport = typeof ownFindings === 'string' ? null : ownFindings;
-  const servers = worseReportOf(ownReport, apiServerReportIn(heartbeat, nowMs));
+  const servers = worseApiServerReportOf(ownReport, readApiServerReportAnnotation(heartbeat, nowMs));
   const hasUncalled = (servers?.uncalled.length ?? 0) > 0;
   return {
-    configuration: configuration.kind === 'unread' ? 'unread' : objectOf(configuration),
+    configuration: configuration.kind === 'unread' ? 'unread' : foundObjectOrNull(configuration),
     heartbeat: record,
-    notedSkewMs: notedSkewMs(heartbeat),
+    notedSkewMs: annotatedClockSkewMs(heartbeat),
     // Findings are made only while some API server calls lockwarden. The command may have met the one that does not.
     isProven:
       canary === 'proven' || ownReport !== null || hasUncalled ? true : failedCallIn(objects) && false,
     // A finding about one particular API server is more useful than "intermittent".
     isIntermittent:
-      !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCalls(heartbeat, nowMs)),
+      !hasUncalled && (ownFindings === 'intermittent' || hasIntermittentCallFailures(heartbeat, nowMs)),
     isUncalledEverywhere: ownFindings === 'uncalled',
     isSuspended: objects.suspension.kind === 'found' && installedIn(objects) === objects.namespace,
     // Without its parameter, the heartbeat, the stand-in rejects nothing. A thief can choose an API server whose view of it is frozen.
     standIn:
-      record === null || frozenViewsIn(heartbeat).length > 0
+      record === null || frozenLeaseViewsNotedIn(heartbeat).length > 0
         ? null
         : installedStandInScope(rejectingIn(objects.standIn)),
     servers,
@@ -143,57 +152,64 @@ function guardFactsOf(objects: GuardObjects, store: PolicyStore): InstallationFa
   };
 }
 
-function installedIn({ configuration, namespace }: GuardObjects): string {
-  return namespaceOfCanary(objectOf(configuration)) ?? namespace;
+function installedIn({ configuration, namespace }: LockwardenHealthObjects): string {
+  return ownNamespaceInWebhookSelector(foundObjectOrNull(configuration)) ?? namespace;
 }
 
 /** Why the command's own attempt on the canary was not rejected. Null if it was, or if it proves nothing. */
-function failedCallIn({ canary }: GuardObjects): CanaryFailure | null {
-  return canary !== null && canary !== 'proven' && isConclusiveFailure(canary) ? canary : null;
+function failedCallIn({ canary }: LockwardenHealthObjects): CanaryCheckFailure | null {
+  return canary !== null && canary !== 'proven' && provesWebhookIsNotWorking(canary) ? canary : null;
 }
 
-export function livingReplicas({ roster, heartbeat, nowMs }: GuardObjects): readonly ReplicaReport[] {
+export function reportsOfLiveReplicas({
+  roster,
+  heartbeat,
+  nowMs,
+}: LockwardenHealthObjects): readonly ReplicaReport[] {
   // The replicas' reports are dated by the slowest API server's clock.
-  return recentlyReportingReplicas(readReplicas(objectOf(roster)), nowMs - notedSkewMs(objectOf(heartbeat)));
+  return recentlyReportingReplicas(
+    readReplicaReports(foundObjectOrNull(roster)),
+    nowMs - annotatedClockSkewMs(foundObjectOrNull(heartbeat)),
+  );
 }
 
-function failuresOf(objects: GuardObjects, isCalled: boolean): readonly Failure[] {
+function failuresOf(objects: LockwardenHealthObjects, isCalled: boolean): readonly ReplicaTaskFailure[] {
   const all = [
     ...objects.foundFailures,
-    ...livingReplicas(objects).flatMap((each) => each.failures ?? []),
-    ...(objects.canary === 'proven' ? failuresInWarnings(objects.canaryWarnings) : []),
+    ...reportsOfLiveReplicas(objects).flatMap((each) => each.failures ?? []),
+    ...(objects.canary === 'proven' ? replicaFailuresInWarnings(objects.canaryWarnings) : []),
     ...(isCalled ? [] : rejectionOf(objects.canary)),
   ];
   return [...new Map(all.map((each) => [`${each.replica} ${each.task}`, each])).values()];
 }
 
 /** An admission rule that stops the command's attempt on the canary usually stops those of the replicas too. */
-function rejectionOf(attempt: CanaryFailure | 'proven' | null): readonly Failure[] {
-  if (attempt === null || attempt === 'proven' || !isStoppedByOtherAdmission(attempt.detail)) return [];
-  return [{ replica: ownDryRunLabel, task: 'Canary', reason: attempt.detail }];
+function rejectionOf(attempt: CanaryCheckFailure | 'proven' | null): readonly ReplicaTaskFailure[] {
+  if (attempt === null || attempt === 'proven' || !isRejectedByOtherAdmission(attempt.detail)) return [];
+  return [{ replica: replicaNameForCommandDryRun, task: 'Canary', reason: attempt.detail }];
 }
 
-function rejectingIn(standIn: GuardObjects['standIn']) {
+function rejectingIn(standIn: LockwardenHealthObjects['standIn']) {
   return standIn
-    .map(objectOf)
+    .map(foundObjectOrNull)
     .filter((each) => each !== null)
-    .filter((each) => nameOf(each) === standInNames.locks);
+    .filter((each) => metadataNameOf(each) === standInNames.locks);
 }
 
 function standInState(
-  { standIn: objects, heartbeat, isStandInUnproven }: GuardObjects,
+  { standIn: objects, heartbeat, isStandInUnproven }: LockwardenHealthObjects,
   isAsleep: boolean,
 ): StandInState {
   // Replicas that want no stand-in keep no heartbeat.
   if (heartbeat.kind === 'missing') return 'Off';
   if ([heartbeat, ...objects].some(({ kind }) => kind === 'unread')) return 'Unknown';
-  const found = objects.map(objectOf).filter((each) => each !== null);
+  const found = objects.map(foundObjectOrNull).filter((each) => each !== null);
   if (found.length < objects.length) return 'Missing';
   const rejecting = rejectingIn(objects);
   if (installedStandInScope(rejecting) === null) return 'Off';
-  const views = frozenViewsIn(objectOf(heartbeat));
+  const views = frozenLeaseViewsNotedIn(foundObjectOrNull(heartbeat));
   if (views.length > 0)
-    return rejecting.filter(isAdmissionPolicy).some((each) => ignoresFrozenViews(each, views))
+    return rejecting.filter(isAdmissionPolicy).some((each) => policySkipsFrozenLeaseViews(each, views))
       ? 'Frozen'
       : 'Stuck';
   if (!isAsleep) return 'Awake';
@@ -201,13 +217,13 @@ function standInState(
 }
 
 function proofOf(record: LeaseRecord | null, nowMs: number): WebhookCallProof | null {
-  const atMs = instantOf(record?.renewTime ?? '');
+  const atMs = parseTimestampMs(record?.renewTime ?? '');
   return record === null || atMs === null
     ? null
-    : { at: instantText(atMs), ageMs: nowMs - atMs, replica: record.holder };
+    : { at: formatRfc3339Seconds(atMs), ageMs: nowMs - atMs, replica: record.holder };
 }
 
-function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): ProtectionDoubt | null {
+function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): ProtectionUnknownReason | null {
   if (read.kind !== 'unread') return null;
   return {
     kind: read.failure === undefined ? 'Denied' : 'ReadFailed',
@@ -216,7 +232,11 @@ function doubtIfUnread(question: string, read: ObjectReadResult<unknown>): Prote
 }
 
 /** A fresh heartbeat proves little without the configuration, because replicas also renew it while they are turned off. */
-function doubtOfObjects({ heartbeat, suspension, configuration }: GuardObjects): ProtectionDoubt | null {
+function doubtOfObjects({
+  heartbeat,
+  suspension,
+  configuration,
+}: LockwardenHealthObjects): ProtectionUnknownReason | null {
   return (
     doubtIfUnread('whether lockwarden is called', heartbeat) ??
     doubtIfUnread('whether lockwarden is suspended', suspension) ??
@@ -225,35 +245,36 @@ function doubtOfObjects({ heartbeat, suspension, configuration }: GuardObjects):
 }
 
 function doubtOfReplicas(
-  objects: GuardObjects,
-  obstacle: WebhookObstacle | null,
-  failures: readonly Failure[],
-): ProtectionDoubt | null {
+  objects: LockwardenHealthObjects,
+  obstacle: WebhookNotCalledReason | null,
+  failures: readonly ReplicaTaskFailure[],
+): ProtectionUnknownReason | null {
   const { roster, canary } = objects;
   if (obstacle !== null) return obstacle.isUnprovable ? { kind: 'ReplicaFails', why: obstacle.why } : null;
-  const why = doubtAboutSettings(failures);
+  const why = whySettingsMayBeStale(failures);
   if (why !== null) return { kind: 'ReplicaFails', why };
-  if (canary === 'proven' || livingReplicas(objects).length > 0) return null;
+  if (canary === 'proven' || reportsOfLiveReplicas(objects).length > 0) return null;
   // A standalone process keeps no list of replicas.
-  if (readReplicas(objectOf(roster)).length === 0) return doubtIfUnread('whether the replicas work', roster);
+  if (readReplicaReports(foundObjectOrNull(roster)).length === 0)
+    return doubtIfUnread('whether the replicas work', roster);
   return {
     kind: 'Unreported',
     why: `whether the replicas work is not known: none has written \`configmap/${replicasConfigMapName}\` lately, and the canary could not be tried`,
   };
 }
 
-function doubtOfPolicies({ errors: [error] }: LoadedPolicies): ProtectionDoubt | null {
+function doubtOfPolicies({ errors: [error] }: LoadedPolicies): ProtectionUnknownReason | null {
   if (error === undefined) return null;
-  const why = describeLimit({ consequence: policiesUnreadMessage, error });
+  const why = describeUnreadData({ consequence: policiesUnreadMessage, error });
   return { kind: error.kind === 'forbidden' ? 'Denied' : 'ReadFailed', why };
 }
 
 function obstacleOf(
-  objects: GuardObjects,
+  objects: LockwardenHealthObjects,
   webhook: InstallationState['webhook'],
-  failures: readonly Failure[],
+  failures: readonly ReplicaTaskFailure[],
   proof: WebhookCallProof | null,
-): WebhookObstacle {
+): WebhookNotCalledReason {
   const { namespace, configuration, heartbeat } = objects;
   if (installedIn(objects) !== namespace)
     return {
@@ -289,28 +310,28 @@ function obstacleOf(
   const isUnread = heartbeat.kind === 'unread' && failedCall === null;
   const kind = isUnread ? 'Unread' : heartbeat.kind === 'found' && proof === null ? 'Starting' : 'Down';
   const awaited = 'proof that an API server asks lockwarden';
-  const isBlocked = blockingFailureOf(failures, 'proof') !== undefined;
+  const isBlocked = findFailureThatBlocks(failures, 'proof') !== undefined;
   if (!isBlocked || isUnread || failedCall !== null || proof?.replica === '')
     return { kind, awaited, why: whyUnproven(objects, proof) };
   const why = 'requests for lockwarden’s own Leases fail, so nothing can prove that API servers call it';
   return { kind, awaited, why, isUnprovable: true };
 }
 
-function whyUnproven(objects: GuardObjects, proof: WebhookCallProof | null): string {
+function whyUnproven(objects: LockwardenHealthObjects, proof: WebhookCallProof | null): string {
   const { heartbeat, ownFindings } = objects;
   const failure = failedCallIn(objects);
   const advice = 'the cause is not known, but a replica that runs logs it as `canary not proven`';
-  const cause = failure === null ? advice : describeFailedCall(failure);
+  const cause = failure === null ? advice : describeFailedWebhookCall(failure);
   if (ownFindings === 'intermittent')
     return `calls fail on and off at one and the same API server, as when a replica hangs: ${cause}`;
-  if (proof?.replica === '' && standInActiveUntilIn(objectOf(heartbeat), Infinity) > 0) {
+  if (proof?.replica === '' && readStandInActiveUntilMs(foundObjectOrNull(heartbeat), Infinity) > 0) {
     return `calls have failed on and off, and must work for up to a minute before they count: ${cause}`;
   }
-  if (proof?.replica === '') return `the last replica was stopped ${span(proof.ageMs)} ago`;
-  if (failure !== null) return describeFailedCall(failure);
+  if (proof?.replica === '') return `the last replica was stopped ${formatTimeSpan(proof.ageMs)} ago`;
+  if (failure !== null) return describeFailedWebhookCall(failure);
   if (heartbeat.kind === 'unread') return `the last proof cannot be read: ${heartbeat.why}`;
   if (heartbeat.kind === 'missing')
     return `\`lease/${heartbeatLeaseName}\` does not exist, so there is no proof: no replica runs, replicas cannot create it, or they run with --stand-in=false`;
   if (proof === null) return `no API server has asked lockwarden yet; ${advice}`;
-  return `no API server has asked lockwarden for ${span(proof.ageMs)}; ${advice}`;
+  return `no API server has asked lockwarden for ${formatTimeSpan(proof.ageMs)}; ${advice}`;
 }

@@ -1,7 +1,7 @@
 /** Reads whether the ServiceAccount of a fence may impersonate, from the sources that the user's permissions allow. */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { KubeError, nullIf } from '../../../api-server/errors.ts';
+import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
 import { list } from '../../../api-server/list.ts';
 import type { RoleBinding } from '../../../api-server/objects.ts';
 import type { Resource } from '../../../api-server/paths.ts';
@@ -15,28 +15,28 @@ import {
 } from '../../../api-server/resources.ts';
 import {
   allowsImpersonation,
-  candidateUserOf,
+  fencedServiceAccountUserOf,
   namespacesOfFence,
-  reviewImpersonation,
-  type FencedAccount,
+  checkImpersonationPermission,
+  type FencedServiceAccount,
 } from '../../../enforcement/fence/impersonation.ts';
 
-export const impersonationUnread =
+export const impersonationUnknownMessage =
   'whether its ServiceAccount may impersonate, which no fence covers, is not known, because the roles and bindings of the cluster could not be listed';
 
 /**
  * Whether the fenced ServiceAccount may impersonate; null if that is not known. Only the roles show permissions for single names in any
  * namespace, so without them the answer is never false. With `config`, a user who may not list them asks as the ServiceAccount.
  */
-export async function readImpersonation(
+export async function canFencedAccountImpersonate(
   client: KubeClient,
-  fence: FencedAccount,
+  fence: FencedServiceAccount,
   config?: KubeConfig,
 ): Promise<boolean | null> {
   const byRoles = await isGrantedByRoles(client, fence).catch(unanswered);
   if (byRoles === true) return true;
   // A cluster may have other authorizers than RBAC.
-  const byReview = await reviewImpersonation(client, fence).catch(unanswered);
+  const byReview = await checkImpersonationPermission(client, fence).catch(unanswered);
   if (byReview === true) return true;
   if (byRoles === false || config === undefined) return byRoles;
   return (await isInOwnRules(config, fence).catch(unanswered)) === true ? true : null;
@@ -48,9 +48,9 @@ function unanswered(error: unknown): null {
   throw error;
 }
 
-async function isGrantedByRoles(client: KubeClient, fence: FencedAccount): Promise<boolean> {
+async function isGrantedByRoles(client: KubeClient, fence: FencedServiceAccount): Promise<boolean> {
   const all = async <T>(resource: Resource<T>): Promise<readonly T[]> =>
-    (await list(client, resource).catch(nullIf('not-found'))) ?? [];
+    (await list(client, resource).catch(nullOnErrorKind('not-found'))) ?? [];
   const [wide, local] = await Promise.all([all(clusterRoleBindings), all(roleBindings)]);
   const known = (await Promise.all([all(clusterRoles), all(roles)])).flat();
   return [...wide, ...local]
@@ -65,8 +65,8 @@ async function isGrantedByRoles(client: KubeClient, fence: FencedAccount): Promi
     });
 }
 
-function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedAccount): boolean {
-  const { user, groups } = candidateUserOf(fence);
+function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedServiceAccount): boolean {
+  const { user, groups } = fencedServiceAccountUserOf(fence);
   // A ServiceAccount without a namespace is in that of its RoleBinding.
   return subjects.some(({ kind, name = '', namespace = metadata?.namespace ?? '' }) => {
     if (kind === 'Group') return groups.includes(name);
@@ -74,8 +74,10 @@ function isBoundBy({ metadata, subjects = [] }: RoleBinding, fence: FencedAccoun
   });
 }
 
-async function isInOwnRules(config: KubeConfig, fence: FencedAccount): Promise<boolean> {
-  const client = createKubeClient(config, { impersonate: { user: candidateUserOf(fence).user, groups: [] } });
+async function isInOwnRules(config: KubeConfig, fence: FencedServiceAccount): Promise<boolean> {
+  const client = createKubeClient(config, {
+    impersonate: { user: fencedServiceAccountUserOf(fence).user, groups: [] },
+  });
   try {
     for (const namespace of namespacesOfFence(fence)) {
       const { status } = await create(client, selfSubjectRulesReviews, { spec: { namespace } });

@@ -2,16 +2,16 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import type { ConfigMap, Lease, Secret, WebhookConfiguration } from '../../../api-server/objects.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { get } from '../../../api-server/requests.ts';
 import { configMaps, leases, namespaces } from '../../../api-server/resources.ts';
 import { authoritySecretPlace } from '../../../certificates/secret-store.ts';
-import { configurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
+import { webhookConfigurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
-import { electionName } from '../../../stored/names.ts';
+import { ownElectionLeaseName } from '../../../stored/names.ts';
 import { replicasConfigMapName } from '../../../stored/presence.ts';
-import { slowestTime } from './clocks.ts';
-import { orError } from './read.ts';
+import { slowestApiServerTimeMs } from './clocks.ts';
+import { resultOrKubeError } from './read.ts';
 
 /** An object, or the reason why there is none. `failure` is absent if RBAC denied the read. */
 export type ObjectReadResult<T> =
@@ -19,7 +19,7 @@ export type ObjectReadResult<T> =
   | { readonly kind: 'missing' }
   | { readonly kind: 'unread'; readonly why: string; readonly failure?: KubeError };
 
-export interface InstallationObjects {
+export interface InstallationCertObjects {
   readonly namespace: string;
   /** The API server's time, in Unix milliseconds. If clocks differ, the slowest counts, as for the replicas. */
   readonly nowMs: number;
@@ -34,52 +34,58 @@ export interface InstallationObjects {
 }
 
 /** @throws KubeError if the API server does not answer */
-export async function readInstallation(client: KubeClient, namespace: string): Promise<InstallationObjects> {
+export async function readInstallationCertObjects(
+  client: KubeClient,
+  namespace: string,
+): Promise<InstallationCertObjects> {
   const [ownMs, configuration, secret, replicas, lease, heartbeat] = await Promise.all([
     readServerTimeMs(client),
-    readObject(client, configurationPlace),
-    readObject(client, authoritySecretPlace(namespace)),
-    readObject(client, { ...configMaps, namespace, name: replicasConfigMapName }),
-    readObject(client, { ...leases, namespace, name: electionName }),
-    readObject(client, heartbeatPlace(namespace)),
+    readObjectIfPermitted(client, webhookConfigurationPlace),
+    readObjectIfPermitted(client, authoritySecretPlace(namespace)),
+    readObjectIfPermitted(client, { ...configMaps, namespace, name: replicasConfigMapName }),
+    readObjectIfPermitted(client, { ...leases, namespace, name: ownElectionLeaseName }),
+    readObjectIfPermitted(client, heartbeatLeaseApiLocation(namespace)),
   ]);
-  const nowMs = slowestTime(objectOf(heartbeat), ownMs);
+  const nowMs = slowestApiServerTimeMs(foundObjectOrNull(heartbeat), ownMs);
   const isEmpty = [secret, replicas, lease, heartbeat].every(({ kind }) => kind === 'missing');
   const namespaceExists =
-    !isEmpty || (await readObject(client, { ...namespaces, name: namespace })).kind !== 'missing';
+    !isEmpty || (await readObjectIfPermitted(client, { ...namespaces, name: namespace })).kind !== 'missing';
   return { namespace, nowMs, namespaceExists, configuration, secret, replicas, lease };
 }
 
 /** @throws KubeError unless the object was found, is missing or may not be read */
-export async function readObject<T>(client: KubeClient, place: ObjectPlace<T>): Promise<ObjectReadResult<T>> {
-  const read = resultOf<T>(await orError(get(client, place)));
+export async function readObjectIfPermitted<T>(
+  client: KubeClient,
+  place: ObjectApiLocation<T>,
+): Promise<ObjectReadResult<T>> {
+  const read = toObjectReadResult<T>(await resultOrKubeError(get(client, place)));
   if (read.kind === 'unread' && read.failure !== undefined) throw read.failure;
   return read;
 }
 
-export function resultOf(read: KubeError): ObjectReadResult<never>;
-export function resultOf<T>(read: T | null | KubeError): ObjectReadResult<T>;
-export function resultOf<T>(read: T | null | KubeError): ObjectReadResult<T> {
+export function toObjectReadResult(read: KubeError): ObjectReadResult<never>;
+export function toObjectReadResult<T>(read: T | null | KubeError): ObjectReadResult<T>;
+export function toObjectReadResult<T>(read: T | null | KubeError): ObjectReadResult<T> {
   if (read === null) return { kind: 'missing' };
   if (!(read instanceof KubeError)) return { kind: 'found', object: read };
   return { kind: 'unread', why: read.message, ...(read.kind !== 'forbidden' && { failure: read }) };
 }
 
-export function objectOf<T>(read: ObjectReadResult<T>): T | null {
+export function foundObjectOrNull<T>(read: ObjectReadResult<T>): T | null {
   return read.kind === 'found' ? read.object : null;
 }
 
-export function heartbeatPlace(namespace: string): ObjectPlace<Lease> {
+export function heartbeatLeaseApiLocation(namespace: string): ObjectApiLocation<Lease> {
   return { ...leases, namespace, name: heartbeatLeaseName };
 }
 
 /** Every user may read `/version`, and its answer has a date. */
 export async function readServerTimeMs(client: KubeClient): Promise<number> {
   const { dateMs } = await client.request({ method: 'GET', path: '/version' });
-  if (dateMs === null) throw missingDateError();
+  if (dateMs === null) throw missingDateHeaderError();
   return dateMs;
 }
 
-export function missingDateError(): KubeError {
+export function missingDateHeaderError(): KubeError {
   return new KubeError('malformed', 'the API server sends no `Date` header, so its time is not known');
 }

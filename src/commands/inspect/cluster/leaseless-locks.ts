@@ -1,6 +1,6 @@
 /** Collects the locks without lease semantics from lists and watches, and reads the rest: the data of ConfigMaps, and the pods of holders. */
-import { lockPlace, type LockObject } from '../../../api-server/lock-resources.ts';
-import { readPodNamed } from '../../../api-server/pod-reports.ts';
+import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
+import { readPodByName } from '../../../api-server/pod-reports.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import {
   describeLock,
@@ -9,20 +9,20 @@ import {
   type LockRef,
   type LockState,
 } from '../../../core/lock.ts';
-import type { FoundHolder, LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
 import {
-  endOfPod,
-  readLeaselessLock,
-  mayBeLeaseless,
-  type LeaselessHolder,
+  podTerminationKindOf,
+  readDurationlessLock,
+  mayBeDurationlessLock,
+  type DurationlessLockHolder,
 } from '../../../core/locks/leaseless.ts';
 import { readLock } from '../../../core/locks/registry.ts';
-import { counted } from '../../../text/print/words.ts';
-import { listEach, type ClusterScope } from './read.ts';
-import type { ClusterReading } from './reading.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { forEachListedObject, type ClientAndNamespaces } from './read.ts';
+import type { BestEffortClusterReader } from './reading.ts';
 
 /** What is needed to check such a lock, beyond the object itself. */
-export interface LeaselessContext {
+export interface DurationlessLockInputs {
   /** The pod that replicas saw take a Lease. */
   holderPodOf(lock: LockRef): PodRef | null;
   /** The API server's time. */
@@ -43,15 +43,15 @@ const holdersMax = 20;
 /** LIMIT: more than twice the usual time between Pekko's heartbeats. The next pod may go on under the same address. */
 const quietMs = 30_000;
 
-export class LeaselessLocks {
+export class DurationlessLockCollector {
   readonly #candidates = new Map<string, Candidate>();
   /** The keys of the possible locks that were seen since the last list of their kind ended. */
   readonly #seen = new Set<string>();
-  #found: ReadonlyMap<string, LeaselessLock> = new Map();
+  #found: ReadonlyMap<string, DurationlessLock> = new Map();
 
   /** Takes any object of a list or a watch, which show only the metadata of ConfigMaps. */
   saw(lock: LockRef, object: LockObject, isWhole = !hasRecordInAnnotation(lock.kind)): void {
-    if (mayBeLeaseless(lock.kind, object)) {
+    if (mayBeDurationlessLock(lock.kind, object)) {
       this.#candidates.set(describeLock(lock), { lock, object, isWhole });
       this.#seen.add(describeLock(lock));
     } else if (this.#candidates.size > 0) this.gone(lock);
@@ -69,13 +69,13 @@ export class LeaselessLocks {
   }
 
   /** The locks as of the last `read`, by `describeLock`. */
-  get found(): ReadonlyMap<string, LeaselessLock> {
+  get found(): ReadonlyMap<string, DurationlessLock> {
     return this.#found;
   }
 
   /** Reads the data of these locks and the pods of their holders. A request that fails must not keep ordinary locks from being shown. */
-  async read(reading: ClusterReading, context: LeaselessContext): Promise<void> {
-    const found = new Map<string, LeaselessLock>();
+  async read(reading: BestEffortClusterReader, context: DurationlessLockInputs): Promise<void> {
+    const found = new Map<string, DurationlessLock>();
     const candidates = [...this.#candidates];
     for (const [index, [key, candidate]] of candidates.entries()) {
       const { lock } = candidate;
@@ -85,7 +85,7 @@ export class LeaselessLocks {
         'locks without a lease are left out',
         this.#whole(reading, candidate),
       );
-      const leaseless = readLeaselessLock(lock.kind, object);
+      const leaseless = readDurationlessLock(lock.kind, object);
       if (leaseless === null) continue;
       const state = readLock(lock.kind, object);
       const holders = leaseless.holders.map((each) => withPod(each, lock, context.holderPodOf(lock)));
@@ -99,17 +99,17 @@ export class LeaselessLocks {
     }
     this.#found = found;
     const beyond = candidates.length - locksMax;
-    const tooMany = `${counted(beyond, 'lock')} without a lease went unchecked, because there are too many: give -n`;
+    const tooMany = `${countWithNoun(beyond, 'lock')} without a lease went unchecked, because there are too many: give -n`;
     if (beyond > 0) reading.note(tooMany);
   }
 
   /** Reads the whole object. It is listed by its name, which needs no other permission than the list that found it. */
-  async #whole({ client }: ClusterScope, candidate: Candidate): Promise<LockObject | null> {
+  async #whole({ client }: ClientAndNamespaces, candidate: Candidate): Promise<LockObject | null> {
     const { lock, object, isWhole } = candidate;
     if (isWhole) return object;
-    const resource = { ...lockPlace(lock), fieldSelector: `metadata.name=${lock.name}` };
+    const resource = { ...lockApiLocation(lock), fieldSelector: `metadata.name=${lock.name}` };
     const listed: LockObject[] = [];
-    await listEach(client, resource, (each) => listed.push(each.object));
+    await forEachListedObject(client, resource, (each) => listed.push(each.object));
     const [whole = null] = listed;
     // A watch may have shown a newer version meanwhile.
     if (whole !== null && this.#candidates.get(describeLock(lock)) === candidate)
@@ -118,12 +118,12 @@ export class LeaselessLocks {
   }
 }
 
-interface Unread extends FoundHolder {
+interface Unread extends HolderWithPodState {
   /** The uid of the pod, if another pod of that name would not be the holder. */
   readonly uid: string | null;
 }
 
-function withPod(holder: LeaselessHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
+function withPod(holder: DurationlessLockHolder, { namespace }: LockRef, judged: PodRef | null): Unread {
   const unread = { ...holder, end: null, uid: null };
   if (holder.podName !== null)
     return { ...unread, pod: { namespace, name: holder.podName, told: 'identity', state: 'unknown' } };
@@ -134,15 +134,15 @@ function withPod(holder: LeaselessHolder, { namespace }: LockRef, judged: PodRef
 
 /** @throws KubeError */
 async function withEnd(
-  { client }: ClusterScope,
+  { client }: ClientAndNamespaces,
   holder: Unread,
   lock: LockState,
   nowMs: number,
-): Promise<FoundHolder> {
+): Promise<HolderWithPodState> {
   if (holder.pod === null) return holder;
-  const named = await readPodNamed(client, holder.pod);
+  const named = await readPodByName(client, holder.pod);
   const isAnother = holder.uid !== null && named?.metadata?.uid !== holder.uid;
-  const end = endOfPod(isAnother ? null : named);
+  const end = podTerminationKindOf(isAnother ? null : named);
   const isStillWritten = lock.stamps.entries.some((each) => each.at !== null && nowMs - each.at < quietMs);
   if (end !== null && holder.pod.told === 'judged' && isStillWritten) return holder;
   return { ...holder, pod: { ...holder.pod, state: end === null ? 'runs' : 'gone' }, end };

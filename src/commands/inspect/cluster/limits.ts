@@ -1,6 +1,6 @@
 /** Describes the facts that a command could not read. Pure. */
 import type { KubeError, MissingPermission } from '../../../api-server/errors.ts';
-import { listed } from '../../../text/print/words.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
 
 export interface UnreadData {
   /** What is not known as a result, as a clause of a sentence. */
@@ -10,22 +10,22 @@ export interface UnreadData {
 }
 
 /** A limit as one sentence, as JSON outputs have it. */
-export function describeLimit({ consequence, error }: UnreadData): string {
+export function describeUnreadData({ consequence, error }: UnreadData): string {
   return error === null ? consequence : `${consequence}: ${error.message}`;
 }
 
 /** Keeps the first limit of each consequence. Many requests may have the same one, as when no pod may be read. */
-export function distinctLimits(limits: readonly UnreadData[]): readonly UnreadData[] {
+export function distinctUnreadData(limits: readonly UnreadData[]): readonly UnreadData[] {
   return firstOfEach(limits, ({ consequence, error }) => `${consequence} ${error?.missing?.resource ?? ''}`);
 }
 
 /** For people: one line for all missing permissions, and one for each other reason. */
-export function limitLines(limits: readonly UnreadData[]): readonly string[] {
+export function unreadDataWarningLines(limits: readonly UnreadData[]): readonly string[] {
   const byReason = firstOfEach(limits, ({ consequence, error }) => error?.message ?? consequence);
   const permissions = byReason.flatMap(({ error }) => error?.missing ?? []);
-  if (permissions.length < 2) return byReason.map(describeLimit);
+  if (permissions.length < 2) return byReason.map(describeUnreadData);
   const others = byReason.filter(({ error }) => error?.missing == null);
-  return [describePermissions(permissions), ...others.map(describeLimit)];
+  return [describePermissions(permissions), ...others.map(describeUnreadData)];
 }
 
 function describePermissions(permissions: readonly MissingPermission[]): string {
@@ -34,7 +34,7 @@ function describePermissions(permissions: readonly MissingPermission[]): string 
       verb === 'watch' ? `changes of ${resource}` : resource,
     );
     const place = namespace === null ? 'the whole cluster' : `\`${namespace}\``;
-    return `${listed([...new Set(resources)], 'or')} in ${place}`;
+    return `${joinAsEnglishList([...new Set(resources)], 'or')} in ${place}`;
   });
   return `not everything is known: \`${permissions[0]?.user ?? ''}\` may not read ${places.join(', or ')}`;
 }

@@ -3,43 +3,43 @@ import type { KubeError } from '../../../api-server/errors.ts';
 import { lockResources, type LockObject } from '../../../api-server/lock-resources.ts';
 import { timerSleep, type Logger } from '../../../runtime/ports.ts';
 import type { WatchedObject } from '../../../api-server/resource.ts';
-import { ServerTimeSamples, type ServerTimeSample } from '../../../api-server/server-time.ts';
-import { Watch, type WatchSink } from '../../../api-server/watch.ts';
-import { kindTraits, lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
-import { mayBeLeaseless } from '../../../core/locks/leaseless.ts';
+import { ServerTimeSampler, type ServerTimeSample } from '../../../api-server/server-time.ts';
+import { Watch, type WatchEventHandler } from '../../../api-server/watch.ts';
+import { lockKindApiInfo, lockKinds, type LockKind, type LockRef } from '../../../core/lock.ts';
+import { mayBeDurationlessLock } from '../../../core/locks/leaseless.ts';
 import { mayBeLock } from '../../../core/locks/registry.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
-import { counted } from '../../../text/print/words.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import { watchedWrite, type SeenWrite } from '../../history/seen-write.ts';
-import type { LeaselessLocks } from './leaseless-locks.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import type { LockHistoryStore } from '../../history/lock-store.ts';
+import { lockWriteFromWatchEvent, type ObservedLockWrite } from '../../history/seen-write.ts';
+import type { DurationlessLockCollector } from './leaseless-locks.ts';
 import type { UnreadData } from './limits.ts';
-import { unlistedKindMessage } from './lock-loader.ts';
-import type { ClusterScope } from './read.ts';
+import { lockKindNotListedMessage } from './lock-loader.ts';
+import type { ClientAndNamespaces } from './read.ts';
 
 export const silentLogger: Logger = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 /** LIMIT: a watch that has reconnected gets the events that it has missed at once. */
 const catchUpMs = 2_000;
 
-export interface LockReceiver {
+export interface LockWatchEventReceiver {
   /** Receives the lists and the API server's time. */
-  readonly locks: LockStore;
+  readonly locks: LockHistoryStore;
   /** Receives the locks without lease semantics, if they are wanted. */
-  readonly leaseless?: LeaselessLocks;
+  readonly leaseless?: DurationlessLockCollector;
   /** Receives each write, and must pass it on to `locks`. */
-  wrote(seen: SeenWrite): void;
+  wrote(seen: ObservedLockWrite): void;
 }
 
 export class LockStoreWatches {
   /** Rejects with a KubeError when no kind of lock can be watched any more. */
   readonly failed: Promise<never>;
-  readonly #samples: ServerTimeSamples;
+  readonly #samples: ServerTimeSampler;
   readonly #watches: readonly KindWatch[];
 
-  constructor(scope: ClusterScope, receiver: LockReceiver) {
+  constructor(scope: ClientAndNamespaces, receiver: LockWatchEventReceiver) {
     const onSample = (sample: ServerTimeSample): void => receiver.locks.addClockSample(sample);
-    this.#samples = new ServerTimeSamples(scope.client, { clock: scope.clock, sleep: timerSleep, onSample });
+    this.#samples = new ServerTimeSampler(scope.client, { clock: scope.clock, sleep: timerSleep, onSample });
     this.#samples.start();
     this.#watches = lockKinds.map((kind) => new KindWatch(kind, scope, receiver));
     this.failed = Promise.all(this.#watches.map(({ ended }) => ended.promise)).then(([error]) => {
@@ -65,8 +65,8 @@ export class LockStoreWatches {
         ? []
         : {
             consequence: isEnded
-              ? unlistedKindMessage(kind)
-              : `${kindTraits[kind].plural} may be out of date`,
+              ? lockKindNotListedMessage(kind)
+              : `${lockKindApiInfo[kind].plural} may be out of date`,
             error,
           },
     );
@@ -76,8 +76,8 @@ export class LockStoreWatches {
   get gaps(): readonly string[] {
     return this.#watches.flatMap(({ kind, isListed, isEnded, interruptions }) => {
       if (isEnded || (isListed && interruptions === 0)) return [];
-      if (!isListed) return `${unlistedKindMessage(kind)}: the API server had not listed them in time`;
-      return `the watch on ${kindTraits[kind].plural} was interrupted (${counted(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unchecked`;
+      if (!isListed) return `${lockKindNotListedMessage(kind)}: the API server had not listed them in time`;
+      return `the watch on ${lockKindApiInfo[kind].plural} was interrupted (${countWithNoun(interruptions, 'attempt')} failed): what was written to one lock meanwhile may count as one change, unchecked`;
     });
   }
 
@@ -109,10 +109,14 @@ class KindWatch {
   error: KubeError | null = null;
   interruptions = 0;
 
-  constructor(kind: LockKind, { client, clock, namespace }: ClusterScope, receiver: LockReceiver) {
+  constructor(
+    kind: LockKind,
+    { client, clock, namespace }: ClientAndNamespaces,
+    receiver: LockWatchEventReceiver,
+  ) {
     this.kind = kind;
     const passes = (object: LockObject): boolean =>
-      mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeLeaseless(kind, object));
+      mayBeLock(kind, object) || (receiver.leaseless !== undefined && mayBeDurationlessLock(kind, object));
     const resource = { ...lockResources[kind], namespace, passes };
     this.watch = new Watch<LockObject>(client, resource, this.#sink(kind, clock, receiver), {
       clock,
@@ -122,20 +126,24 @@ class KindWatch {
     this.watch.start();
   }
 
-  #sink(kind: LockKind, clock: ClusterScope['clock'], receiver: LockReceiver): WatchSink<LockObject> {
+  #sink(
+    kind: LockKind,
+    clock: ClientAndNamespaces['clock'],
+    receiver: LockWatchEventReceiver,
+  ): WatchEventHandler<LockObject> {
     const { locks, leaseless } = receiver;
     /** An object that has lost its record is still known as a lock, so the store must hear of it. */
     const isForStore = (lock: LockRef, object: LockObject): boolean =>
       mayBeLock(kind, object) || locks.get(lock) !== null;
     const wrote = (
-      operation: SeenWrite['operation'],
+      operation: ObservedLockWrite['operation'],
       { namespace, name, object }: WatchedObject<LockObject>,
     ): void => {
       const lock = { kind, namespace, name };
       if (operation === 'DELETE') leaseless?.gone(lock);
       else leaseless?.saw(lock, object);
       if (isForStore(lock, object))
-        receiver.wrote(watchedWrite(lock, operation, object, clock.monotonicMs()));
+        receiver.wrote(lockWriteFromWatchEvent(lock, operation, object, clock.monotonicMs()));
     };
     return {
       listed: (page) => {

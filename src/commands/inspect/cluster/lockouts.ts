@@ -1,16 +1,16 @@
 /** Finds the locks that have no leader because of lockwarden. Pure. */
 import { parseLockRef, describeLock } from '../../../core/lock.ts';
 import {
-  lockoutOrigin,
+  describeLockoutOrigin,
   lockoutRemedy,
   readLockouts,
   type Lockout,
 } from '../../../enforcement/judge/lockout.ts';
-import { protectionIn } from './rows/claims.ts';
+import { lockProtectionInSnapshot } from './rows/claims.ts';
 import type { LockRow } from './rows/lock-rows.ts';
-import type { Snapshot } from './snapshot.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
 
-export interface LockedOut {
+export interface LockWithRejectedCandidates {
   readonly lock: string;
   readonly message: string;
   /** A sentence that ends with the one command that ends the lockout. */
@@ -18,23 +18,34 @@ export interface LockedOut {
 }
 
 /** Replicas report the candidates that they reject. While none answers, the API server rejects those of locks that fail closed. */
-export function lockedOut(snapshot: Snapshot, rows: readonly LockRow[]): readonly LockedOut[] {
+export function locksWithRejectedCandidates(
+  snapshot: ClusterSnapshot,
+  rows: readonly LockRow[],
+): readonly LockWithRejectedCandidates[] {
   const { lockouts: reports, nowMs } = snapshot.objects;
-  const { guard } = snapshot.own;
-  const isCurrent = reports.kind === 'found' && guard.webhook === 'called' && !guard.isSuspended;
+  const { installation } = snapshot.own;
+  const isCurrent =
+    reports.kind === 'found' && installation.webhook === 'called' && !installation.isSuspended;
   const live = new Map(rows.filter(({ lease }) => lease === 'live').map((row) => [describeLock(row), row]));
   const rejected = (isCurrent ? readLockouts(reports.object, nowMs) : [])
     .filter((each) => !wasRenewedSince(each, live.get(each.lock), nowMs))
     .map((each) => ({
       lock: each.lock,
-      message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${lockoutOrigin(each.reason)}`,
+      message: `lockwarden rejects its candidate ${each.requester} (${each.reason}, ${each.policy})${describeLockoutOrigin(each.reason)}`,
       remedy: lockoutRemedy(each),
     }));
   // A candidate keeps its connection, so it stays locked out although another API server may call lockwarden.
-  const uncalled = { ...snapshot, own: { ...snapshot.own, guard: { ...guard, isPartlyCalled: false } } };
+  const uncalled = {
+    ...snapshot,
+    own: { ...snapshot.own, installation: { ...installation, isPartlyCalled: false } },
+  };
   const closed = rows
     .filter(({ lease }) => lease === 'free' || lease === 'expired')
-    .filter((row) => guard.webhook === 'silent' && protectionIn(uncalled, row)?.state === 'FailingClosed')
+    .filter(
+      (row) =>
+        installation.webhook === 'silent' &&
+        lockProtectionInSnapshot(uncalled, row)?.state === 'FailingClosed',
+    )
     .map((row) => ({
       lock: describeLock(row),
       message: 'its policy fails closed, and lockwarden does not answer',
@@ -44,12 +55,12 @@ export function lockedOut(snapshot: Snapshot, rows: readonly LockRow[]): readonl
 }
 
 /** The locks of one namespace, or of all if it is null, that have no leader because of lockwarden. */
-export function lockedOutIn(
-  snapshot: Snapshot,
+export function locksWithRejectedCandidatesIn(
+  snapshot: ClusterSnapshot,
   rows: readonly LockRow[],
   namespace: string | null,
-): readonly LockedOut[] {
-  return lockedOut(snapshot, rows).filter(
+): readonly LockWithRejectedCandidates[] {
+  return locksWithRejectedCandidates(snapshot, rows).filter(
     ({ lock }) => namespace === null || parseLockRef(lock).namespace === namespace,
   );
 }

@@ -1,16 +1,19 @@
 /** Finds the namespace in which lockwarden is installed. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { KubeError, nullIf } from '../../../api-server/errors.ts';
+import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { WebhookConfiguration } from '../../../api-server/objects.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { get } from '../../../api-server/requests.ts';
 import { clusterRoleBindings } from '../../../api-server/resources.ts';
-import { canaryEntryName, configurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
+import {
+  canaryLeaseWebhookName,
+  webhookConfigurationPlace,
+} from '../../../enforcement/cel/webhook-configuration.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { kubeconfigOf, withClient, type ClusterFlags } from './connect.ts';
+import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from './connect.ts';
 import { isNamespaceMissing } from './read.ts';
 
-export const bindingPlace = { ...clusterRoleBindings, name: 'lockwarden' };
+export const clusterRoleBindingApiLocation = { ...clusterRoleBindings, name: 'lockwarden' };
 
 /**
  * Resolves to null if lockwarden is not installed, or the user may not read where.
@@ -30,12 +33,12 @@ export async function findOwnNamespace(client: KubeClient): Promise<string | nul
 }
 
 /** The namespace of the Service that the webhook configuration calls; null if it calls none. */
-export function namespaceOfService(configuration: WebhookConfiguration | null): string | null {
+export function namespaceOfWebhookService(configuration: WebhookConfiguration | null): string | null {
   return configuration?.webhooks?.[0]?.clientConfig?.service?.namespace ?? null;
 }
 
 /** A second installation takes over the ClusterRoleBinding, but its replicas leave the webhook configuration to the first. */
-export interface TwoInstallations {
+export interface InstallationConflict {
   /** The namespace that the webhook configuration belongs to. */
   readonly registered: string;
   /** The namespace that the ClusterRoleBinding is for. */
@@ -45,7 +48,7 @@ export interface TwoInstallations {
 }
 
 /** Resolves to null if the two objects agree, or the user may not read both. @throws KubeError */
-export async function findTwoInstallations(client: KubeClient): Promise<TwoInstallations | null> {
+export async function findInstallationConflict(client: KubeClient): Promise<InstallationConflict | null> {
   return conflictOf(client, await readNamespaces(client));
 }
 
@@ -55,25 +58,28 @@ interface Namespaces {
 }
 
 async function readNamespaces(client: KubeClient): Promise<Namespaces> {
-  const read = <T>(place: ObjectPlace<T>) => get(client, place).catch(nullIf('forbidden'));
-  const bound = ((await read(bindingPlace))?.subjects ?? [])
+  const read = <T>(place: ObjectApiLocation<T>) => get(client, place).catch(nullOnErrorKind('forbidden'));
+  const bound = ((await read(clusterRoleBindingApiLocation))?.subjects ?? [])
     .filter(({ kind }) => kind === 'ServiceAccount')
     .map(({ namespace }) => namespace ?? '');
-  const configuration = await read(configurationPlace);
-  return { registered: namespaceOfService(configuration) ?? namespaceOfCanary(configuration), bound };
+  const configuration = await read(webhookConfigurationPlace);
+  return {
+    registered: namespaceOfWebhookService(configuration) ?? ownNamespaceInWebhookSelector(configuration),
+    bound,
+  };
 }
 
 async function conflictOf(
   client: KubeClient,
   { registered, bound }: Namespaces,
-): Promise<TwoInstallations | null> {
+): Promise<InstallationConflict | null> {
   if (registered === null || bound[0] === undefined || bound.includes(registered)) return null;
   return { registered, bound: bound[0], isRegisteredGone: await isNamespaceMissing(client, registered) };
 }
 
 /** A process that serves outside the cluster has no binding, but it has a canary in its namespace. */
-export function namespaceOfCanary(configuration: WebhookConfiguration | null): string | null {
-  const entry = configuration?.webhooks?.find(({ name }) => name === canaryEntryName);
+export function ownNamespaceInWebhookSelector(configuration: WebhookConfiguration | null): string | null {
+  const entry = configuration?.webhooks?.find(({ name }) => name === canaryLeaseWebhookName);
   return entry?.namespaceSelector?.matchExpressions?.[0]?.values?.[0] ?? null;
 }
 
@@ -83,9 +89,9 @@ export function namespaceOfCanary(configuration: WebhookConfiguration | null): s
  *
  * @throws KubeError if the API server is overloaded: the command's next request may succeed, and must not go to a guessed namespace
  */
-export async function ownNamespaceFor(flags: ClusterFlags): Promise<string | null> {
+export async function findOwnNamespaceIfReachable(flags: KubeconfigFlags): Promise<string | null> {
   try {
-    return await withClient(kubeconfigOf(flags), findOwnNamespace);
+    return await withKubeClient(kubeconfigOf(flags), findOwnNamespace);
   } catch (error) {
     const isOverload = error instanceof KubeError && overloads.includes(error.kind);
     if (!isOverload && (error instanceof KubeError || error instanceof LockwardenError)) return null;

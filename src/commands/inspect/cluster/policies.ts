@@ -4,19 +4,22 @@ import { get } from '../../../api-server/requests.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
 import { labelsOf } from '../../../api-server/resource.ts';
-import { instantOf } from '../../../core/locks/recorded-time.ts';
-import { configurationPlace, enforcementFlagOf } from '../../../enforcement/cel/webhook-configuration.ts';
+import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
+import {
+  webhookConfigurationPlace,
+  enforcementFlagOf,
+} from '../../../enforcement/cel/webhook-configuration.ts';
 import { policyResources, type PolicyStatus } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
-import { policyObjectOf } from '../../../policy/stored-object.ts';
-import { objectOf, resultOf } from './installation.ts';
-import { describeLimit } from './limits.ts';
-import { listEach, orError, type ClusterScope } from './read.ts';
+import { unvalidatedPolicyFromApiObject } from '../../../policy/stored-object.ts';
+import { foundObjectOrNull, toObjectReadResult } from './installation.ts';
+import { describeUnreadData } from './limits.ts';
+import { forEachListedObject, resultOrKubeError, type ClientAndNamespaces } from './read.ts';
 
 export interface LoadedPolicies {
   readonly store: PolicyStore;
-  readonly statuses: readonly ReportedStatus[];
+  readonly statuses: readonly ReportedPolicyStatus[];
   /** The requests that were denied or have failed. If there are any, `store` may lack policies or labels. */
   readonly errors: readonly KubeError[];
 }
@@ -24,14 +27,14 @@ export interface LoadedPolicies {
 export const policiesUnreadMessage = 'what policies say is not complete';
 
 /** @param isOfOneNamespace whether only the labels of the scope's namespace matter. Then no permission to list namespaces is needed. */
-export async function tryPolicies(
-  { client, namespace, ownNamespace }: Omit<ClusterScope, 'clock'>,
+export async function readPoliciesCollectingErrors(
+  { client, namespace, ownNamespace }: Omit<ClientAndNamespaces, 'clock'>,
   isOfOneNamespace = false,
 ): Promise<LoadedPolicies> {
   // The webhook configuration records the default enforcement that the replicas were started with.
-  const configuration = resultOf(await orError(get(client, configurationPlace)));
-  const store = new PolicyStore(ownNamespace, enforcementFlagOf(objectOf(configuration)));
-  const statuses: ReportedStatus[] = [];
+  const configuration = toObjectReadResult(await resultOrKubeError(get(client, webhookConfigurationPlace)));
+  const store = new PolicyStore(ownNamespace, enforcementFlagOf(foundObjectOrNull(configuration)));
+  const statuses: ReportedPolicyStatus[] = [];
   const readLabels = async (name: string): Promise<void> => {
     const object = await get(client, { ...namespaces, name });
     if (object !== null) store.putNamespace(name, labelsOf(object));
@@ -42,11 +45,11 @@ export async function tryPolicies(
     // A label of lockwarden's namespace sets the default enforcement.
     ...(isOfOneNamespace && namespace !== null
       ? [namespace, ownNamespace].map(readLabels)
-      : [listEach(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
+      : [forEachListedObject(client, all, ({ name, object }) => store.putNamespace(name, labelsOf(object)))]),
   ];
   const results = [
     configuration.kind === 'unread' && configuration.failure,
-    ...(await Promise.all(reads.map(orError))),
+    ...(await Promise.all(reads.map(resultOrKubeError))),
   ];
   return { store, statuses, errors: results.filter((each) => each instanceof KubeError) };
 }
@@ -56,7 +59,7 @@ export async function tryPolicies(
  *
  * @throws KubeError unless RBAC has denied the request
  */
-export function requirePoliciesRead(policies: LoadedPolicies): LoadedPolicies {
+export function throwIfPolicyReadFailed(policies: LoadedPolicies): LoadedPolicies {
   const failure = policies.errors.find(({ kind }) => kind !== 'forbidden');
   if (failure !== undefined) throw failure;
   return policies;
@@ -68,20 +71,24 @@ export async function readPolicies(
   namespace: string | null,
   ownNamespace: string,
 ): Promise<Omit<LoadedPolicies, 'errors'> & { readonly caveats: readonly string[] }> {
-  const { errors, ...policies } = requirePoliciesRead(await tryPolicies({ client, namespace, ownNamespace }));
+  const { errors, ...policies } = throwIfPolicyReadFailed(
+    await readPoliciesCollectingErrors({ client, namespace, ownNamespace }),
+  );
   return {
     ...policies,
-    caveats: errors.map((error) => describeLimit({ consequence: policiesUnreadMessage, error })),
+    caveats: errors.map((error) => describeUnreadData({ consequence: policiesUnreadMessage, error })),
   };
 }
 
 /** A policy whose condition `LocksOut` says that a holder could not take its lock again. */
-export interface RiskyPolicy {
+export interface PolicyRejectingCurrentHolder {
   readonly policy: string;
   readonly message: string;
 }
 
-export function riskyPoliciesIn({ statuses }: LoadedPolicies): readonly RiskyPolicy[] {
+export function policiesRejectingCurrentHolder({
+  statuses,
+}: LoadedPolicies): readonly PolicyRejectingCurrentHolder[] {
   return statuses.flatMap(({ policy, conditions }) =>
     conditions
       .filter((each) => each.type === 'LocksOut' && each.status === 'True')
@@ -104,12 +111,12 @@ export function invalidPoliciesIn({ store }: LoadedPolicies): readonly InvalidPo
 }
 
 /** Only lockwarden can ask about its own permissions, so it reports a missing one in the status of a policy. */
-export function lacksReleasePermission({ statuses }: LoadedPolicies, namespace: string): boolean {
+export function lacksPermissionToReleaseLocks({ statuses }: LoadedPolicies, namespace: string): boolean {
   return statuses.some(({ releaseDeniedIn }) => releaseDeniedIn.includes(namespace));
 }
 
 /** The status that replicas have written for a policy, and the time of its creation. */
-export interface ReportedStatus {
+export interface ReportedPolicyStatus {
   readonly policy: string;
   readonly createdMs: number | null;
   readonly conditions: NonNullable<PolicyStatus['conditions']>;
@@ -120,15 +127,15 @@ function listPolicies(
   client: KubeClient,
   namespace: string | null,
   store: PolicyStore,
-  statuses: ReportedStatus[],
+  statuses: ReportedPolicyStatus[],
 ): Promise<void>[] {
   const list = (kind: PolicyRef['kind'], scope: string | null): Promise<void> =>
-    listEach(client, { ...policyResources[kind], namespace: scope }, (policy) => {
+    forEachListedObject(client, { ...policyResources[kind], namespace: scope }, (policy) => {
       const ref = { kind, namespace: policy.namespace, name: policy.name };
-      store.put(policyObjectOf(ref, policy.object));
+      store.put(unvalidatedPolicyFromApiObject(ref, policy.object));
       statuses.push({
         policy: describePolicy(ref),
-        createdMs: instantOf(policy.object.metadata?.creationTimestamp ?? ''),
+        createdMs: parseTimestampMs(policy.object.metadata?.creationTimestamp ?? ''),
         conditions: policy.object.status?.conditions ?? [],
         releaseDeniedIn: policy.object.status?.releaseDeniedIn ?? [],
       });

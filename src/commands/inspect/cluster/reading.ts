@@ -2,15 +2,15 @@
 import { get } from '../../../api-server/requests.ts';
 import type { KubeClient, KubeResponse } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { sampleServerTime, type ServerTimeSample } from '../../../api-server/server-time.ts';
 import { monotonicMs } from '../../../core/time.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { missingDateError, resultOf, type ObjectReadResult } from './installation.ts';
-import { distinctLimits, type UnreadData } from './limits.ts';
-import { orError, type ClusterScope } from './read.ts';
+import { missingDateHeaderError, toObjectReadResult, type ObjectReadResult } from './installation.ts';
+import { distinctUnreadData, type UnreadData } from './limits.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
 
-export class ClusterReading implements ClusterScope {
+export class BestEffortClusterReader implements ClientAndNamespaces {
   readonly client: KubeClient;
   readonly clock: Clock;
   /** The namespace of the locks; null for all. `status` narrows it for a user who may not list the locks of all namespaces. */
@@ -21,14 +21,19 @@ export class ClusterReading implements ClusterScope {
   readonly #attempts: { limit?: UnreadData }[] = [];
 
   /** Asks for the time, which every user may do. @throws KubeError if the API server does not answer */
-  static async begin({ client, clock, namespace, ownNamespace }: ClusterScope): Promise<ClusterReading> {
+  static async begin({
+    client,
+    clock,
+    namespace,
+    ownNamespace,
+  }: ClientAndNamespaces): Promise<BestEffortClusterReader> {
     const scope = { client: askingOnce(client), clock, namespace, ownNamespace };
     const time = await sampleServerTime(scope.client, clock);
-    if (time === null) throw missingDateError();
-    return new ClusterReading(scope, time);
+    if (time === null) throw missingDateHeaderError();
+    return new BestEffortClusterReader(scope, time);
   }
 
-  private constructor(scope: ClusterScope, time: ServerTimeSample) {
+  private constructor(scope: ClientAndNamespaces, time: ServerTimeSample) {
     this.client = scope.client;
     this.clock = scope.clock;
     this.namespace = scope.namespace;
@@ -54,13 +59,13 @@ export class ClusterReading implements ClusterScope {
   async settle<T>(consequence: string, read: Promise<T>): Promise<T | KubeError> {
     const slot: { limit?: UnreadData } = {};
     this.#attempts.push(slot);
-    const result = await orError(read);
+    const result = await resultOrKubeError(read);
     if (result instanceof KubeError) slot.limit = { consequence, error: result };
     return result;
   }
 
-  async object<T>(consequence: string, place: ObjectPlace<T>): Promise<ObjectReadResult<T>> {
-    return resultOf<T>(await this.settle(consequence, get(this.client, place)));
+  async object<T>(consequence: string, place: ObjectApiLocation<T>): Promise<ObjectReadResult<T>> {
+    return toObjectReadResult<T>(await this.settle(consequence, get(this.client, place)));
   }
 
   note(consequence: string, error: KubeError | null = null): void {
@@ -69,7 +74,7 @@ export class ClusterReading implements ClusterScope {
 
   /** The limits since the last call. Each part of a snapshot keeps its own, because a watch reads the parts at different times. */
   takeLimits(): readonly UnreadData[] {
-    return distinctLimits(this.#attempts.splice(0).flatMap(({ limit }) => limit ?? []));
+    return distinctUnreadData(this.#attempts.splice(0).flatMap(({ limit }) => limit ?? []));
   }
 }
 

@@ -1,8 +1,13 @@
 /** Counts the locks by their protection. A lock whose protection is not known is in no count. Pure. */
-import { emptyMemory } from '../../../core/lock-memory.ts';
+import { emptyLockMemory } from '../../../core/lock-memory.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { builtInDefaults } from '../../../core/settings.ts';
-import { describeGap, keyOfGap, type GapText, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
+import {
+  describeProtectionGap,
+  protectionGapGroupingKey,
+  type ProtectionGapDescription,
+  type ProtectionGap,
+} from '../../../enforcement/claims/gaps.ts';
 import {
   emptyProtectionCounts,
   protectionOf,
@@ -11,15 +16,15 @@ import {
 } from '../../../enforcement/claims/protection.ts';
 import { builtInSettings } from '../../../policy/built-in.ts';
 import type { LockRow } from './rows/lock-rows.ts';
-import type { Snapshot } from './snapshot.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
 
 /** The locks that can be stolen for one cause. The text is about the first of them. */
-export interface ExposedLocks extends GapText {
+export interface StealableLockGroup extends ProtectionGapDescription {
   readonly cause: ProtectionGap['cause'];
   readonly locks: readonly string[];
 }
 
-export interface ProtectionSurvey {
+export interface LockCountsByProtection {
   /** The state of a Lease that no policy singles out by its name or namespace. */
   readonly byDefault: ProtectionState;
   readonly locks: ProtectionCounts;
@@ -30,18 +35,21 @@ export interface ProtectionSurvey {
   /** Of `locks`, those without a lease duration or renew time, so that there is nothing to enforce. */
   readonly leaseless: ProtectionCounts;
   /** The locks that can be stolen, by cause. Empty while lockwarden is suspended or not called, because that is then the one cause. */
-  readonly exposed: readonly ExposedLocks[];
+  readonly exposed: readonly StealableLockGroup[];
 }
 
-export function surveyOf(snapshot: Snapshot, rows: readonly LockRow[]): ProtectionSurvey {
-  const { guard } = snapshot.own;
+export function countLocksByProtection(
+  snapshot: ClusterSnapshot,
+  rows: readonly LockRow[],
+): LockCountsByProtection {
+  const { installation } = snapshot.own;
   const [locks, leftOut, leaseless] = [
     emptyProtectionCounts(),
     emptyProtectionCounts(),
     emptyProtectionCounts(),
   ];
   const addOns: string[] = [];
-  const exposed = new Map<string, ExposedLocks & { readonly locks: string[] }>();
+  const exposed = new Map<string, StealableLockGroup & { readonly locks: string[] }>();
   for (const row of rows) {
     const { protection: state, gaps } = row;
     if (state === null) continue;
@@ -50,10 +58,14 @@ export function surveyOf(snapshot: Snapshot, rows: readonly LockRow[]): Protecti
     else if (builtInSettings(row, snapshot.ownNamespace) !== builtInDefaults && row.enforcement !== 'Deny') {
       leftOut[state] += 1;
       if (row.isAddOn === true) addOns.push(describeLock(row));
-    } else if (guard.webhook === 'called' && !guard.isSuspended)
+    } else if (installation.webhook === 'called' && !installation.isSuspended)
       for (const gap of gaps ?? []) {
-        const exposure = exposed.get(keyOfGap(gap)) ?? { cause: gap.cause, ...describeGap(gap), locks: [] };
-        exposed.set(keyOfGap(gap), exposure);
+        const exposure = exposed.get(protectionGapGroupingKey(gap)) ?? {
+          cause: gap.cause,
+          ...describeProtectionGap(gap),
+          locks: [],
+        };
+        exposed.set(protectionGapGroupingKey(gap), exposure);
         exposure.locks.push(describeLock(row));
       }
   }
@@ -70,14 +82,14 @@ export function surveyOf(snapshot: Snapshot, rows: readonly LockRow[]): Protecti
 /** An ordinary lock. No namespace can have this name, so only policies for all namespaces cover it. */
 const anyLock = { kind: 'Lease', namespace: '-', name: '-' } as const;
 
-function defaultIn({ own: { guard }, context }: Snapshot): ProtectionState {
+function defaultIn({ own: { installation }, context }: ClusterSnapshot): ProtectionState {
   // A provider may restrict the webhook to namespaces with some label, which the made-up one lacks. Failures say nothing about the default.
   const selectsAll = {
-    ...guard,
+    ...installation,
     failures: [],
     isViewStale: false,
-    failurePolicyFor: () => guard.failurePolicyFor(anyLock) ?? 'Ignore',
+    failurePolicyFor: () => installation.failurePolicyFor(anyLock) ?? 'Ignore',
   };
-  const target = { lock: anyLock, memory: emptyMemory, now: null };
+  const target = { lock: anyLock, memory: emptyLockMemory, now: null };
   return protectionOf(selectsAll, target, context.policies.store.resolve(anyLock)?.settings ?? null).state;
 }

@@ -4,7 +4,7 @@ import type { Policy } from '../../../policy/policy.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { nearestName } from '../../../text/input/nearest.ts';
-import type { Snapshot } from './snapshot.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
 
 export interface UnmatchedPolicy {
   readonly policy: string;
@@ -14,7 +14,7 @@ export interface UnmatchedPolicy {
 
 /** @param namespace the one namespace whose locks were listed, or null */
 export function unmatchedPoliciesIn(
-  { context, hasAllLocks, locks: listed }: Snapshot,
+  { context, hasAllLocks, locks: listed }: ClusterSnapshot,
   locks: readonly LockRef[],
   namespace: string | null,
 ): readonly UnmatchedPolicy[] {
@@ -32,7 +32,7 @@ export function unmatchedPoliciesIn(
   });
 }
 
-export function describeUnmatched({ policy, nearest: lock }: UnmatchedPolicy): string {
+export function describeUnmatchedPolicy({ policy, nearest: lock }: UnmatchedPolicy): string {
   return `${policy} matches no lock${lock === null ? ' yet' : `; did you mean \`${lock}\`?`}`;
 }
 

@@ -1,21 +1,29 @@
 /** Keeps a snapshot up to date, for `locks --watch` and the page. Locks and pods are watched, and the other parts are read again. */
-import { isTransient, KubeError } from '../../../api-server/errors.ts';
+import { isTransientError, KubeError } from '../../../api-server/errors.ts';
 import type { Pod } from '../../../api-server/objects.ts';
 import { timerSleep } from '../../../runtime/ports.ts';
-import type { VanishedObject, WatchedObject } from '../../../api-server/resource.ts';
-import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import type { ObjectDeletedUnseen, WatchedObject } from '../../../api-server/resource.ts';
+import { Watch, type WatchEventHandler } from '../../../api-server/watch.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
-import type { SeenWrite } from '../../history/seen-write.ts';
-import { unreadGuardObjects } from './guard-objects.ts';
+import type { ObservedLockWrite } from '../../history/seen-write.ts';
+import { markHealthObjectsUnread } from './guard-objects.ts';
 import type { UnreadData } from './limits.ts';
 import type { LockLoader } from './lock-loader.ts';
 import { LockStoreWatches, silentLogger } from './lock-watches.ts';
-import { finishSnapshot, readContext, type ReadCluster } from './read-cluster.ts';
-import { orError, type ClusterScope } from './read.ts';
-import { ClusterReading } from './reading.ts';
-import { readFindings } from './rows/read-findings.ts';
-import { withObjects, type LockContext, type Snapshot } from './snapshot.ts';
+import {
+  completeSnapshotWithHealth,
+  readPoliciesFencesAndHolders,
+  type SnapshotWithLockLoader,
+} from './read-cluster.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from './read.ts';
+import { BestEffortClusterReader } from './reading.ts';
+import { readEvidenceForLockFindings } from './rows/read-findings.ts';
+import {
+  snapshotWithHealthObjects,
+  type PoliciesFencesAndHolders,
+  type ClusterSnapshot,
+} from './snapshot.ts';
 
 /** LIMIT: reading the policies and shared facts takes a few small requests, and they rarely change. */
 const contextEveryMs = 10_000;
@@ -26,24 +34,24 @@ export interface ClusterWatchOptions {
   /** How often lockwarden's own objects are read. */
   readonly objectsEveryMs: number;
   /** Receives each write, and must pass it on to the locks of the snapshot. */
-  readonly wrote: (seen: SeenWrite) => void;
+  readonly wrote: (seen: ObservedLockWrite) => void;
 }
 
 export class WatchedCluster {
-  readonly #scope: ClusterScope;
+  readonly #scope: ClientAndNamespaces;
   readonly #loader: LockLoader;
   readonly #objectsEveryMs: number;
   readonly #watches: LockStoreWatches;
   readonly #podWatch: Watch<Pod> | null;
   readonly #readAt: Record<'context' | 'findings' | 'objects', number>;
   readonly #listLimits: readonly UnreadData[];
-  #snapshot: Snapshot;
+  #snapshot: ClusterSnapshot;
   #podError: KubeError | null = null;
   #isAnswered = true;
 
   constructor(
-    scope: ClusterScope,
-    { snapshot, loader }: ReadCluster,
+    scope: ClientAndNamespaces,
+    { snapshot, loader }: SnapshotWithLockLoader,
     { objectsEveryMs, wrote }: ClusterWatchOptions,
   ) {
     const { client, clock } = scope;
@@ -73,10 +81,10 @@ export class WatchedCluster {
   }
 
   /** The next snapshot. Never rejects with a KubeError. One call must end before the next begins. */
-  async next(): Promise<Snapshot> {
+  async next(): Promise<ClusterSnapshot> {
     const at = this.#scope.clock.monotonicMs();
     // A watch can be silent for a long time before it fails, so only an answer shows that the connection works.
-    const reading = await orError(ClusterReading.begin(this.#scope));
+    const reading = await resultOrKubeError(BestEffortClusterReader.begin(this.#scope));
     this.#isAnswered = !(reading instanceof KubeError);
     const read =
       reading instanceof KubeError ? this.#withoutAnswer(reading) : await this.#readAgain(reading, at);
@@ -95,32 +103,32 @@ export class WatchedCluster {
     await Promise.all([this.#podWatch?.stop(), this.#watches.stop()]);
   }
 
-  #withoutAnswer(error: KubeError): Snapshot {
+  #withoutAnswer(error: KubeError): ClusterSnapshot {
     // The watches may hang like this request. Ending them makes them catch up before they count again.
     if (error.kind === 'timeout') this.#scope.client.reconnect?.(error);
     this.#readAt.objects = -Infinity;
-    return withObjects(this.#snapshot, unreadGuardObjects(this.#snapshot.objects, error));
+    return snapshotWithHealthObjects(this.#snapshot, markHealthObjectsUnread(this.#snapshot.objects, error));
   }
 
-  async #readAgain(reading: ClusterReading, at: MonotonicMs): Promise<Snapshot> {
+  async #readAgain(reading: BestEffortClusterReader, at: MonotonicMs): Promise<ClusterSnapshot> {
     const [last, loader] = [this.#snapshot, this.#loader];
     for (const kind of this.#watches.currentAt(at)) loader.seenAt[kind] = at;
     const context = this.#takeTurn('context', at, contextEveryMs)
       ? await this.#readContext(reading)
       : last.context;
     const findings = this.#takeTurn('findings', at, findingsEveryMs)
-      ? await readFindings(reading, loader, context.policies, true)
+      ? await readEvidenceForLockFindings(reading, loader, context.policies, true)
       : last.findings;
     return this.#takeTurn('objects', at, this.#objectsEveryMs)
-      ? finishSnapshot(reading, loader, { lockLimits: [], context, findings })
-      : withObjects({ ...last, context, findings }, last.objects);
+      ? completeSnapshotWithHealth(reading, loader, { lockLimits: [], context, findings })
+      : snapshotWithHealthObjects({ ...last, context, findings }, last.objects);
   }
 
   /** Without its policies, a lock would get false findings. So a failed read keeps the last ones, and its errors put them in doubt. */
-  async #readContext(reading: ClusterReading): Promise<LockContext> {
-    const context = await readContext(reading, this.#loader);
+  async #readContext(reading: BestEffortClusterReader): Promise<PoliciesFencesAndHolders> {
+    const context = await readPoliciesFencesAndHolders(reading, this.#loader);
     const { errors } = context.policies;
-    return errors.some(isTransient)
+    return errors.some(isTransientError)
       ? { ...context, policies: { ...this.#snapshot.context.policies, errors } }
       : context;
   }
@@ -131,13 +139,13 @@ export class WatchedCluster {
     return isDue;
   }
 
-  #podSink(): WatchSink<Pod> {
+  #podSink(): WatchEventHandler<Pod> {
     const { index: pods, workloads } = this.#loader.pods;
     const put = (pod: WatchedObject<Pod>): void => {
       pods.put(pod);
       workloads?.put(pod);
     };
-    const remove = (pod: VanishedObject): void => {
+    const remove = (pod: ObjectDeletedUnseen): void => {
       pods.remove(pod);
       workloads?.remove(pod);
     };

@@ -3,48 +3,69 @@ import type { Pod } from '../../../api-server/objects.ts';
 import { get } from '../../../api-server/requests.ts';
 import { configMaps } from '../../../api-server/resources.ts';
 import { parseLockRef, describeLock, type LockKind, type LockRef } from '../../../core/lock.ts';
-import { renewalStampedAt } from '../../../core/stamps.ts';
+import { serverTimeOfLastRenewal } from '../../../core/stamps.ts';
 import { lockoutsConfigMapName, readLockouts } from '../../../enforcement/judge/lockout.ts';
-import { addStoredLockEvidence, mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
-import { isAttempt, type DiagnosisEvidence, type Loss } from '../../../reports/diagnosis/evidence.ts';
-import { addObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
-import type { Incident } from '../../../reports/diagnosis/incident.ts';
-import { KnownPods, withPodsCorrected } from '../../../reports/diagnosis/known-pods.ts';
-import { isPartialName, withLocksNamed } from '../../../reports/diagnosis/lock-names.ts';
-import { seenByReplica } from '../../../reports/diagnosis/lockouts.ts';
-import { mergedLosses } from '../../../reports/diagnosis/merge.ts';
-import { nodeFacts } from '../../../reports/diagnosis/pod-facts.ts';
-import type { CandidatePod, WorkloadObject } from '../../../reports/diagnosis/remedy/deployed.ts';
-import { addRestarts } from '../../../reports/diagnosis/restarts.ts';
-import { brokenRecordOf, leaselessIncidents } from '../../../reports/diagnosis/stuck-locks.ts';
-import type { Coverage } from '../../../reports/records/coverage.ts';
-import type { LockHistory } from '../../history/lock-history.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import { noteClockSpread } from '../cluster/clocks.ts';
-import { heartbeatPlace, objectOf, readObject } from '../cluster/installation.ts';
-import { describeLimit } from '../cluster/limits.ts';
-import { LockLoader } from '../cluster/lock-loader.ts';
-import { holderIn } from '../cluster/pods/holder-pods.ts';
-import type { Holder } from '../cluster/pods/holder.ts';
-import { abandonedUnread, holdingFacts, readGoneWorkloads } from '../cluster/pods/workload-facts.ts';
+import { addEvidenceFromLockObject, mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
 import {
-  caveatIfDenied,
+  isFailedRequestOrWaitingFact,
+  type DiagnosisEvidence,
+  type LockLoss,
+} from '../../../reports/diagnosis/evidence.ts';
+import { addLockLossToEvidence } from '../../../reports/diagnosis/incident-record.ts';
+import type { LockLossIncident } from '../../../reports/diagnosis/incident.ts';
+import {
+  GuessedPodNameVerifier,
+  evidenceWithPodNamesCorrected,
+} from '../../../reports/diagnosis/known-pods.ts';
+import {
+  isLockNameIncomplete,
+  evidenceWithLockNamesCompleted,
+} from '../../../reports/diagnosis/lock-names.ts';
+import { lockoutFromReplicaReport } from '../../../reports/diagnosis/lockouts.ts';
+import { mergeDuplicateLockLosses } from '../../../reports/diagnosis/merge.ts';
+import { factsFromNodeLease } from '../../../reports/diagnosis/pod-facts.ts';
+import type { CandidatePodWithWorkload, WorkloadObject } from '../../../reports/diagnosis/remedy/deployed.ts';
+import { addLockLossesFromRestarts } from '../../../reports/diagnosis/restarts.ts';
+import {
+  incidentForUnparsableLockRecord,
+  incidentsForStuckDurationlessLock,
+} from '../../../reports/diagnosis/stuck-locks.ts';
+import type { ReportTimeCoverage } from '../../../reports/records/coverage.ts';
+import type { LockHistory } from '../../history/lock-history.ts';
+import type { LockHistoryStore } from '../../history/lock-store.ts';
+import { recordApiServerClockSkew } from '../cluster/clocks.ts';
+import {
+  heartbeatLeaseApiLocation,
+  foundObjectOrNull,
+  readObjectIfPermitted,
+} from '../cluster/installation.ts';
+import { describeUnreadData } from '../cluster/limits.ts';
+import { LockLoader } from '../cluster/lock-loader.ts';
+import { holderNamedInLogOrEvent } from '../cluster/pods/holder-pods.ts';
+import type { HolderPodClues } from '../cluster/pods/holder.ts';
+import {
+  abandonedLocksUnknownMessage,
+  evidenceOfPodsHoldingLocks,
+  readDeletedOrScaledDownWorkloads,
+} from '../cluster/pods/workload-facts.ts';
+import {
+  warningIfForbidden,
   listReplicaPods,
-  orNull,
+  nullOnKubeError,
   readNodeLease,
-  type ClusterScope,
+  type ClientAndNamespaces,
 } from '../cluster/read.ts';
-import type { ClusterReading } from '../cluster/reading.ts';
-import type { EvidenceSourceCounts } from '../logs/log-evidence.ts';
-import { readKeptIncidents } from '../logs/summary.ts';
+import type { BestEffortClusterReader } from '../cluster/reading.ts';
+import type { LineCountsOfLogSource } from '../logs/log-evidence.ts';
+import { readStoredLockLosses } from '../logs/summary.ts';
 import { forEachConcurrently } from './for-each.ts';
-import { likelyCandidatesFirst, sketchOf } from './likely-pods.ts';
-import { holdersInNamespace, listLeasesElsewhere } from './locks-elsewhere.ts';
-import { NamespaceReader } from './namespaces.ts';
+import { likelyCandidatesFirst, summarizePodForLogSearch } from './likely-pods.ts';
+import { holdersWithPodsInNamespace, listLeasesInOtherNamespaces } from './locks-elsewhere.ts';
+import { NamespacePodAndEventReader } from './namespaces.ts';
 import { PodLogSearch } from './pod-logs.ts';
-import { readWorkload } from './workloads.ts';
+import { readWorkloadOfPod } from './workloads.ts';
 
-export interface ClusterQuestion extends ClusterScope {
+export interface ClusterDiagnosisOptions extends ClientAndNamespaces {
   readonly isWanted: (lock: string) => boolean;
   /** Whether one lock is asked about by its name. */
   readonly isNamed: boolean;
@@ -56,43 +77,47 @@ const podsMax = 100;
 /** LIMIT: a client that keeps both locks writes them within a moment of each other. */
 const movedMs = 5_000;
 
-export class ClusterEvidence {
+export class ClusterEvidenceReader {
   readonly caveats: string[] = [];
   readonly logs: PodLogSearch;
   /** The times in which lockwarden's records would show every loss. */
-  coverage: Coverage | null = null;
+  coverage: ReportTimeCoverage | null = null;
   /** The API server's time. */
   nowMs = 0;
   /** The holder of each lock that is asked about. */
   readonly holders = new Map<string, string | null>();
   readonly leasesMs = new Map<string, number | null>();
   /** The incidents that the present state of a lock shows by itself. */
-  readonly stuck: Incident[] = [];
+  readonly stuck: LockLossIncident[] = [];
   /** The locks, with the facts that replicas have shared. It may have more locks than are asked about. */
-  readonly locks: LockStore;
+  readonly locks: LockHistoryStore;
   /** By `NAMESPACE/NAME`: all pods of each namespace that has a lock or a candidate. */
   readonly pods: ReadonlyMap<string, Pod>;
-  readonly #reading: ClusterReading;
+  readonly #reading: BestEffortClusterReader;
   readonly #loader: LockLoader;
   /** The pod of each lock's present holder. */
   readonly #presentPods = new Map<string, string | null>();
   /** The locks of other namespaces that the pods of the one in question hold, or have held. */
   readonly #elsewhere = new Set<string>();
   #looksElsewhere = false;
-  readonly #namespaces: NamespaceReader;
+  readonly #namespaces: NamespacePodAndEventReader;
   readonly #workloads = new Map<Pod, WorkloadObject | null>();
-  readonly #question: ClusterQuestion;
+  readonly #question: ClusterDiagnosisOptions;
   readonly #evidence: DiagnosisEvidence;
   /** Whether lockwarden has pods. Null if they may not be listed. */
   #hasReplicas: boolean | null = null;
 
-  constructor(question: ClusterQuestion, reading: ClusterReading, evidence: DiagnosisEvidence) {
+  constructor(
+    question: ClusterDiagnosisOptions,
+    reading: BestEffortClusterReader,
+    evidence: DiagnosisEvidence,
+  ) {
     this.#question = question;
     this.#reading = reading;
     this.#evidence = evidence;
     this.#loader = new LockLoader(reading);
     this.locks = this.#loader.locks;
-    this.#namespaces = new NamespaceReader(question.client, evidence);
+    this.#namespaces = new NamespacePodAndEventReader(question.client, evidence);
     this.pods = this.#namespaces.pods;
     this.logs = new PodLogSearch(question, evidence);
   }
@@ -114,15 +139,20 @@ export class ClusterEvidence {
     this.#includeMentioned();
     this.#notePresentPods();
     await this.#ifAllowed('whether nodes report is not known', this.#readNodes());
-    addRestarts(this.#evidence, this.holders, this.pods, (lock) => this.#presentPods.get(lock) ?? null);
+    addLockLossesFromRestarts(
+      this.#evidence,
+      this.holders,
+      this.pods,
+      (lock) => this.#presentPods.get(lock) ?? null,
+    );
     await this.#ifAllowed('remedies have no command for the workload', this.#readWorkloads());
-    await this.#ifAllowed(abandonedUnread, this.#readAbandoned());
+    await this.#ifAllowed(abandonedLocksUnknownMessage, this.#readAbandoned());
     for (const [lock, found] of this.#loader.leaseless.found)
       if (this.holders.has(lock))
-        this.stuck.push(...leaselessIncidents(found, this.#evidence.facts, this.nowMs));
+        this.stuck.push(...incidentsForStuckDurationlessLock(found, this.#evidence.facts, this.nowMs));
   }
 
-  get sources(): readonly EvidenceSourceCounts[] {
+  get sources(): readonly LineCountsOfLogSource[] {
     return this.logs.sources;
   }
 
@@ -141,12 +171,12 @@ export class ClusterEvidence {
   }
 
   /** The pod that lost the lock. If that is gone, the present holder's stands in for it. */
-  candidateOf(loss: Loss): CandidatePod | null {
+  candidateOf(loss: LockLoss): CandidatePodWithWorkload | null {
     const pod = this.#podOf(loss);
     return pod === undefined ? null : { pod, workload: this.#workloads.get(pod) ?? null };
   }
 
-  #podOf({ lock, pod }: Loss): Pod | undefined {
+  #podOf({ lock, pod }: LockLoss): Pod | undefined {
     return this.pods.get(pod ?? '') ?? this.pods.get(this.#presentPods.get(lock) ?? '');
   }
 
@@ -154,18 +184,20 @@ export class ClusterEvidence {
     const faults = this.losses().filter(({ ending }) => ending !== 'released');
     const pods = new Set(faults.map((loss) => this.#podOf(loss)).filter((pod) => pod !== undefined));
     await forEachConcurrently([...pods].slice(0, podsMax), async (pod) =>
-      this.#workloads.set(pod, await readWorkload(this.#question.client, pod)),
+      this.#workloads.set(pod, await readWorkloadOfPod(this.#question.client, pod)),
     );
   }
 
   async #readAbandoned(): Promise<void> {
     const { facts } = this.#evidence;
-    for (const fact of holdingFacts(this.#loader)) facts.push(fact);
-    facts.push(...(await readGoneWorkloads(this.#question.client, this.losses(), this.#loader.pods)));
+    for (const fact of evidenceOfPodsHoldingLocks(this.#loader)) facts.push(fact);
+    facts.push(
+      ...(await readDeletedOrScaledDownWorkloads(this.#question.client, this.losses(), this.#loader.pods)),
+    );
   }
 
   async #ifAllowed(consequence: string, read: Promise<unknown>): Promise<void> {
-    const caveats = await caveatIfDenied(consequence, read);
+    const caveats = await warningIfForbidden(consequence, read);
     if (!this.caveats.some((each) => each.startsWith(consequence))) this.caveats.push(...caveats);
   }
 
@@ -174,20 +206,21 @@ export class ClusterEvidence {
     const [reading, loader, { locks }] = [this.#reading, this.#loader, this];
     const error = await loader.list(reading);
     if (error !== null) throw error;
-    noteClockSpread(
+    recordApiServerClockSkew(
       locks,
-      objectOf(await readObject(reading.client, heartbeatPlace(ownNamespace))),
+      foundObjectOrNull(await readObjectIfPermitted(reading.client, heartbeatLeaseApiLocation(ownNamespace))),
       reading.time(),
     );
     this.nowMs = loader.now().min;
     for (const history of locks.all()) if (this.#isAsked(history.lock)) this.#addLock(history);
     this.#looksElsewhere = namespace !== null && !(isNamed && this.holders.size > 0);
-    if (this.#looksElsewhere && !loader.unlisted.includes('Lease')) await listLeasesElsewhere(reading, locks);
+    if (this.#looksElsewhere && !loader.unlisted.includes('Lease'))
+      await listLeasesInOtherNamespaces(reading, locks);
     await this.#readFacts();
     await loader.addLeaseless(reading);
     for (const [key, { lock, holders }] of loader.leaseless.found)
       if (this.#isAsked(lock)) this.holders.set(key, holders[0]?.identity ?? null);
-    this.caveats.push(...reading.takeLimits().map(describeLimit));
+    this.caveats.push(...reading.takeLimits().map(describeUnreadData));
   }
 
   #isAsked(lock: LockRef): boolean {
@@ -198,8 +231,8 @@ export class ClusterEvidence {
     if (last === null) return;
     this.holders.set(describeLock(lock), record?.holder ?? null);
     this.leasesMs.set(describeLock(lock), record?.leaseDurationMs ?? null);
-    addStoredLockEvidence(this.#evidence, lock, last.state, this.nowMs);
-    const broken = brokenRecordOf(lock, last, this.nowMs);
+    addEvidenceFromLockObject(this.#evidence, lock, last.state, this.nowMs);
+    const broken = incidentForUnparsableLockRecord(lock, last, this.nowMs);
     // A program that has moved to a Lease leaves its old lock behind.
     const renewedMs = this.locks.get({ ...lock, kind: 'Lease' })?.record?.renewTime?.at ?? 0;
     if (broken !== null && renewedMs <= Date.parse(broken.time) + movedMs) this.stuck.push(broken);
@@ -217,40 +250,40 @@ export class ClusterEvidence {
     const read = this.#loader.addFacts(this.#reading);
     await (isNeeded
       ? this.#reading.attempt('which pods hold Leases without a duration is not known', read)
-      : orNull(read));
+      : nullOnKubeError(read));
   }
 
   async #readOwnLogs(): Promise<void> {
     const { client, ownNamespace } = this.#question;
     const replicas = await listReplicaPods(client, ownNamespace);
     this.#hasReplicas = replicas.length > 0;
-    await this.logs.readReplicas(replicas.map(sketchOf), this.nowMs);
+    await this.logs.readReplicas(replicas.map(summarizePodForLogSearch), this.nowMs);
   }
 
   /** Reads the lockouts that replicas report. A user who may not read them still has the logs of their own pods. */
   async #readLockouts(): Promise<void> {
     const { client, ownNamespace } = this.#question;
-    const read = await orNull(
+    const read = await nullOnKubeError(
       get(client, { ...configMaps, namespace: ownNamespace, name: lockoutsConfigMapName }),
     );
     for (const each of readLockouts(read, this.nowMs))
-      (this.#evidence.lockouts ??= []).push(seenByReplica(each, null));
+      (this.#evidence.lockouts ??= []).push(lockoutFromReplicaReport(each, null));
   }
 
   /** When the lock's present holder last renewed it; null if it has none. */
   renewedMsOf(lock: string): number | null {
     const { last, record } = this.locks.get(parseLockRef(lock)) ?? {};
-    return last == null || record?.holder == null ? null : renewalStampedAt(last.state);
+    return last == null || record?.holder == null ? null : serverTimeOfLastRenewal(last.state);
   }
 
   /** The incidents that replicas have kept, which outlive their logs. */
   async #readSummary(): Promise<void> {
     const { ownNamespace, sinceAgoMs } = this.#question;
-    const { observed, coverage, isFound, caveats } = await readKeptIncidents(this.#question, {
+    const { observed, coverage, isFound, caveats } = await readStoredLockLosses(this.#question, {
       fromMs: this.nowMs - sinceAgoMs,
       toMs: this.nowMs,
     });
-    for (const each of observed) addObservedLoss(this.#evidence, each);
+    for (const each of observed) addLockLossToEvidence(this.#evidence, each);
     this.coverage = coverage;
     this.caveats.push(...caveats);
     if (this.#hasReplicas === false && !isFound)
@@ -260,12 +293,12 @@ export class ClusterEvidence {
   }
 
   /** Resolves the pods of these holders, includes their locks if the pods are in the namespace, and reads the namespaces of both. */
-  async #findPods(holders: readonly Holder[]): Promise<void> {
+  async #findPods(holders: readonly HolderPodClues[]): Promise<void> {
     const { namespace, ownNamespace } = this.#question;
     const asked = holders.filter(({ lock }) => this.#isAsked(lock));
     await this.#loader.pods.find(this.#reading, asked);
     const others = holders.filter(({ lock }) => this.#mayInclude(lock));
-    for (const { lock } of await holdersInNamespace(this.#reading, others, this.#loader.pods))
+    for (const { lock } of await holdersWithPodsInNamespace(this.#reading, others, this.#loader.pods))
       this.#include(lock);
     this.#includeMentioned();
     await this.#readNamespaces([
@@ -276,16 +309,16 @@ export class ClusterEvidence {
     this.#notePresentPods();
   }
 
-  #earlierHolders(): readonly Holder[] {
+  #earlierHolders(): readonly HolderPodClues[] {
     return [...this.#evidence.losses, ...this.#evidence.acquisitions].flatMap(({ lock, holder, atMs }) =>
-      holder === null || isPartialName(lock)
+      holder === null || isLockNameIncomplete(lock)
         ? []
-        : holderIn(this.locks, { lock, identity: holder, heldMs: atMs }, this.#loader.now()),
+        : holderNamedInLogOrEvent(this.locks, { lock, identity: holder, heldMs: atMs }, this.#loader.now()),
     );
   }
 
   #notePresentPods(): void {
-    const pods = new KnownPods(this.#evidence);
+    const pods = new GuessedPodNameVerifier(this.#evidence);
     const renewals = new Map(this.#loader.holders().map(({ lock, heldMs }) => [describeLock(lock), heldMs]));
     for (const [lock, holder] of this.holders)
       this.#presentPods.set(lock, pods.ofHolder({ lock, holder, atMs: renewals.get(lock) ?? this.nowMs }));
@@ -309,9 +342,11 @@ export class ClusterEvidence {
   /** Logs also name locks that are free now, that may not be listed, or whose identities name no pod. */
   #includeMentioned(): void {
     if (!this.#looksElsewhere) return;
-    const { losses, acquisitions, facts } = withPodsCorrected(withLocksNamed(this.#evidence));
-    for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isAttempt)])
-      if (!isPartialName(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
+    const { losses, acquisitions, facts } = evidenceWithPodNamesCorrected(
+      evidenceWithLockNamesCompleted(this.#evidence),
+    );
+    for (const { lock, pod } of [...losses, ...acquisitions, ...facts.filter(isFailedRequestOrWaitingFact)])
+      if (!isLockNameIncomplete(lock) && pod?.startsWith(`${this.#question.namespace ?? ''}/`) === true)
         this.#include(parseLockRef(lock));
   }
 
@@ -328,10 +363,10 @@ export class ClusterEvidence {
       await this.#ifAllowed('Events were not read', this.#namespaces.readEvents(each));
   }
 
-  losses(): readonly Loss[] {
-    return mergedLosses(withPodsCorrected(withLocksNamed(this.#evidence))).filter(({ lock }) =>
-      this.covers(lock),
-    );
+  losses(): readonly LockLoss[] {
+    return mergeDuplicateLockLosses(
+      evidenceWithPodNamesCorrected(evidenceWithLockNamesCompleted(this.#evidence)),
+    ).filter(({ lock }) => this.covers(lock));
   }
 
   #losers(): readonly string[] {
@@ -368,7 +403,7 @@ export class ClusterEvidence {
     const { client } = this.#question;
     await forEachConcurrently([...new Set(this.#losers())].slice(0, podsMax), async (pod) => {
       const lease = await readNodeLease(client, this.pods.get(pod));
-      this.#evidence.facts.push(...nodeFacts(pod, lease, this.nowMs));
+      this.#evidence.facts.push(...factsFromNodeLease(pod, lease, this.nowMs));
     });
   }
 }

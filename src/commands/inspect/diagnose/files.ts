@@ -1,40 +1,44 @@
 /** Reads evidence from the logs and audit logs that a user gives. */
 import { createReadStream } from 'node:fs';
 import { parseLockRef, describeLock, hasRecordInAnnotation } from '../../../core/lock.ts';
-import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
-import { isAttempt, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { isPartialName, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
-import { WorkOverlaps } from '../../../reports/diagnosis/work/overlaps.ts';
+import type { ConsecutiveLockWritesByClient } from '../../../reports/diagnosis/audited-locks.ts';
+import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
+import { isLockNameIncomplete, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
+import { ConcurrentPodWritesDetector } from '../../../reports/diagnosis/work/overlaps.ts';
 import type { AuditEvent } from '../../history/audit-check.ts';
-import { readAuditEvent } from '../../history/audit-event.ts';
-import { lockAndPodEvents, lockAndWorkEvents, requestIn } from '../../history/audit-filters.ts';
-import { AuditHistory } from '../../history/audit-history.ts';
-import { readAuditLogs, unusableLogError, type AuditSource } from '../../history/audit-log.ts';
-import { AuditedTests } from '../../history/audit-tests.ts';
-import { PodAudit } from '../../history/audit-pods.ts';
-import { caveatsOfInput, damagedEvents } from '../../history/caveats.ts';
-import { IncidentAudit } from '../../history/incident-audit.ts';
-import { inputNameOf, readLog } from '../../../text/input/files.ts';
-import { counted } from '../../../text/print/words.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { readLogInto, type EvidenceSourceCounts } from '../logs/log-evidence.ts';
+import { extractLockWritesFromAuditEvent } from '../../history/audit-event.ts';
+import {
+  lockWriteAndPodDeletionFilter,
+  lockAndControllerWriteFilter,
+  filterFieldsOfAuditRequest,
+} from '../../history/audit-filters.ts';
+import { AuditLogLockHistories } from '../../history/audit-history.ts';
+import { readAuditLogs, unusableLogError, type AuditLogSource } from '../../history/audit-log.ts';
+import { PolicyTestRequestDetector } from '../../history/audit-tests.ts';
+import { AuditLogPodRequestReader } from '../../history/audit-pods.ts';
+import { caveatsOfUnreadableInput, describeDamagedAuditEvents } from '../../history/caveats.ts';
+import { AuditLogDiagnosisCollector } from '../../history/incident-audit.ts';
+import { displayNameOfInputFile, streamLogAsUtf8 } from '../../../text/input/files.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { readLogIntoEvidence, type LineCountsOfLogSource } from '../logs/log-evidence.ts';
 
-export interface FileQuestion {
+export interface LogFileDiagnosisOptions {
   readonly logs: readonly string[];
-  readonly audit: AuditSource;
+  readonly audit: AuditLogSource;
   readonly ownNamespace: string;
   readonly nowMs: number;
   readonly scope: PartialLockName;
   readonly isWanted: (lock: string) => boolean;
 }
 
-export interface FileReading {
-  readonly sources: EvidenceSourceCounts[];
-  readonly seen: Period[];
-  readonly writers: WriterPeriod[];
+export interface LogFileReadResult {
+  readonly sources: LineCountsOfLogSource[];
+  readonly seen: TimePeriod[];
+  readonly writers: ConsecutiveLockWritesByClient[];
   readonly caveats: string[];
   /** The times in which two pods worked at once. Null without an audit log. */
-  overlaps: WorkOverlaps | null;
+  overlaps: ConcurrentPodWritesDetector | null;
   /** Whether a lock is asked about, or belongs to the pods of the namespace that is. */
   readonly covers: (lock: string) => boolean;
   /** Caveats for an audit log that has no request for such a lock. */
@@ -42,14 +46,17 @@ export interface FileReading {
 }
 
 /** @throws LockwardenError if a file cannot be read, or no audit log can be used */
-export async function readFiles(question: FileQuestion, evidence: DiagnosisEvidence): Promise<FileReading> {
+export async function readEvidenceFromLogFiles(
+  question: LogFileDiagnosisOptions,
+  evidence: DiagnosisEvidence,
+): Promise<LogFileReadResult> {
   const { scope, isWanted } = question;
   const elsewhere = new Set<string>();
   const include = (lock: string): void => {
     const ifHere = (): string => describeLock({ ...parseLockRef(lock), namespace: scope.namespace });
-    if (!isPartialName(lock) && !isWanted(lock) && isWanted(ifHere())) elsewhere.add(lock);
+    if (!isLockNameIncomplete(lock) && !isWanted(lock) && isWanted(ifHere())) elsewhere.add(lock);
   };
-  const reading: FileReading = {
+  const reading: LogFileReadResult = {
     sources: [],
     seen: [],
     writers: [],
@@ -59,7 +66,7 @@ export async function readFiles(question: FileQuestion, evidence: DiagnosisEvide
     doubts: [],
   };
   for (const file of new Set(question.logs)) await readOneLog(file, question, evidence, reading);
-  const attempts = evidence.facts.filter(isAttempt);
+  const attempts = evidence.facts.filter(isFailedRequestOrWaitingFact);
   for (const { lock, pod } of [...evidence.losses, ...evidence.acquisitions, ...attempts])
     if (pod?.startsWith(`${scope.namespace}/`) === true) include(lock);
   if (question.audit.files.length > 0) await readAudit(question, evidence, reading, include);
@@ -68,11 +75,11 @@ export async function readFiles(question: FileQuestion, evidence: DiagnosisEvide
 
 async function readOneLog(
   file: string,
-  { audit, nowMs }: FileQuestion,
+  { audit, nowMs }: LogFileDiagnosisOptions,
   evidence: DiagnosisEvidence,
-  { sources, seen, caveats }: FileReading,
+  { sources, seen, caveats }: LogFileReadResult,
 ): Promise<void> {
-  const chunks = readLog(file, file === '-' ? audit.stdin() : createReadStream(file));
+  const chunks = streamLogAsUtf8(file, file === '-' ? audit.stdin() : createReadStream(file));
   const {
     lines,
     own,
@@ -80,13 +87,18 @@ async function readOneLog(
     signs,
     dropped,
     seen: periods,
-  } = await readLogInto(evidence, chunks, {
+  } = await readLogIntoEvidence(evidence, chunks, {
     file,
     pod: null,
     nowMs,
   });
-  sources.push({ name: inputNameOf(file), lines, electionLines: election, otherLines: own + signs });
-  const name = `\`${inputNameOf(file)}\``;
+  sources.push({
+    name: displayNameOfInputFile(file),
+    lines,
+    electionLines: election,
+    otherLines: own + signs,
+  });
+  const name = `\`${displayNameOfInputFile(file)}\``;
   if (own + election + signs === 0)
     caveats.push(
       lines === 0
@@ -100,7 +112,7 @@ async function readOneLog(
     );
   if (dropped > 0)
     caveats.push(
-      `${name} is too long, and its last ${counted(dropped, 'line')} about an election were not used: split it`,
+      `${name} is too long, and its last ${countWithNoun(dropped, 'line')} about an election were not used: split it`,
     );
 }
 
@@ -109,21 +121,21 @@ const withoutContent =
   'the audit log has Leases without their content, as GKE, EKS and AKS always have. It shows who wrote when and which requests failed, but not identities, lease durations or releases. So it cannot tell a handover from a theft; lockwarden’s log can';
 
 async function readAudit(
-  question: FileQuestion,
+  question: LogFileDiagnosisOptions,
   evidence: DiagnosisEvidence,
-  reading: FileReading,
+  reading: LogFileReadResult,
   include: (lock: string) => void,
 ): Promise<void> {
   const { audit: source, scope, ownNamespace, isWanted } = question;
-  const history = new AuditHistory();
-  const audit = new IncidentAudit(ownNamespace, history);
-  const overlaps = new WorkOverlaps();
-  const pods = new PodAudit((request, role) => overlaps.add(request, role), history);
-  const tests = new AuditedTests();
+  const history = new AuditLogLockHistories();
+  const audit = new AuditLogDiagnosisCollector(ownNamespace, history);
+  const overlaps = new ConcurrentPodWritesDetector();
+  const pods = new AuditLogPodRequestReader((request, role) => overlaps.add(request, role), history);
+  const tests = new PolicyTestRequestDetector();
   let events = 0;
   let hidden: string | undefined;
-  const counts = await readAuditLogs(source, lockAndWorkEvents, (event) => {
-    if (lockAndPodEvents.matches(requestIn(event))) events += 1;
+  const counts = await readAuditLogs(source, lockAndControllerWriteFilter, (event) => {
+    if (lockWriteAndPodDeletionFilter.matches(filterFieldsOfAuditRequest(event))) events += 1;
     if (tests.includes(event)) return;
     audit.read(event);
     pods.read(event);
@@ -131,7 +143,8 @@ async function readAudit(
   });
   pods.end();
   reading.overlaps = overlaps;
-  if (events === 0 && counts.damaged.count > 0) throw unusableLogError(source.files, damagedEvents(counts));
+  if (events === 0 && counts.damaged.count > 0)
+    throw unusableLogError(source.files, describeDamagedAuditEvents(counts));
   const { losses, facts } = audit.evidence(counts.span?.toMs);
   for (const loss of losses) evidence.losses.push(loss);
   for (const fact of facts) evidence.facts.push(fact);
@@ -139,7 +152,7 @@ async function readAudit(
   for (const lock of audit.locks.locksUsedFrom(scope.namespace)) include(lock);
   for (const each of writers) if (reading.covers(each.lock)) reading.writers.push(each);
   reading.sources.push({
-    name: source.files.map(inputNameOf).join(', '),
+    name: source.files.map(displayNameOfInputFile).join(', '),
     lines: counts.lines,
     electionLines: events,
     otherLines: 0,
@@ -147,7 +160,7 @@ async function readAudit(
   const incomplete = [...audit.incomplete].filter(reading.covers);
   if (counts.span != null)
     reading.seen.push(...(incomplete.length === 0 ? [counts.span] : emptyPeriodsAround(counts.span)));
-  const isNamedHidden = hidden !== undefined && !isPartialName(scope.name);
+  const isNamedHidden = hidden !== undefined && !isLockNameIncomplete(scope.name);
   if (!locks.some(reading.covers)) {
     if (locks.length > 0 && !isNamedHidden) reading.doubts.push(noRequest);
     if (hidden !== undefined)
@@ -156,10 +169,10 @@ async function readAudit(
       );
   }
   const caveats = [
-    ...caveatsOfInput(counts),
+    ...caveatsOfUnreadableInput(counts),
     locks.length === 0 && !isNamedHidden && 'the audit log has no request for a lock: check its policy',
     incomplete.length > 0 &&
-      `the audit log lacks writes to ${counted(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
+      `the audit log lacks writes to ${countWithNoun(incomplete.length, 'lock')}, such as ${incomplete[0] ?? ''}, so it may hide incidents: give the logs of all API servers together`,
     reading.writers.length > 0 && withoutContent,
     isCut && 'the audit log has too many incidents, and the later ones are left out: give a shorter one',
   ];
@@ -168,7 +181,7 @@ async function readAudit(
 
 /** The ConfigMaps and Endpoints objects that an event writes without showing them. Only its record shows that such an object is a lock. */
 function hiddenRecordsIn(event: AuditEvent): readonly string[] {
-  const writes = readAuditEvent(event);
+  const writes = extractLockWritesFromAuditEvent(event);
   if (typeof writes === 'string') return [];
   return writes.flatMap(({ shows, lock }) =>
     shows === 'nothing' && lock !== null && lock.name !== '' && hasRecordInAnnotation(lock.kind)
@@ -178,6 +191,6 @@ function hiddenRecordsIn(event: AuditEvent): readonly string[] {
 }
 
 /** Two empty periods, at the start and at the end of a log. A report then knows which time the log is about, but counts none of it as seen. */
-function emptyPeriodsAround({ fromMs, toMs }: Period): readonly Period[] {
+function emptyPeriodsAround({ fromMs, toMs }: TimePeriod): readonly TimePeriod[] {
   return [fromMs, toMs].map((atMs) => ({ fromMs: atMs, toMs: atMs }));
 }

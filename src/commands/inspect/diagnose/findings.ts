@@ -1,20 +1,20 @@
 /** Adds the findings of `locks` to a diagnosis, so that a user need not know which of the two commands to ask. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { parseLockRef } from '../../../core/lock.ts';
-import { isOwnLock } from '../../../core/neighbours.ts';
-import { candidatesIn, listedPodOf } from '../../../reports/diagnosis/candidates.ts';
+import { isLockwardensOwnLock } from '../../../core/neighbours.ts';
+import { findCandidatesByLock, podWithWorkloadAndState } from '../../../reports/diagnosis/candidates.ts';
 import type { DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import type { Diagnosis, Incident } from '../../../reports/diagnosis/incident.ts';
-import { describeRivals } from '../../../reports/diagnosis/rivals.ts';
+import type { LockLossDiagnosis, LockLossIncident } from '../../../reports/diagnosis/incident.ts';
+import { describeCompetingWorkloads } from '../../../reports/diagnosis/rivals.ts';
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { findingsOf } from '../../history/lock-findings.ts';
-import { limitLines, type UnreadData } from '../cluster/limits.ts';
+import { findingsFromMessages } from '../../history/lock-findings.ts';
+import { unreadDataWarningLines, type UnreadData } from '../cluster/limits.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
-import { readParts } from '../cluster/read-cluster.ts';
-import { orError, type ClusterScope } from '../cluster/read.ts';
-import { ClusterReading } from '../cluster/reading.ts';
-import { problemsIn, type LockProblem } from '../cluster/rows/lock-rows.ts';
-import type { ClusterEvidence } from './cluster.ts';
+import { readSnapshotLockDetails } from '../cluster/read-cluster.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from '../cluster/read.ts';
+import { BestEffortClusterReader } from '../cluster/reading.ts';
+import { problemsOfAllLocks, type LockProblem } from '../cluster/rows/lock-rows.ts';
+import type { ClusterEvidenceReader } from './cluster.ts';
 
 interface ClusterProblems {
   readonly problems: readonly LockProblem[];
@@ -22,17 +22,20 @@ interface ClusterProblems {
 }
 
 /** Reads the locks again, because the logs may have taken most of a minute. A failure costs only the findings. */
-export async function readProblems(scope: ClusterScope, cluster: ClusterEvidence): Promise<ClusterProblems> {
+export async function readCurrentLockProblems(
+  scope: ClientAndNamespaces,
+  cluster: ClusterEvidenceReader,
+): Promise<ClusterProblems> {
   if (cluster.holders.size === 0) return { problems: [], caveats: [] };
-  const read = await orError(readLocks(scope, [...cluster.holders.keys()]));
+  const read = await resultOrKubeError(readLocks(scope, [...cluster.holders.keys()]));
   const { problems, limits } =
     read instanceof KubeError
       ? { problems: [], limits: [{ consequence: 'the locks were not read again', error: read }] }
       : read;
-  const reasons = limitLines(limits).filter((each) => !cluster.caveats.includes(each));
+  const reasons = unreadDataWarningLines(limits).filter((each) => !cluster.caveats.includes(each));
   return {
     problems: problems.filter(
-      ({ lock }) => cluster.covers(lock) && !isOwnLock(parseLockRef(lock), scope.ownNamespace),
+      ({ lock }) => cluster.covers(lock) && !isLockwardensOwnLock(parseLockRef(lock), scope.ownNamespace),
     ),
     caveats: reasons.length === 0 ? [] : [`findings may be missing: ${reasons.join('; ')}`],
   };
@@ -42,46 +45,51 @@ export async function readProblems(scope: ClusterScope, cluster: ClusterEvidence
  * Reads the locks in `asked` and finds their problems. They may include locks that the namespace's pods hold elsewhere. @throws KubeError
  */
 async function readLocks(
-  scope: ClusterScope,
+  scope: ClientAndNamespaces,
   asked: readonly string[],
 ): Promise<{ readonly problems: readonly LockProblem[]; readonly limits: readonly UnreadData[] }> {
   const { namespace, ownNamespace } = scope;
-  const reading = await ClusterReading.begin(scope);
+  const reading = await BestEffortClusterReader.begin(scope);
   const loader = new LockLoader(reading);
   const error = await loader.list(reading);
   if (error !== null) throw error;
   for (const lock of asked.map(parseLockRef))
     if (namespace !== null && lock.namespace !== namespace)
       await reading.attempt('a lock in another namespace was not checked', loader.get(reading, lock));
-  const { lockLimits, context, findings } = await readParts(reading, loader, { isThorough: true });
+  const { lockLimits, context, findings } = await readSnapshotLockDetails(reading, loader, {
+    isThorough: true,
+  });
   const { locks, seenAt, pods } = loader;
   const seen = { ownNamespace, locks, seenAt, pods: pods.index, arePodsCurrent: true, context, findings };
   // No finding depends on the other parts of the context, such as fences.
   const ofPolicies = context.limits.filter(({ error: each }) =>
     context.policies.errors.some((one) => one === each),
   );
-  return { problems: problemsIn(seen), limits: [...lockLimits, ...ofPolicies, ...findings.limits] };
+  return { problems: problemsOfAllLocks(seen), limits: [...lockLimits, ...ofPolicies, ...findings.limits] };
 }
 
 /** The logs of waiting pods show rivals that `locks` cannot see. */
-export function rivalsIn(
+export function findWorkloadsSharingOneLock(
   evidence: DiagnosisEvidence,
-  cluster: ClusterEvidence | null,
+  cluster: ClusterEvidenceReader | null,
 ): readonly LockProblem[] {
-  const pods = [...(cluster?.pods.values() ?? [])].map(listedPodOf);
-  return [...candidatesIn(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true)].flatMap(
-    ([lock, candidates]) =>
-      findingsOf({ 'two-workloads': describeRivals(lock, candidates) }).map((finding) => ({
+  const pods = [...(cluster?.pods.values() ?? [])].map(podWithWorkloadAndState);
+  return [
+    ...findCandidatesByLock(evidence, pods, (namespace) => cluster?.hasListed(namespace) === true),
+  ].flatMap(([lock, candidates]) =>
+    findingsFromMessages({ 'two-workloads': describeCompetingWorkloads(lock, candidates) }).map(
+      (finding) => ({
         lock,
         ...finding,
-      })),
+      }),
+    ),
   );
 }
 
-const isVacancy = ({ ongoing, abandoned }: Incident): boolean => ongoing || abandoned !== undefined;
+const isVacancy = ({ ongoing, abandoned }: LockLossIncident): boolean => ongoing || abandoned !== undefined;
 
 /** For each finding, the incidents that say the same, with a cause. */
-const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: Incident) => boolean>>> = {
+const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: LockLossIncident) => boolean>>> = {
   expired: isVacancy,
   'no-candidate': isVacancy,
   'pod-gone': isVacancy,
@@ -91,9 +99,9 @@ const repeatedBy: Readonly<Partial<Record<FindingCode, (incident: Incident) => b
 };
 
 /** Keeps the first problem of each lock and code, unless an incident says the same. */
-export function withoutRepeats(
+export function withoutAlreadyReportedProblems(
   problems: readonly LockProblem[],
-  { incidents, abandoned }: Pick<Diagnosis, 'incidents' | 'abandoned'>,
+  { incidents, abandoned }: Pick<LockLossDiagnosis, 'incidents' | 'abandoned'>,
 ): readonly LockProblem[] {
   const byLock = Map.groupBy([...incidents, ...abandoned], ({ lock }) => lock);
   return [...Map.groupBy(problems, ({ lock, code }) => `${lock} ${code}`).values()]

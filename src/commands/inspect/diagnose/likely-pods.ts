@@ -1,7 +1,7 @@
 /** Orders pods by how likely their logs explain a missing leader. A program that has never got its lock shows nowhere else. Pure. */
 import type { Pod } from '../../../api-server/objects.ts';
-import { workloadKeyOf } from '../../../reports/diagnosis/abandoned.ts';
-import { plausibleMs, podKey } from '../../../reports/diagnosis/pod-facts.ts';
+import { workloadKeyFromPodName } from '../../../reports/diagnosis/abandoned.ts';
+import { parseOptionalTimestampMs, namespacedPodName } from '../../../reports/diagnosis/pod-facts.ts';
 
 /** One run of a container, which has a log of its own. */
 export interface ContainerRun {
@@ -12,7 +12,7 @@ export interface ContainerRun {
 }
 
 /** All that is kept of a pod, because a cluster may have very many. */
-export interface PodSketch {
+export interface PodSummaryForLogSearch {
   /** `NAMESPACE/NAME` */
   readonly key: string;
   readonly namespace: string;
@@ -26,7 +26,7 @@ export interface PodSketch {
 }
 
 /** What the locks show about pods, which are named `NAMESPACE/NAME`. */
-export interface PodsOfLocks {
+export interface CurrentAndFormerHolderPods {
   readonly losers: readonly string[];
   readonly holders: readonly string[];
   readonly lockNamespaces: readonly string[];
@@ -34,7 +34,7 @@ export interface PodsOfLocks {
   readonly unclearNamespaces: readonly string[];
 }
 
-export interface LikelyPod extends PodSketch {
+export interface LikelyCandidatePod extends PodSummaryForLogSearch {
   readonly mayHold: boolean;
   /** A pod of its workload holds a lock, or has lost one. */
   readonly isOfElection: boolean;
@@ -45,8 +45,8 @@ const electionWord = /leader|(?<!s)elect/i;
 const controllerWord =
   /operator|controller|manager|provisioner|scheduler|autoscaler|ingress|injector|\bcsi\b/;
 
-export function sketchOf(pod: Pod): PodSketch {
-  const key = podKey(pod);
+export function summarizePodForLogSearch(pod: Pod): PodSummaryForLogSearch {
+  const key = namespacedPodName(pod);
   const { containers = [], serviceAccountName = 'default' } = pod.spec ?? {};
   const settings = containers.flatMap(({ command = [], args = [], env = [] }) => [
     ...command,
@@ -70,13 +70,14 @@ export function sketchOf(pod: Pod): PodSketch {
 
 /** The workload of a pod, judged by the pod's name, because the pod that lost a lock may be gone. */
 function workloadOfPod(key: string): string {
-  return workloadKeyOf(key) ?? key;
+  return workloadKeyFromPodName(key) ?? key;
 }
 
 /** While a container waits for its restart, its current log is the previous one. */
 function runsOf({ status }: Pod): readonly ContainerRun[] {
   return (status?.containerStatuses ?? []).flatMap(({ name: container = '', state, lastState }) => {
-    const runsSinceMs = state?.running === undefined ? null : (plausibleMs(state.running.startedAt) ?? 0);
+    const runsSinceMs =
+      state?.running === undefined ? null : (parseOptionalTimestampMs(state.running.startedAt) ?? 0);
     return [
       ...(lastState?.terminated === undefined ? [] : [{ container, isPrevious: true, runsSinceMs: null }]),
       ...(state?.waiting === undefined ? [{ container, isPrevious: false, runsSinceMs }] : []),
@@ -88,7 +89,10 @@ function runsOf({ status }: Pod): readonly ContainerRun[] {
 const podsOfElection = 3;
 
 /** The pods that have a log, the most likely first. Replicas mostly log the same, so each workload gets one turn before any gets a second. */
-export function likelyCandidatesFirst(pods: readonly PodSketch[], known: PodsOfLocks): readonly LikelyPod[] {
+export function likelyCandidatesFirst(
+  pods: readonly PodSummaryForLogSearch[],
+  known: CurrentAndFormerHolderPods,
+): readonly LikelyCandidatePod[] {
   const [losers, holders, near] = [
     new Set(known.losers),
     new Set(known.holders),
@@ -99,7 +103,7 @@ export function likelyCandidatesFirst(pods: readonly PodSketch[], known: PodsOfL
     new Set(known.holders.map(workloadOfPod)),
   ];
   /** Each sign outweighs all later ones together. A setting or a name is suspect only if the workload has no lock to show for it. */
-  const signsOf = (pod: PodSketch): readonly boolean[] => [
+  const signsOf = (pod: PodSummaryForLogSearch): readonly boolean[] => [
     losers.has(pod.key),
     losing.has(pod.workload),
     pod.hasElectionSetting && !holding.has(pod.workload),

@@ -1,37 +1,40 @@
 /** Reads what a remedy depends on, for the locks that have lost a leader. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
-import { podReportOf } from '../../../api-server/pod-reports.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
+import { summarizePodProcesses } from '../../../api-server/pod-reports.ts';
 import { roleBindings } from '../../../api-server/resources.ts';
 import { parseLockRef, describeLock, type LockRef, type LockState } from '../../../core/lock.ts';
-import { dualLockKindOf } from '../../../enforcement/failover/dual-lock.ts';
-import { readStopReason } from '../../../enforcement/failover/stop.ts';
+import { legacyLockKindAlsoHeld } from '../../../enforcement/failover/dual-lock.ts';
+import { readEarlyReleaseStopReason } from '../../../enforcement/failover/stop.ts';
 import { installedFences } from '../../../enforcement/fence/installed.ts';
-import { suspensionPlace } from '../../../enforcement/judge/suspension.ts';
-import type { Loss } from '../../../reports/diagnosis/evidence.ts';
-import { failoverRole } from '../../../reports/diagnosis/remedy/early-release.ts';
-import type { LiveLock, ReleaseSetup } from '../../../reports/diagnosis/remedy/subject.ts';
+import { suspensionRoleBindingPlace } from '../../../enforcement/judge/suspension.ts';
+import type { LockLoss } from '../../../reports/diagnosis/evidence.ts';
+import { failoverClusterRoleName } from '../../../reports/diagnosis/remedy/early-release.ts';
+import type {
+  CurrentLockInCluster,
+  EarlyReleasePrerequisites,
+} from '../../../reports/diagnosis/remedy/subject.ts';
 import { readAdmissionPolicies } from '../cluster/fences.ts';
-import { readImpersonation } from '../cluster/impersonation.ts';
-import { readObject } from '../cluster/installation.ts';
-import { lacksReleasePermission, tryPolicies } from '../cluster/policies.ts';
-import { orNull } from '../cluster/read.ts';
-import type { ClusterEvidence } from './cluster.ts';
+import { canFencedAccountImpersonate } from '../cluster/impersonation.ts';
+import { readObjectIfPermitted } from '../cluster/installation.ts';
+import { lacksPermissionToReleaseLocks, readPoliciesCollectingErrors } from '../cluster/policies.ts';
+import { nullOnKubeError } from '../cluster/read.ts';
+import type { ClusterEvidenceReader } from './cluster.ts';
 import { forEachConcurrently } from './for-each.ts';
 
 /** LIMIT: each namespace takes eight requests. The remedies in further ones say that their policies were not read. */
 const namespacesMax = 100;
 const suspended = 'lockwarden is suspended';
 
-export async function readLiveLocks(
+export async function readLockSettingsForRemedies(
   { client, ownNamespace }: { readonly client: KubeClient; readonly ownNamespace: string },
-  cluster: ClusterEvidence,
-): Promise<(loss: Loss) => LiveLock | null> {
+  cluster: ClusterEvidenceReader,
+): Promise<(loss: LockLoss) => CurrentLockInCluster | null> {
   const lost = cluster.losses().filter(({ lock }) => cluster.holders.has(lock));
   const namespaces = new Set(lost.map(({ lock }) => parseLockRef(lock).namespace));
-  const setups = new Map<string, ReleaseSetup | null>();
+  const setups = new Map<string, EarlyReleasePrerequisites | null>();
   await forEachConcurrently([...namespaces].slice(0, namespacesMax), async (namespace) =>
-    setups.set(namespace, await orNull(readSetup(client, ownNamespace, namespace))),
+    setups.set(namespace, await nullOnKubeError(readSetup(client, ownNamespace, namespace))),
   );
 
   const fenced = await readFencedLocks(client, new Set(lost.map(({ lock }) => lock)));
@@ -42,13 +45,13 @@ export async function readLiveLocks(
     const setup = setups.get(lock.namespace) ?? null;
     const isFenced = fenced.has(loss.lock) && setup !== null && setup.obstacle !== suspended;
     const holder = holderPodIn(cluster, loss);
-    return state && { state, olderKind: dualLockKindOf(lock, stateOf), holder, setup, isFenced };
+    return state && { state, olderKind: legacyLockKindAlsoHeld(lock, stateOf), holder, setup, isFenced };
   };
 }
 
 /** Those of the `locks` whose former leaders a fence is known to stop. A leader that impersonates passes every fence. */
 async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): Promise<ReadonlySet<string>> {
-  const admission = locks.size === 0 ? null : await orNull(readAdmissionPolicies(client));
+  const admission = locks.size === 0 ? null : await nullOnKubeError(readAdmissionPolicies(client));
   const fenced = new Set<string>();
   await forEachConcurrently(
     installedFences(admission?.policies ?? [], admission?.bindings ?? []),
@@ -57,7 +60,7 @@ async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): 
       if (
         fence.enforcement === 'Deny' &&
         locks.has(lock) &&
-        (await readImpersonation(client, fence)) === false
+        (await canFencedAccountImpersonate(client, fence)) === false
       )
         fenced.add(lock);
     },
@@ -65,9 +68,9 @@ async function readFencedLocks(client: KubeClient, locks: ReadonlySet<string>): 
   return fenced;
 }
 
-function holderPodIn(cluster: ClusterEvidence, loss: Loss): LiveLock['holder'] {
+function holderPodIn(cluster: ClusterEvidenceReader, loss: LockLoss): CurrentLockInCluster['holder'] {
   const object = cluster.candidateOf({ ...loss, pod: null, holder: null })?.pod;
-  const report = podReportOf(object, false);
+  const report = summarizePodProcesses(object, false);
   if (report === null) return null;
   const pod = { namespace: object?.metadata?.namespace ?? '', name: report.name, uid: report.uid };
   return { pod, report, isSeen: cluster.locks.get(parseLockRef(loss.lock))?.holderPod()?.uid === pod.uid };
@@ -83,20 +86,22 @@ async function readSetup(
   client: KubeClient,
   ownNamespace: string,
   namespace: string,
-): Promise<ReleaseSetup | null> {
-  const exists = async (place: ObjectPlace<unknown>): Promise<boolean> =>
-    (await readObject(client, place)).kind === 'found';
+): Promise<EarlyReleasePrerequisites | null> {
+  const exists = async (place: ObjectApiLocation<unknown>): Promise<boolean> =>
+    (await readObjectIfPermitted(client, place)).kind === 'found';
   const [policies, isSuspended, hasRoleBinding] = await Promise.all([
-    tryPolicies({ client, namespace, ownNamespace }, true),
-    exists(suspensionPlace(ownNamespace)),
-    exists({ ...roleBindings, namespace, name: failoverRole }),
+    readPoliciesCollectingErrors({ client, namespace, ownNamespace }, true),
+    exists(suspensionRoleBindingPlace(ownNamespace)),
+    exists({ ...roleBindings, namespace, name: failoverClusterRoleName }),
   ]);
   if (policies.errors.length > 0) return null;
-  const obstacle = isSuspended ? suspended : await orNull(readStopReason(client, ownNamespace, namespace));
+  const obstacle = isSuspended
+    ? suspended
+    : await nullOnKubeError(readEarlyReleaseStopReason(client, ownNamespace, namespace));
   return {
     policies: policies.store,
     obstacle,
-    lacksPermission: lacksReleasePermission(policies, namespace),
+    lacksPermission: lacksPermissionToReleaseLocks(policies, namespace),
     hasRoleBinding,
   };
 }

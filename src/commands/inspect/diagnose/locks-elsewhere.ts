@@ -4,14 +4,17 @@ import type { WatchedObject } from '../../../api-server/resource.ts';
 import { leases } from '../../../api-server/resources.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import type { HolderPods } from '../cluster/pods/holder-pods.ts';
-import type { Holder } from '../cluster/pods/holder.ts';
-import { listEach, orNull, type ClusterScope } from '../cluster/read.ts';
-import type { ClusterReading } from '../cluster/reading.ts';
+import type { LockHistoryStore } from '../../history/lock-store.ts';
+import type { HolderPodLoader } from '../cluster/pods/holder-pods.ts';
+import type { HolderPodClues } from '../cluster/pods/holder.ts';
+import { forEachListedObject, nullOnKubeError, type ClientAndNamespaces } from '../cluster/read.ts';
+import type { BestEffortClusterReader } from '../cluster/reading.ts';
 
 /** Adds the Leases of other namespaces to `locks`. */
-export async function listLeasesElsewhere(reading: ClusterReading, locks: LockStore): Promise<void> {
+export async function listLeasesInOtherNamespaces(
+  reading: BestEffortClusterReader,
+  locks: LockHistoryStore,
+): Promise<void> {
   const { client, clock } = reading;
   const add = ({ namespace, name, object }: WatchedObject<Lease>): void => {
     if (namespace !== reading.namespace)
@@ -19,16 +22,16 @@ export async function listLeasesElsewhere(reading: ClusterReading, locks: LockSt
   };
   const consequence = 'locks that these pods hold in other namespaces may be missing';
   const all = { ...leases, fieldSelector: `metadata.namespace!=${nodeLeaseNamespace}` };
-  if ((await reading.attempt(consequence, listEach(client, all, add))) === null)
-    await orNull(listEach(client, { ...leases, namespace: addOnNamespace }, add));
+  if ((await reading.attempt(consequence, forEachListedObject(client, all, add))) === null)
+    await nullOnKubeError(forEachListedObject(client, { ...leases, namespace: addOnNamespace }, add));
 }
 
 /** The holders whose pods are in the scope's namespace. Only those that resemble one of its pods cost a list of all pods. */
-export async function holdersInNamespace(
-  scope: ClusterScope,
-  holders: readonly Holder[],
-  pods: HolderPods,
-): Promise<readonly Holder[]> {
+export async function holdersWithPodsInNamespace(
+  scope: ClientAndNamespaces,
+  holders: readonly HolderPodClues[],
+  pods: HolderPodLoader,
+): Promise<readonly HolderPodClues[]> {
   const namespace = scope.namespace ?? '';
   const possible = holders.filter((each) => pods.index.mayBeIn(namespace, each));
   await pods.find(scope, possible);

@@ -2,19 +2,22 @@
 import type { KubeClient } from '../../../api-server/client.ts';
 import { listPages } from '../../../api-server/list.ts';
 import type { Pod } from '../../../api-server/objects.ts';
-import { collectionPath, type Collection } from '../../../api-server/paths.ts';
+import { collectionPath, type ResourceCollection } from '../../../api-server/paths.ts';
 import type { WatchedObject } from '../../../api-server/resource.ts';
 import { coreEvents, pods } from '../../../api-server/resources.ts';
-import { addEvent, addSharedIdentity } from '../../../reports/diagnosis/event-facts.ts';
+import {
+  addEvidenceFromKubernetesEvent,
+  addSharedIdentityFromEvent,
+} from '../../../reports/diagnosis/event-facts.ts';
 import type { DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { podFacts, podKey } from '../../../reports/diagnosis/pod-facts.ts';
-import { listEach, orError } from '../cluster/read.ts';
-import { sketchOf, type PodSketch } from './likely-pods.ts';
+import { lifecycleFactsOfPod, namespacedPodName } from '../../../reports/diagnosis/pod-facts.ts';
+import { forEachListedObject, resultOrKubeError } from '../cluster/read.ts';
+import { summarizePodForLogSearch, type PodSummaryForLogSearch } from './likely-pods.ts';
 
 /** LIMIT: enough for tens of thousands of pods. The logs need the rest of a minute. */
 const listMaxMs = 15_000;
 
-export class NamespaceReader {
+export class NamespacePodAndEventReader {
   /** By `NAMESPACE/NAME`. */
   readonly pods = new Map<string, Pod>();
   readonly #client: KubeClient;
@@ -33,9 +36,9 @@ export class NamespaceReader {
     const resource = { ...pods, namespace };
     if (!this.#isFirst(resource)) return;
     const staying = new Set<string>();
-    await listEach(this.#client, resource, ({ uid, object }) => {
-      this.pods.set(podKey(object), object);
-      this.#evidence.facts.push(...podFacts(object, nowMs));
+    await forEachListedObject(this.#client, resource, ({ uid, object }) => {
+      this.pods.set(namespacedPodName(object), object);
+      this.#evidence.facts.push(...lifecycleFactsOfPod(object, nowMs));
       if (object.metadata?.deletionTimestamp == null) staying.add(uid);
     });
     this.#staying.set(namespace, staying);
@@ -46,14 +49,19 @@ export class NamespaceReader {
   }
 
   /** The pods that were read, and with `isAll` the unfinished ones of all other namespaces. The caveat says why some may be missing. */
-  async sketchPods(isAll: boolean): Promise<{ sketches: readonly PodSketch[]; caveats: readonly string[] }> {
-    const sketches = [...this.pods.values()].map(sketchOf);
+  async sketchPods(
+    isAll: boolean,
+  ): Promise<{ sketches: readonly PodSummaryForLogSearch[]; caveats: readonly string[] }> {
+    const sketches = [...this.pods.values()].map(summarizePodForLogSearch);
     if (!isAll) return { sketches, caveats: [] };
     const add = (page: readonly WatchedObject<Pod>[]): void => {
-      for (const { object } of page) if (!this.pods.has(podKey(object))) sketches.push(sketchOf(object));
+      for (const { object } of page)
+        if (!this.pods.has(namespacedPodName(object))) sketches.push(summarizePodForLogSearch(object));
     };
     const unfinished = { ...pods, fieldSelector: 'status.phase!=Succeeded,status.phase!=Failed' };
-    const error = await orError(listPages(this.#client, unfinished, add, AbortSignal.timeout(listMaxMs)));
+    const error = await resultOrKubeError(
+      listPages(this.#client, unfinished, add, AbortSignal.timeout(listMaxMs)),
+    );
     if (error === undefined) return { sketches, caveats: [] };
     const why = error.kind === 'aborted' ? 'listing all pods took too long; name a namespace' : error.message;
     return { sketches, caveats: [`a program in a namespace without a lock may have been missed: ${why}`] };
@@ -68,9 +76,9 @@ export class NamespaceReader {
   async readEvents(scope: string | null): Promise<void> {
     const resource = { ...coreEvents, namespace: scope };
     if (!this.#isFirst(resource)) return;
-    await listEach(this.#client, resource, ({ namespace, object }) => {
-      addSharedIdentity(this.#evidence, object);
-      addEvent(
+    await forEachListedObject(this.#client, resource, ({ namespace, object }) => {
+      addSharedIdentityFromEvent(this.#evidence, object);
+      addEvidenceFromKubernetesEvent(
         this.#evidence,
         object,
         (uid) => uid !== '' && this.#staying.get(namespace)?.has(uid) === false,
@@ -78,7 +86,7 @@ export class NamespaceReader {
     });
   }
 
-  #isFirst(collection: Collection<unknown>): boolean {
+  #isFirst(collection: ResourceCollection<unknown>): boolean {
     const path = collectionPath(collection);
     const isFirst = !this.#askedPaths.has(path);
     this.#askedPaths.add(path);

@@ -2,13 +2,17 @@
 import { setMaxListeners } from 'node:events';
 import type { KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
-import { noEvidence, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { counted } from '../../../text/print/words.ts';
-import { orError } from '../cluster/read.ts';
-import { readLogInto, type LogCounts, type EvidenceSourceCounts } from '../logs/log-evidence.ts';
-import { logPath } from '../logs/log-periods.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { resultOrKubeError } from '../cluster/read.ts';
+import {
+  readLogIntoEvidence,
+  type LogLineCountsAndPeriods,
+  type LineCountsOfLogSource,
+} from '../logs/log-evidence.ts';
+import { podLogApiPath } from '../logs/log-periods.ts';
 import { forEachConcurrently } from './for-each.ts';
-import type { ContainerRun, LikelyPod, PodSketch } from './likely-pods.ts';
+import type { ContainerRun, LikelyCandidatePod, PodSummaryForLogSearch } from './likely-pods.ts';
 
 /** LIMIT: reading a log takes a kubelet up to a second. With the lists before it, the command stays under a minute. */
 const usualBudget = { pods: 200, ms: 35_000 };
@@ -21,7 +25,7 @@ const beginningBytes = 128 * 1_024;
 /** LIMIT: a kubelet finds the beginning of a long log slowly, and one that is gone never answers. */
 const logTimeoutMs = 15_000;
 
-export interface LogQuestion {
+export interface PodLogSearchOptions {
   readonly client: KubeClient;
   /** Null: all namespaces. */
   readonly namespace: string | null;
@@ -29,17 +33,17 @@ export interface LogQuestion {
 }
 
 interface LogRequest {
-  readonly pod: PodSketch;
+  readonly pod: PodSummaryForLogSearch;
   readonly run: ContainerRun;
   readonly nowMs: number;
   readonly signal?: AbortSignal;
 }
 
 export class PodLogSearch {
-  readonly sources: EvidenceSourceCounts[] = [];
+  readonly sources: LineCountsOfLogSource[] = [];
   /** The namespaces in which a log speaks of an election. */
   readonly electingNamespaces = new Set<string>();
-  readonly #question: LogQuestion;
+  readonly #question: PodLogSearchOptions;
   readonly #evidence: DiagnosisEvidence;
   readonly #replicas = new Set<string>();
   readonly #unread: string[] = [];
@@ -48,14 +52,16 @@ export class PodLogSearch {
   readonly #pods = { all: 0, chosen: 0, tried: 0 };
   #isOutOfTime = false;
 
-  constructor(question: LogQuestion, evidence: DiagnosisEvidence) {
+  constructor(question: PodLogSearchOptions, evidence: DiagnosisEvidence) {
     this.#question = question;
     this.#evidence = evidence;
   }
 
   get progress(): string {
     const { chosen, tried } = this.#pods;
-    return chosen === 0 ? 'locks, pods and Events' : `the logs of ${tried} of ${counted(chosen, 'pod')}`;
+    return chosen === 0
+      ? 'locks, pods and Events'
+      : `the logs of ${tried} of ${countWithNoun(chosen, 'pod')}`;
   }
 
   get caveats(): readonly string[] {
@@ -67,14 +73,14 @@ export class PodLogSearch {
     return [
       denial !== undefined && `the logs of candidates were not read${where}: ${denial}`,
       tried < all &&
-        `the logs of ${all - tried} of ${counted(all, 'pod')} were not read, as the likely candidates came first${until}: ${cure}`,
+        `the logs of ${all - tried} of ${countWithNoun(all, 'pod')} were not read, as the likely candidates came first${until}: ${cure}`,
       first !== undefined &&
-        `${counted(this.#unread.length, 'log')} could not be read, such as that of ${first}`,
+        `${countWithNoun(this.#unread.length, 'log')} could not be read, such as that of ${first}`,
     ].filter((each) => each !== false);
   }
 
   /** Reads lockwarden's own logs of the whole period. @throws KubeError if that is forbidden */
-  async readReplicas(replicas: readonly PodSketch[], nowMs: number): Promise<void> {
+  async readReplicas(replicas: readonly PodSummaryForLogSearch[], nowMs: number): Promise<void> {
     for (const { key } of replicas) this.#replicas.add(key);
     await forEachConcurrently(replicas, (pod) =>
       this.#eachRun(pod, (run) => this.#readEnd({ pod, run, nowMs }, {})),
@@ -82,7 +88,7 @@ export class PodLogSearch {
   }
 
   /** Searches the logs of pods for elections, within a budget. `pods` has the most likely first. */
-  async search(pods: readonly LikelyPod[], nowMs: number, budget = usualBudget): Promise<void> {
+  async search(pods: readonly LikelyCandidatePod[], nowMs: number, budget = usualBudget): Promise<void> {
     const others = pods.filter(({ key }) => !this.#replicas.has(key));
     const chosen = others.slice(0, budget.pods);
     Object.assign(this.#pods, { all: others.length, chosen: chosen.length });
@@ -90,7 +96,9 @@ export class PodLogSearch {
     setMaxListeners(0, signal);
     await forEachConcurrently(chosen, async (pod) => {
       const read = (run: ContainerRun): Promise<void> => this.#searchRun(pod, { pod, run, nowMs, signal });
-      const error = this.#denied.has(pod.namespace) ? null : await orError(this.#eachRun(pod, read));
+      const error = this.#denied.has(pod.namespace)
+        ? null
+        : await resultOrKubeError(this.#eachRun(pod, read));
       if (error?.kind === 'forbidden') this.#denied.set(pod.namespace, error.message);
       if (error?.kind === 'aborted') this.#isOutOfTime = true;
       else this.#pods.tried += 1;
@@ -98,9 +106,9 @@ export class PodLogSearch {
   }
 
   /** @throws KubeError if the logs are forbidden, or the time is up */
-  async #eachRun(pod: PodSketch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
+  async #eachRun(pod: PodSummaryForLogSearch, read: (run: ContainerRun) => Promise<unknown>): Promise<void> {
     for (const run of pod.runs) {
-      const error = await orError(read(run));
+      const error = await resultOrKubeError(read(run));
       if (!(error instanceof KubeError)) continue;
       if (error.kind === 'forbidden' || error.kind === 'aborted') throw error;
       this.#unread.push(`${pod.key}: ${error.message}`);
@@ -108,7 +116,7 @@ export class PodLogSearch {
     }
   }
 
-  async #searchRun({ mayHold, isOfElection }: LikelyPod, request: LogRequest): Promise<void> {
+  async #searchRun({ mayHold, isOfElection }: LikelyCandidatePod, request: LogRequest): Promise<void> {
     const { namespace, sinceAgoMs } = this.#question;
     const linesMax = isOfElection || namespace !== null ? candidateLinesMax : searchedLinesMax;
     const { lines, election } = await this.#readEnd(request, { tailLines: String(linesMax) });
@@ -119,7 +127,10 @@ export class PodLogSearch {
   }
 
   /** Reads the end of a log. It sets no `limitBytes`, because the kubelet would cut off the newest lines. */
-  async #readEnd(request: LogRequest, flags: Readonly<Record<string, string>>): Promise<LogCounts> {
+  async #readEnd(
+    request: LogRequest,
+    flags: Readonly<Record<string, string>>,
+  ): Promise<LogLineCountsAndPeriods> {
     const sinceSeconds = String(Math.ceil(this.#question.sinceAgoMs / 1_000));
     const counts = await this.#read(this.#evidence, request, { ...flags, sinceSeconds });
     if (counts.election + counts.own > 0) this.#noteSource(request, counts);
@@ -128,7 +139,7 @@ export class PodLogSearch {
 
   /** Reads the beginning of a log, because a standby names its lock only when it starts. The other lines there are too old to count. */
   async #readBeginning(request: LogRequest): Promise<void> {
-    const old = noEvidence();
+    const old = emptyDiagnosisEvidence();
     const counts = await this.#read(old, request, { limitBytes: String(beginningBytes) });
     const standing = old.facts.filter(({ kind }) => kind === 'stands');
     this.#evidence.facts.push(...standing);
@@ -139,20 +150,20 @@ export class PodLogSearch {
     evidence: DiagnosisEvidence,
     { pod, run: { container, isPrevious, runsSinceMs }, nowMs, signal }: LogRequest,
     flags: Readonly<Record<string, string>>,
-  ): Promise<LogCounts> {
+  ): Promise<LogLineCountsAndPeriods> {
     const { chunks } = await this.#question.client.stream({
       method: 'GET',
-      path: logPath(pod.namespace, pod.key.slice(pod.namespace.length + 1)),
+      path: podLogApiPath(pod.namespace, pod.key.slice(pod.namespace.length + 1)),
       query: { ...flags, timestamps: 'true', container, previous: String(isPrevious) },
       accept: 'application/json, */*',
       timeoutMs: logTimeoutMs,
       signal,
     });
     const origin = { file: null, pod: pod.key, container, nowMs, isLive: runsSinceMs !== null };
-    return readLogInto(evidence, chunks, origin);
+    return readLogIntoEvidence(evidence, chunks, origin);
   }
 
-  #noteSource({ pod, run }: LogRequest, { lines, election, own, signs }: LogCounts): void {
+  #noteSource({ pod, run }: LogRequest, { lines, election, own, signs }: LogLineCountsAndPeriods): void {
     const name = `${pod.key} (${run.container}${run.isPrevious ? ', previous' : ''})`;
     this.sources.push({ name, lines, electionLines: election, otherLines: own + signs });
     this.electingNamespaces.add(pod.namespace);

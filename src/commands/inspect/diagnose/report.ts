@@ -1,44 +1,55 @@
 /** Answers why leaders lost their locks, from files, a cluster or both. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import type { WriterPeriod } from '../../../reports/diagnosis/audited-locks.ts';
-import { noEvidence, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { diagnosisOf, type Diagnosis, type Incident } from '../../../reports/diagnosis/incident.ts';
+import type { ConsecutiveLockWritesByClient } from '../../../reports/diagnosis/audited-locks.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
 import {
-  isPartialName,
-  lockText,
+  diagnoseLockLosses,
+  type LockLossDiagnosis,
+  type LockLossIncident,
+} from '../../../reports/diagnosis/incident.ts';
+import {
+  isLockNameIncomplete,
+  formatPartialLockName,
   mayBeSameLock,
-  unnamedLock,
+  unknownLockName,
   type PartialLockName,
 } from '../../../reports/diagnosis/lock-names.ts';
-import { isOfLockout, lockoutIncidents } from '../../../reports/diagnosis/lockouts.ts';
-import type { Site } from '../../../reports/diagnosis/remedy/remedy.ts';
-import { isUndated } from '../../../reports/diagnosis/timing.ts';
-import { waitingCandidatesIn, type WaitingCandidate } from '../../../reports/diagnosis/waiting.ts';
 import {
-  coverageOf,
-  extentOf,
-  periodsWithout,
-  type Coverage,
-  type Period,
+  areFailuresExplainedByLockout,
+  incidentsForLockedOutCandidates,
+} from '../../../reports/diagnosis/lockouts.ts';
+import type { ClusterLookupsForRemedy } from '../../../reports/diagnosis/remedy/remedy.ts';
+import { isPlaceholderLogTimestamp } from '../../../reports/diagnosis/timing.ts';
+import { findCandidatesWaitingForLocks, type WaitingCandidate } from '../../../reports/diagnosis/waiting.ts';
+import {
+  computeReportTimeCoverage,
+  periodSpanningAll,
+  subtractPeriods,
+  type ReportTimeCoverage,
+  type TimePeriod,
 } from '../../../reports/records/coverage.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { counted } from '../../../text/print/words.ts';
-import type { AuditSource } from '../../history/audit-log.ts';
-import { ClusterReading } from '../cluster/reading.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import type { AuditLogSource } from '../../history/audit-log.ts';
+import { BestEffortClusterReader } from '../cluster/reading.ts';
 import type { LockProblem } from '../cluster/rows/lock-rows.ts';
-import type { EvidenceSourceCounts } from '../logs/log-evidence.ts';
-import { ClusterEvidence, type ClusterQuestion } from './cluster.ts';
-import { readFiles } from './files.ts';
-import { readProblems, rivalsIn, withoutRepeats } from './findings.ts';
-import { readLiveLocks } from './live-locks.ts';
-import { workReport, type WorkReport } from './work.ts';
+import type { LineCountsOfLogSource } from '../logs/log-evidence.ts';
+import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
+import { readEvidenceFromLogFiles } from './files.ts';
+import {
+  readCurrentLockProblems,
+  findWorkloadsSharingOneLock,
+  withoutAlreadyReportedProblems,
+} from './findings.ts';
+import { readLockSettingsForRemedies } from './live-locks.ts';
+import { buildSplitBrainWritesReport, type SplitBrainWritesReport } from './work.ts';
 
-export interface DiagnosisQuestion {
+export interface DiagnoseCommandOptions {
   /** The locks that are asked about. A part that is `?` matches all. */
   readonly scope: PartialLockName;
   readonly logs: readonly string[];
-  readonly audit: AuditSource;
+  readonly audit: AuditLogSource;
   /** Null: only the files are read. */
   readonly cluster: { readonly client: KubeClient; readonly namespace: string | null } | null;
   readonly ownNamespace: string;
@@ -46,20 +57,20 @@ export interface DiagnosisQuestion {
   readonly sinceAgoMs: number | null;
   readonly clock: Clock;
   /** Shows how far the reading of the cluster is. */
-  readonly progress?: AuditSource['progress'];
+  readonly progress?: AuditLogSource['progress'];
 }
 
-export interface DiagnosisReport extends Diagnosis {
+export interface DiagnosisReport extends LockLossDiagnosis {
   readonly sinceMs: number | null;
   /** The problems that no incident shows. */
   readonly findings: readonly LockProblem[];
-  readonly sources: readonly EvidenceSourceCounts[];
+  readonly sources: readonly LineCountsOfLogSource[];
   readonly waiting: readonly WaitingCandidate[];
-  readonly writers: readonly WriterPeriod[];
+  readonly writers: readonly ConsecutiveLockWritesByClient[];
   /** Whether two pods worked at once. Null without an audit log. */
-  readonly work: WorkReport | null;
+  readonly work: SplitBrainWritesReport | null;
   /** The part of the period that the sources cover. Null if no source has a time. */
-  readonly coverage: Coverage | null;
+  readonly coverage: ReportTimeCoverage | null;
   readonly caveats: readonly string[];
   /** Whether the cluster has a lock that was asked about. `unknown`: none was found, but a kind could not be listed. Null: it was not read. */
   readonly hasLock: 'yes' | 'no' | 'unknown' | null;
@@ -69,21 +80,21 @@ export interface DiagnosisReport extends Diagnosis {
 const usualSinceMs = 86_400_000;
 
 /** A file is given because it is about the lock, even if it does not name it. Any pod of a cluster may have an election. */
-function isAskedAbout(lock: string, { scope, logs }: DiagnosisQuestion): boolean {
+function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): boolean {
   return (
-    mayBeSameLock(lockText(scope), lock) &&
-    (logs.length > 0 || isPartialName(scope.name) || !isPartialName(lock))
+    mayBeSameLock(formatPartialLockName(scope), lock) &&
+    (logs.length > 0 || isLockNameIncomplete(scope.name) || !isLockNameIncomplete(lock))
   );
 }
 
 /** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
-export async function diagnosisReport(question: DiagnosisQuestion): Promise<DiagnosisReport> {
+export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Promise<DiagnosisReport> {
   const { scope, logs, audit, ownNamespace, clock } = question;
   if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
     throw usageError('give `-` once only');
   const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
-  const evidence = noEvidence();
-  const files = await readFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
+  const evidence = emptyDiagnosisEvidence();
+  const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
   const isUsable =
     audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
@@ -94,21 +105,30 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
   const present =
     question.cluster &&
     cluster &&
-    (await readProblems({ ...question.cluster, clock, ownNamespace }, cluster));
+    (await readCurrentLockProblems({ ...question.cluster, clock, ownNamespace }, cluster));
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
   const site = { ...(await siteOf(question, cluster)), ...restraintsOf(files, present?.problems) };
-  const { incidents: lost, abandoned, otherFailures } = diagnosisOf(evidence, sinceMs ?? 0, site);
-  const lockouts = lockoutIncidents(evidence, lost, (lock) => cluster?.renewedMsOf(lock) ?? null);
+  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, sinceMs ?? 0, site);
+  const lockouts = incidentsForLockedOutCandidates(
+    evidence,
+    lost,
+    (lock) => cluster?.renewedMsOf(lock) ?? null,
+  );
   const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], sinceMs ?? 0);
   const isShown = ({ lock }: { readonly lock: string }): boolean =>
     files.covers(lock) || cluster?.covers(lock) === true;
   const hidden = incidents.filter((each) => !isShown(each));
   const work =
     files.overlaps &&
-    workReport(files.overlaps, { scope, isWanted: files.covers, ownNamespace, sinceMs: sinceMs ?? 0 });
+    buildSplitBrainWritesReport(files.overlaps, {
+      scope,
+      isWanted: files.covers,
+      ownNamespace,
+      sinceMs: sinceMs ?? 0,
+    });
   const hasLock = cluster && hasLockIn(cluster, scope);
-  const notFound = isPartialName(scope.name) ? noLock : noSuchLock;
+  const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
   const doubts = [...files.doubts, ...(hasLock === 'no' ? [notFound] : [])];
   // Pods that worked at once, or that could not get the lock, show that the name and the namespace are right.
   const isBlocked =
@@ -120,15 +140,22 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
     abandoned: abandoned.filter(
       (each) => isShown(each) && isSince(each, sinceMs ?? 0) && mayExist(each, cluster),
     ),
-    findings: withoutRepeats([...rivalsIn(evidence, cluster).filter(isShown), ...(present?.problems ?? [])], {
-      incidents,
-      abandoned,
-    }),
-    otherFailures: otherFailures.filter((each) => isShown(each) && !isOfLockout(each, lockouts)),
-    // In a cluster, only a container that still runs is waiting.
-    waiting: waitingCandidatesIn(evidence, logs.length > 0 ? (sinceMs ?? 0) : nowMs, cluster?.holders).filter(
-      isShown,
+    findings: withoutAlreadyReportedProblems(
+      [...findWorkloadsSharingOneLock(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
+      {
+        incidents,
+        abandoned,
+      },
     ),
+    otherFailures: otherFailures.filter(
+      (each) => isShown(each) && !areFailuresExplainedByLockout(each, lockouts),
+    ),
+    // In a cluster, only a container that still runs is waiting.
+    waiting: findCandidatesWaitingForLocks(
+      evidence,
+      logs.length > 0 ? (sinceMs ?? 0) : nowMs,
+      cluster?.holders,
+    ).filter(isShown),
     work,
     sources: [...files.sources, ...(cluster?.sources ?? [])],
     writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
@@ -151,13 +178,13 @@ export async function diagnosisReport(question: DiagnosisQuestion): Promise<Diag
 
 async function readClusterInto(
   evidence: DiagnosisEvidence,
-  { cluster: asked, scope, clock, ownNamespace, progress }: DiagnosisQuestion,
-  wanted: Pick<ClusterQuestion, 'isWanted' | 'sinceAgoMs'>,
-): Promise<ClusterEvidence | null> {
+  { cluster: asked, scope, clock, ownNamespace, progress }: DiagnoseCommandOptions,
+  wanted: Pick<ClusterDiagnosisOptions, 'isWanted' | 'sinceAgoMs'>,
+): Promise<ClusterEvidenceReader | null> {
   if (asked === null) return null;
   const place = { ...asked, clock, ownNamespace };
-  const question = { ...place, ...wanted, isNamed: !isPartialName(scope.name) };
-  const cluster = new ClusterEvidence(question, await ClusterReading.begin(place), evidence);
+  const question = { ...place, ...wanted, isNamed: !isLockNameIncomplete(scope.name) };
+  const cluster = new ClusterEvidenceReader(question, await BestEffortClusterReader.begin(place), evidence);
   progress?.begin(() => cluster.logs.progress);
   await cluster.read().finally(() => progress?.end());
   return cluster;
@@ -165,47 +192,51 @@ async function readClusterInto(
 
 /** Without a `period`, the answer is about all that the sources cover. */
 function coverageWith(
-  ofFiles: readonly Period[],
-  ofCluster: Coverage | null,
-  period: Period | null,
-): Coverage | null {
+  ofFiles: readonly TimePeriod[],
+  ofCluster: ReportTimeCoverage | null,
+  period: TimePeriod | null,
+): ReportTimeCoverage | null {
   const seen = [...ofFiles, ...(ofCluster?.seen ?? [])];
   // The cluster's gaps keep their known reasons, where no file covers them.
   const unseen = (ofCluster?.gaps ?? []).flatMap((gap) =>
-    gap.cause === 'NoRecord' ? [] : periodsWithout([gap], ofFiles).map((part) => ({ ...gap, ...part })),
+    gap.cause === 'NoRecord' ? [] : subtractPeriods([gap], ofFiles).map((part) => ({ ...gap, ...part })),
   );
-  const asked = period ?? extentOf(seen);
-  return asked && coverageOf(asked, [...seen, ...unseen], unseen);
+  const asked = period ?? periodSpanningAll(seen);
+  return asked && computeReportTimeCoverage(asked, [...seen, ...unseen], unseen);
 }
 
 /** A caveat about the `hidden` incidents that come from files. `inFiles` has the locks of those, or is null if only files were read. */
-function otherLocksIn(inFiles: readonly string[] | null, hidden: readonly Incident[]): readonly string[] {
+function otherLocksIn(
+  inFiles: readonly string[] | null,
+  hidden: readonly LockLossIncident[],
+): readonly string[] {
   const [first, ...more] = hidden.filter(
     ({ lock }) => inFiles?.some((each) => mayBeSameLock(each, lock)) ?? true,
   );
   if (first === undefined) return [];
   return [
-    `the files have ${counted(1 + more.length, 'incident')} of other locks than were asked about, such as ${first.lock}`,
+    `the files have ${countWithNoun(1 + more.length, 'incident')} of other locks than were asked about, such as ${first.lock}`,
   ];
 }
 
 async function siteOf(
-  { ownNamespace, cluster: asked }: DiagnosisQuestion,
-  cluster: ClusterEvidence | null,
-): Promise<Site> {
+  { ownNamespace, cluster: asked }: DiagnoseCommandOptions,
+  cluster: ClusterEvidenceReader | null,
+): Promise<ClusterLookupsForRemedy> {
   return {
     ownNamespace,
     candidateOf: (loss) => cluster?.candidateOf(loss) ?? null,
     leaseMsOf: (lock) => cluster?.leasesMs.get(lock) ?? null,
-    ...(asked && cluster && { liveLockOf: await readLiveLocks({ ...asked, ownNamespace }, cluster) }),
+    ...(asked &&
+      cluster && { liveLockOf: await readLockSettingsForRemedies({ ...asked, ownNamespace }, cluster) }),
   };
 }
 
 /** The cases in which no remedy helps. */
 function restraintsOf(
-  { overlaps }: Awaited<ReturnType<typeof readFiles>>,
+  { overlaps }: Awaited<ReturnType<typeof readEvidenceFromLogFiles>>,
   problems: readonly LockProblem[] = [],
-): Pick<Site, 'hasWorkedOn' | 'isElectionOff'> {
+): Pick<ClusterLookupsForRemedy, 'hasWorkedOn' | 'isElectionOff'> {
   return {
     hasWorkedOn: (loss) => overlaps?.hasWorkedOn(loss) ?? false,
     isElectionOff: (lock) => problems.some((each) => each.lock === lock && each.code === 'no-election'),
@@ -214,15 +245,15 @@ function restraintsOf(
 
 /** The state of a lock says more than the log of a candidate that it blocks. A free lock that is old was left by a program that is gone. */
 function withStuck(
-  lost: readonly Incident[],
-  stuck: readonly Incident[],
+  lost: readonly LockLossIncident[],
+  stuck: readonly LockLossIncident[],
   sinceMs: number,
-): readonly Incident[] {
+): readonly LockLossIncident[] {
   const nameOf = (lock: string): string => lock.slice(lock.indexOf('/'));
   const broken = new Set(
     stuck.filter(({ cause }) => cause === 'BrokenRecord').map(({ lock }) => nameOf(lock)),
   );
-  const isRepeated = ({ cause, lock }: Incident): boolean =>
+  const isRepeated = ({ cause, lock }: LockLossIncident): boolean =>
     cause === 'BrokenRecord' && broken.has(nameOf(lock));
   return [
     ...lost.filter((each) => isSince(each, sinceMs) && !isRepeated(each)),
@@ -238,21 +269,26 @@ const noSuchLock =
   'there is no such lock in the cluster now; check its name and namespace if you expected one, or ask again in a minute if it was just deleted';
 
 /** Stored incidents outlive their lock, and one that was deleted needs no cleaning up. */
-function mayExist({ lock }: Incident, cluster: ClusterEvidence | null): boolean {
+function mayExist({ lock }: LockLossIncident, cluster: ClusterEvidenceReader | null): boolean {
   return cluster === null || cluster.holders.has(lock) || cluster.unlistedKinds.length > 0;
 }
 
 function hasLockIn(
-  { holders, unlistedKinds }: ClusterEvidence,
+  { holders, unlistedKinds }: ClusterEvidenceReader,
   { kind }: PartialLockName,
 ): 'yes' | 'no' | 'unknown' {
   if (holders.size > 0) return 'yes';
-  const mayBeHidden = unlistedKinds.some((each) => kind === unnamedLock.kind || kind === each.toLowerCase());
+  const mayBeHidden = unlistedKinds.some(
+    (each) => kind === unknownLockName.kind || kind === each.toLowerCase(),
+  );
   return mayBeHidden ? 'unknown' : 'no';
 }
 
 /** An old lock that has expired was usually left by a program that is gone. It still matters only if that program runs. */
-function isSince({ time, ledAgain, ongoing, cause, failedUntil }: Incident, sinceMs: number): boolean {
+function isSince(
+  { time, ledAgain, ongoing, cause, failedUntil }: LockLossIncident,
+  sinceMs: number,
+): boolean {
   const lastMs = Date.parse(ledAgain ?? failedUntil ?? time);
-  return lastMs >= sinceMs || isUndated(lastMs) || (ongoing && cause === 'NoCandidate');
+  return lastMs >= sinceMs || isPlaceholderLogTimestamp(lastMs) || (ongoing && cause === 'NoCandidate');
 }

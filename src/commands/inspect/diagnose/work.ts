@@ -1,20 +1,26 @@
 /** Answers whether two pods worked at once, for the locks and the time in question. It says what an audit log lacks for that answer. */
 import { serviceAccountOf } from '../../../core/identity.ts';
-import { isPartialName, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
-import { concurrentWorkOf, type ConcurrentWork } from '../../../reports/diagnosis/work/concurrent-work.ts';
-import type { WorkOverlaps, AuditedUser } from '../../../reports/diagnosis/work/overlaps.ts';
-import { counted } from '../../../text/print/words.ts';
+import { isLockNameIncomplete, type PartialLockName } from '../../../reports/diagnosis/lock-names.ts';
+import {
+  describeConcurrentPodWrites,
+  type ConcurrentPodWritesReport,
+} from '../../../reports/diagnosis/work/concurrent-work.ts';
+import type {
+  ConcurrentPodWritesDetector,
+  UserWritesInAuditLog,
+} from '../../../reports/diagnosis/work/overlaps.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
 import { unknownRequester } from '../../history/seen-write.ts';
 
-export interface WorkQuestion {
+export interface SplitBrainReportOptions {
   readonly scope: PartialLockName;
   readonly isWanted: (lock: string) => boolean;
   readonly ownNamespace: string;
   readonly sinceMs: number;
 }
 
-export interface WorkReport {
-  readonly concurrent: readonly ConcurrentWork[];
+export interface SplitBrainWritesReport {
+  readonly concurrent: readonly ConcurrentPodWritesReport[];
   /** The writes that were compared: those of pods, other than to locks. */
   readonly writes: number;
   readonly resources: readonly string[];
@@ -24,7 +30,10 @@ export interface WorkReport {
 const auditRule =
   '{level: Metadata, userGroups: ["system:serviceaccounts"], verbs: [create, update, patch, delete]}';
 
-export function workReport(overlaps: WorkOverlaps, question: WorkQuestion): WorkReport {
+export function buildSplitBrainWritesReport(
+  overlaps: ConcurrentPodWritesDetector,
+  question: SplitBrainReportOptions,
+): SplitBrainWritesReport {
   const all = [...overlaps.writers.values()];
   const writers = all.filter((writer) => isAskedAbout(writer, question));
   const users = new Set(writers.map(({ user }) => user));
@@ -42,12 +51,12 @@ export function workReport(overlaps: WorkOverlaps, question: WorkQuestion): Work
     possibleLock !== undefined &&
       `whether ${possibleLock} is a lock: it is written like one, but the audit log lacks its content, so a former holder would not be recognised`,
     recent.length < found.length &&
-      `the audit log has ${counted(found.length - recent.length, 'earlier case')} of pods that wrote in turn or late: see them with a longer --since`,
+      `the audit log has ${countWithNoun(found.length - recent.length, 'earlier case')} of pods that wrote in turn or late: see them with a longer --since`,
     overlaps.isCut &&
       'the audit log has too many writes to compare all of them: give only the lines of one ServiceAccount, or a shorter log',
   ];
   return {
-    concurrent: recent.map((overlap) => concurrentWorkOf(overlap, hasLeases)),
+    concurrent: recent.map((overlap) => describeConcurrentPodWrites(overlap, hasLeases)),
     writes,
     resources: [...new Set(writers.flatMap(({ resources }) => [...resources.keys()]))].sort(),
     caveats: caveats.filter((each) => each !== false),
@@ -56,18 +65,21 @@ export function workReport(overlaps: WorkOverlaps, question: WorkQuestion): Work
 
 /** lockwarden's own replicas write their ConfigMaps in turn on purpose. */
 function isAskedAbout(
-  { user, locks }: AuditedUser,
-  { scope, isWanted, ownNamespace }: WorkQuestion,
+  { user, locks }: UserWritesInAuditLog,
+  { scope, isWanted, ownNamespace }: SplitBrainReportOptions,
 ): boolean {
   const account = serviceAccountOf({ ...unknownRequester, username: user });
   if (account?.namespace === ownNamespace && account.name === 'lockwarden') return false;
-  const isInScope = isPartialName(scope.namespace) || account?.namespace === scope.namespace;
-  return locks.some(isWanted) || (account !== null && isInScope && isPartialName(scope.name));
+  const isInScope = isLockNameIncomplete(scope.namespace) || account?.namespace === scope.namespace;
+  return locks.some(isWanted) || (account !== null && isInScope && isLockNameIncomplete(scope.name));
 }
 
-function unseenWork(writers: readonly AuditedUser[], allWrites: number): readonly (string | false)[] {
-  const usersIn = ([first, ...more]: readonly AuditedUser[]): string =>
-    `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${counted(more.length, 'other user')}`}`;
+function unseenWork(
+  writers: readonly UserWritesInAuditLog[],
+  allWrites: number,
+): readonly (string | false)[] {
+  const usersIn = ([first, ...more]: readonly UserWritesInAuditLog[]): string =>
+    `${first?.user ?? 'these pods'}${more.length === 0 ? '' : ` and ${countWithNoun(more.length, 'other user')}`}`;
   const unnamed = writers.filter(({ hasPodNames }) => !hasPodNames);
   const idle = writers.filter(({ hasPodNames, writes }) => hasPodNames && writes === 0);
   return [

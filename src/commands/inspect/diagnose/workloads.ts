@@ -10,7 +10,7 @@ const kinds = ['deployment', 'statefulset', 'daemonset'] as const;
 const resources = { deployment: deployments, statefulset: statefulSets, daemonset: daemonSets };
 
 /** Reads a pod's Deployment, StatefulSet or DaemonSet. Null for a pod of anything else. @throws KubeError */
-export async function readWorkload(client: KubeClient, pod: Pod): Promise<WorkloadObject | null> {
+export async function readWorkloadOfPod(client: KubeClient, pod: Pod): Promise<WorkloadObject | null> {
   const [called, name = ''] = workloadNameOf(pod.metadata?.name ?? '', pod).split('/');
   const kind = kinds.find((each) => each === called);
   if (kind === undefined) return null;

@@ -1,36 +1,45 @@
 /** Finds what does not work as its author meant for one lock: fences with gaps, policies that are not in force, and a holder that is locked out. */
-import { nullIf } from '../../../api-server/errors.ts';
-import { listOnce } from '../../../api-server/list.ts';
+import { nullOnErrorKind } from '../../../api-server/errors.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { describeFence, lockFences } from '../../../enforcement/fence/api.ts';
-import { describeFenceGap, fenceGapsOf } from '../../../enforcement/fence/gaps.ts';
+import { describeFence, lockFenceResource } from '../../../enforcement/fence/api.ts';
+import { describeFenceProtectionGap, findFenceProtectionGaps } from '../../../enforcement/fence/gaps.ts';
 import { installedFences } from '../../../enforcement/fence/installed.ts';
-import { policyPrefix } from '../../../enforcement/fence/objects.ts';
+import { fencePolicyNamePrefix } from '../../../enforcement/fence/objects.ts';
 import { readServedResources } from '../../../enforcement/fence/served.ts';
-import { reasonsWithoutPolicy } from '../../../enforcement/fence/status.ts';
-import { remarksForLock } from '../../../policy/lint/combinations.ts';
-import { mayLockOut, reelectionOf, type HolderRecord } from '../../../policy/lint/lock-out.ts';
-import { describeRemark } from '../../../policy/lint/policy-remarks.ts';
-import { subjectRemarks } from '../../../policy/lint/subjects.ts';
+import { notReadyReasonsWithoutPolicy } from '../../../enforcement/fence/status.ts';
+import { lintOverriddenValuesForLock } from '../../../policy/lint/combinations.ts';
+import {
+  mayRejectTakeoverOfExpiredLock,
+  checkHolderCanBeReelected,
+  type LockRecordWithHolderUser,
+} from '../../../policy/lint/lock-out.ts';
+import { describeLintRemark } from '../../../policy/lint/policy-remarks.ts';
+import { lintExemptUserAndGroupNames } from '../../../policy/lint/subjects.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import { whyNotInForce } from '../../../policy/status.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { readAdmissionPolicies, readLeaseFacts, readNamespaceFacts } from '../cluster/fences.ts';
-import { impersonationUnread, readImpersonation } from '../cluster/impersonation.ts';
-import type { FoundLock } from '../cluster/one-lock.ts';
+import {
+  readAdmissionPolicies,
+  readLeaseInfoForFenceCheck,
+  findMissingFenceNamespaces,
+} from '../cluster/fences.ts';
+import { impersonationUnknownMessage, canFencedAccountImpersonate } from '../cluster/impersonation.ts';
+import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
 /** The faults in the policies of a lock, each as a clause of a sentence. `holding` is null if nobody holds the lock. Pure. */
-export function policyFaultsOf(
+export function policyProblemsOfLock(
   store: PolicyStore,
   lock: LockRef,
-  holding: HolderRecord | null,
+  holding: LockRecordWithHolderUser | null,
 ): readonly string[] {
   const effective = store.effectiveFor(lock);
-  const isRestricted = effective !== null && mayLockOut(effective.settings);
-  const reelection = isRestricted && holding !== null ? reelectionOf(lock, holding, effective) : null;
+  const isRestricted = effective !== null && mayRejectTakeoverOfExpiredLock(effective.settings);
+  const reelection =
+    isRestricted && holding !== null ? checkHolderCanBeReelected(lock, holding, effective) : null;
   return [
     ...(reelection?.kind === 'refused' ? [reelection.why] : []),
     ...policiesNotInForce(store, lock),
@@ -38,7 +47,7 @@ export function policyFaultsOf(
   ];
 }
 
-interface FencedLock extends Pick<FoundLock, 'memory' | 'now'> {
+interface FencedLock extends Pick<FetchedLockWithHolder, 'memory' | 'now'> {
   readonly effective: EffectivePolicy | null;
 }
 
@@ -46,7 +55,7 @@ const unsafeRelease =
   'if the program impersonates, `ReleaseSilent` lets two leaders write at once: it releases the lock of a leader that may still run (use `Release`, which needs a proof of death)';
 
 /** The faults in the fences of a lock. `fenced` is null if the lock has no fence that is installed. @throws KubeError */
-export async function readFenceFaults(
+export async function readFenceProblemsOfLock(
   client: KubeClient,
   lock: LockRef,
   fenced: FencedLock | null,
@@ -79,23 +88,23 @@ function policyWarnings(store: PolicyStore, effective: EffectivePolicy): readonl
   return effective.policies
     .flatMap((ref) => store.get(ref)?.inForce ?? [])
     .flatMap((policy) =>
-      [...remarksForLock(policy, effective), ...subjectRemarks(policy)].map(
-        (remark) => `${describePolicy(policy.ref)}: ${describeRemark(remark)}`,
+      [...lintOverriddenValuesForLock(policy, effective), ...lintExemptUserAndGroupNames(policy)].map(
+        (remark) => `${describePolicy(policy.ref)}: ${describeLintRemark(remark)}`,
       ),
     );
 }
 
 /** LockFences that have no admission policy, so that `fenceFaults` does not see them. */
 async function unwrittenFences(client: KubeClient, { namespace, name }: LockRef): Promise<readonly string[]> {
-  const fences = await listOnce(client, { ...lockFences, namespace })
-    .catch(nullIf('not-found'))
-    .catch(nullIf('forbidden'));
+  const fences = await listWithoutPaging(client, { ...lockFenceResource, namespace })
+    .catch(nullOnErrorKind('not-found'))
+    .catch(nullOnErrorKind('forbidden'));
   // A spec is unchecked input, and that of an invalid fence may be anything.
   return (fences ?? [])
     .filter(({ spec }) => textAt(spec, 'lock') === name)
     .flatMap(({ metadata, status }) =>
       (status?.conditions ?? [])
-        .filter(({ reason }) => reasonsWithoutPolicy.includes(reason))
+        .filter(({ reason }) => notReadyReasonsWithoutPolicy.includes(reason))
         .map(({ message }) => `${describeFence({ namespace, name: metadata?.name ?? '' })}: ${message}`),
     )
     .slice(0, policiesMax);
@@ -108,16 +117,16 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
   const { policies } = admission;
   const ofNamespace = admission.bindings.filter(
     (binding) =>
-      (binding.spec?.policyName ?? '').startsWith(policyPrefix) &&
+      (binding.spec?.policyName ?? '').startsWith(fencePolicyNamePrefix) &&
       binding.spec?.paramRef?.namespace === lock.namespace,
   );
   const bindings = ofNamespace.filter((binding) => binding.spec?.paramRef?.name === lock.name);
   const fences = installedFences(policies, bindings);
   const [served, leases, namespaces, impersonation] = await Promise.all([
     readServedResources(client, fences),
-    readLeaseFacts(client, lock, found),
-    readNamespaceFacts(client, fences),
-    Promise.all(fences.map((fence) => readImpersonation(client, fence))),
+    readLeaseInfoForFenceCheck(client, lock, found),
+    findMissingFenceNamespaces(client, fences),
+    Promise.all(fences.map((fence) => canFencedAccountImpersonate(client, fence))),
   ]);
   const facts = { ...leases, ...namespaces, served, fences: installedFences(policies, ofNamespace) };
   const releasesSilent = found.effective?.deadHolder.action === 'ReleaseSilent';
@@ -131,8 +140,10 @@ async function fenceFaults(client: KubeClient, lock: LockRef, found: FencedLock)
     ),
     ...fences.flatMap((fence, index) => {
       const mayImpersonate = impersonation[index] ?? null;
-      const gaps = fenceGapsOf(fence, { ...facts, mayImpersonate }).map(describeFenceGap);
-      const unread = mayImpersonate === null ? [impersonationUnread] : [];
+      const gaps = findFenceProtectionGaps(fence, { ...facts, mayImpersonate }).map(
+        describeFenceProtectionGap,
+      );
+      const unread = mayImpersonate === null ? [impersonationUnknownMessage] : [];
       const isUnsafe = releasesSilent && fence.enforcement === 'Deny' && mayImpersonate !== false;
       return [...gaps, ...unread, ...(isUnsafe ? [unsafeRelease] : [])].map(
         (clause) => `${describeFence(fence)}: ${clause}`,

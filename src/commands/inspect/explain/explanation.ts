@@ -1,56 +1,68 @@
 /** Builds the report of `lockwarden explain`: the settings of a lock, their sources, and how a takeover would be judged now. Pure. */
 import { decide } from '../../../core/decide.ts';
-import { emptyFacts } from '../../../core/facts.ts';
+import { emptyDecisionFacts } from '../../../core/facts.ts';
 import { describeLock, hasRecordInAnnotation, type LockRef, type Requester } from '../../../core/lock.ts';
 import { leaderAnnotation } from '../../../core/locks/annotation.ts';
-import { endedHolderReportsOf, type LeaselessLock } from '../../../core/locks/leaseless-holders.ts';
-import { releaseCommand } from '../../../core/message.ts';
-import { hasLeftLockHeld, holderTimesOf, type ProcessState } from '../../../core/process.ts';
-import { compatibleProfile, type Enforcement, type Reason } from '../../../core/reasons.ts';
-import { overriddenSettings, withFloors, type Settings } from '../../../core/settings.ts';
-import { recordOf } from '../../../core/stamps.ts';
+import { deadHolderPodReportsOf, type DurationlessLock } from '../../../core/locks/leaseless-holders.ts';
+import { releaseCommandLine } from '../../../core/message.ts';
+import {
+  podCompletedLeavingLockHeld,
+  holderAcquireAndRenewTimesOf,
+  type HolderProcessState,
+} from '../../../core/process.ts';
+import {
+  compatibleEnforcementProfile,
+  type Enforcement,
+  type ViolationReason,
+} from '../../../core/reasons.ts';
+import { overriddenSettings, floorAndOwnSettings, type Settings } from '../../../core/settings.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
 import type { Interval } from '../../../core/time.ts';
-import type { FailoverOutlook } from '../../../enforcement/failover/outlook.ts';
-import { describeGap, type GapText, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
+import type { FailoverForecast } from '../../../enforcement/failover/outlook.ts';
+import {
+  describeProtectionGap,
+  type ProtectionGapDescription,
+  type ProtectionGap,
+} from '../../../enforcement/claims/gaps.ts';
 import type {
   Protection,
   ProtectionState,
-  ProtectionWhileDown,
+  ProtectionWhileWebhookIsDown,
 } from '../../../enforcement/claims/protection.ts';
 import { suspendedSettings } from '../../../enforcement/judge/suspension.ts';
-import { requesterNamed, takeoverNow } from '../../../enforcement/claims/thefts.ts';
+import { simulatedPodRequester, simulatedTakeoverWrite } from '../../../enforcement/claims/thefts.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
-import type { EffectivePolicy, Field } from '../../../policy/effective.ts';
-import { describeRequiredSetting, effectOfRule } from '../../../policy/lint/needs.ts';
+import type { EffectivePolicy, PolicyFieldName } from '../../../policy/effective.ts';
+import { describeRequiredSetting, actualEnforcementOfRule } from '../../../policy/lint/needs.ts';
 import {
-  describeAccounts,
+  describeServiceAccounts,
   describeDurationBounds,
   describeCandidates,
-  describeDeadHolder,
+  describeDeadHolderSettings,
   joinOrNone,
-  seconds,
+  formatMsAsSeconds,
 } from '../../../policy/lint/values.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import type { SingleField } from '../../../policy/policy.ts';
-import { isCamel } from '../../history/client-form.ts';
-import { neededPolicy } from '../../history/exception.ts';
+import type { SingleValuedPolicyField } from '../../../policy/policy.ts';
+import { hasApacheCamelLabel } from '../../history/client-form.ts';
+import { policyYamlForApacheCamelLock } from '../../history/exception.ts';
 import type { LockFinding } from '../../history/lock-findings.ts';
 import type { ClusterProblem } from '../cluster/causes.ts';
-import { describeLimit, limitLines, type UnreadData } from '../cluster/limits.ts';
-import type { LockWithHolder } from '../cluster/one-lock.ts';
+import { describeUnreadData, unreadDataWarningLines, type UnreadData } from '../cluster/limits.ts';
+import type { LockWithHolderProcess } from '../cluster/one-lock.ts';
 import type { HolderPod } from '../cluster/pods/pod-index.ts';
-import { leaselessViewOf, type LeaselessView } from '../cluster/rows/lock-rows.ts';
+import { durationlessLockHoldersOf, type DurationlessLockHolders } from '../cluster/rows/lock-rows.ts';
 
 /** One value, and what set it. */
-export interface ExplainedValue {
+export interface SettingValueWithSource {
   readonly name: string;
   readonly value: string;
   readonly from: string;
 }
 
 /** A rule, its enforcement, and the source of that enforcement. */
-export interface ExplainedRule {
-  readonly reason: Reason;
+export interface RuleEnforcementWithSource {
+  readonly reason: ViolationReason;
   /** The real effect of a violation. It is milder than the setting if `needs` says so. */
   readonly enforcement: Enforcement;
   readonly from: string;
@@ -66,15 +78,15 @@ interface ExplainedTakeover {
   readonly onlyIf: readonly string[];
 }
 
-export type ExplainedGap = ProtectionGap & GapText;
+export type ExplainedProtectionGap = ProtectionGap & ProtectionGapDescription;
 
-interface ExplainedLeaseless extends LeaselessView {
+interface ExplainedLeaseless extends DurationlessLockHolders {
   /** The holders whose pods have ended. */
   readonly abandoned: readonly { readonly evidence: string; readonly remedy: string }[];
 }
 
 /** The report of `explain`. For an excluded lock, `guarded` is false and there are no policies, values or rules. */
-export interface Explanation {
+export interface LockExplanation {
   readonly lock: string;
   readonly exists: boolean;
   /** Whether the object is a Lease, or has the annotation of an election. No other object is checked. False if it does not exist. */
@@ -96,8 +108,8 @@ export interface Explanation {
   readonly policies: readonly string[];
   /** False if some policies could not be read. `guarded`, `policies`, `values` and `rules` then follow from the others. */
   readonly arePoliciesKnown: boolean;
-  readonly values: readonly ExplainedValue[];
-  readonly rules: readonly ExplainedRule[];
+  readonly values: readonly SettingValueWithSource[];
+  readonly rules: readonly RuleEnforcementWithSource[];
   readonly conflicts: readonly string[];
   /** What a takeover would meet now. Null if the lock is excluded, or if it is not known how it is checked. */
   readonly takeover: ExplainedTakeover | null;
@@ -110,19 +122,19 @@ export interface Explanation {
   /** The lock's findings, as in `locks`, but without those that take a search of the cluster. */
   readonly findings: readonly LockFinding[];
   /** The thefts that pass now, by their cause. */
-  readonly gaps: readonly ExplainedGap[];
+  readonly gaps: readonly ExplainedProtectionGap[];
   /** The writers that pass although `gaps` has no such theft; null: there are none. */
   readonly exception: string | null;
   /** The state of the holder's process, according to the cluster. */
-  readonly holderProcess: ProcessState;
+  readonly holderProcess: HolderProcessState;
   /** The outlook for the lock if its holder died now, with the reason; null: nobody holds it, or that is not known. */
-  readonly ifHolderDies: FailoverOutlook | null;
+  readonly ifHolderDies: FailoverForecast | null;
   /** The command that frees the lock by hand. */
   readonly releaseCommand: string;
   /** The protection while lockwarden is down. `Unknown` if it could not be read. */
-  readonly whileDown: ProtectionWhileDown['by'] | 'Unknown';
+  readonly whileDown: ProtectionWhileWebhookIsDown['by'] | 'Unknown';
   /** Why an early takeover passes while lockwarden is down; null: it does not. */
-  readonly gapWhileDown: ExplainedGap | null;
+  readonly gapWhileDown: ExplainedProtectionGap | null;
   /** The fences that reject late writes of an old leader; null: they may not be read. */
   readonly fences: readonly string[] | null;
   /** Problems of the configuration: fences with gaps, policies that are not in force, a holder that is locked out. */
@@ -142,11 +154,11 @@ type AsExplained =
   | 'isInstalled'
   | 'arePoliciesKnown';
 
-export interface ExplanationInputs extends LockWithHolder, Pick<Explanation, AsExplained> {
+export interface ExplanationInputs extends LockWithHolderProcess, Pick<LockExplanation, AsExplained> {
   readonly lock: LockRef;
   readonly now: Interval;
   readonly object: unknown;
-  readonly leaseless: LeaselessLock | null;
+  readonly leaseless: DurationlessLock | null;
   /** The user that the holder writes as, if it is known. */
   readonly account: Requester | null;
   /** The settings that hold for the lock. Null if it is excluded. */
@@ -169,12 +181,12 @@ const ofFoundPod =
 const ofMissingRecord = `this holds only if its program writes the annotation ${leaderAnnotation}`;
 const ofMissingDuration = 'it has no duration now, and this holds only if its next holder writes one';
 
-export const builtInSource = 'built-in defaults';
+export const builtInDefaultsSourceLabel = 'built-in defaults';
 
-export function explanationOf(subject: ExplanationInputs): Explanation {
+export function lockExplanationOf(subject: ExplanationInputs): LockExplanation {
   const { lock, state, effective, cause, limits } = subject;
   const { policies = [], conflicts = [] } = effective ?? {};
-  const holder = recordOf(state)?.holder ?? null;
+  const holder = lockRecordOf(state)?.holder ?? null;
   const { state: protection, gaps } = subject.protection ?? { state: 'Unknown' as const, gaps: [] };
   const { gapWhileDown = null, leaseless, object, account } = subject;
   return {
@@ -182,13 +194,13 @@ export function explanationOf(subject: ExplanationInputs): Explanation {
     exists: state !== null,
     hasRecord: state !== null && state.reading.kind !== 'none',
     leaseless: leaseless && {
-      ...leaselessViewOf(leaseless),
-      abandoned: endedHolderReportsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
+      ...durationlessLockHoldersOf(leaseless),
+      abandoned: deadHolderPodReportsOf(leaseless).map(({ evidence, remedy }) => ({ evidence, remedy })),
     },
     holder,
     pod: subject.pod,
-    isTakenByDesign: lock.kind === 'Lease' && isCamel(object),
-    neededPolicy: neededPolicy(lock, object, effective, account),
+    isTakenByDesign: lock.kind === 'Lease' && hasApacheCamelLabel(object),
+    neededPolicy: policyYamlForApacheCamelLock(lock, object, effective, account),
     unreadable: state?.reading.kind === 'unreadable' ? state.reading.why : null,
     whileDown: subject.whileDown,
     gapWhileDown: gapWhileDown && explainGap(gapWhileDown),
@@ -196,9 +208,9 @@ export function explanationOf(subject: ExplanationInputs): Explanation {
     fences: subject.fences,
     faults: [...subject.faults, ...(effective === null ? [] : idleValuesOf(effective, lock))],
     ifHolderDies: subject.ifHolderDies,
-    releaseCommand: releaseCommand(lock),
-    limit: limitLines(limits).join('; ') || null,
-    limits: limits.map(describeLimit),
+    releaseCommand: releaseCommandLine(lock),
+    limit: unreadDataWarningLines(limits).join('; ') || null,
+    limits: limits.map(describeUnreadData),
     guarded: effective !== null,
     isInstalled: subject.isInstalled,
     policies: policies.map(describePolicy),
@@ -220,7 +232,7 @@ export function explanationOf(subject: ExplanationInputs): Explanation {
 }
 
 function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): string | null {
-  const record = recordOf(state);
+  const record = lockRecordOf(state);
   const pod = record?.holder == null ? null : holderPod;
   const { usernames = [], groups = [] } = effective?.settings.exempt ?? {};
   const exempt = [...usernames, ...groups];
@@ -233,8 +245,8 @@ function exceptionOf({ lock, state, effective, holderPod }: ExplanationInputs): 
   return exceptions.length === 0 ? null : exceptions.join('; and ');
 }
 
-function explainGap(gap: ProtectionGap): ExplainedGap {
-  return { ...gap, ...describeGap(gap) };
+function explainGap(gap: ProtectionGap): ExplainedProtectionGap {
+  return { ...gap, ...describeProtectionGap(gap) };
 }
 
 const unjudged: readonly ProtectionGap['cause'][] = ['Suspended', 'NotCalled', 'NotSent'];
@@ -245,11 +257,11 @@ function valuesOf({
   failurePolicy,
   deadHolder,
   sources,
-}: EffectivePolicy): ExplainedValue[] {
+}: EffectivePolicy): SettingValueWithSource[] {
   const { leaseDurationMs, candidates, exempt, conditions, note } = settings;
   // `profile` and `enforcement` are shown with the rules.
-  const values: Record<Exclude<SingleField, 'profile' | 'enforcement'> | 'conditions', string> = {
-    tolerance: seconds(settings.toleranceMs),
+  const values: Record<Exclude<SingleValuedPolicyField, 'profile' | 'enforcement'> | 'conditions', string> = {
+    tolerance: formatMsAsSeconds(settings.toleranceMs),
     leaseDuration: describeDurationBounds(leaseDurationMs),
     candidates: describeCandidates(candidates),
     deletion: settings.deletion,
@@ -257,24 +269,24 @@ function valuesOf({
     conditions: joinOrNone(conditions.map(({ name }) => name)),
     inspectRenewals: renewals,
     failurePolicy,
-    deadHolder: describeDeadHolder(deadHolder),
+    deadHolder: describeDeadHolderSettings(deadHolder),
     message: note === '' ? 'none' : note,
   };
   return Object.entries(values).map(([field, value]) => ({
     name: field === 'inspectRenewals' ? 'renewals' : field,
     value,
-    from: sources.get(field as Field) ?? builtInSource,
+    from: sources.get(field as PolicyFieldName) ?? builtInDefaultsSourceLabel,
   }));
 }
 
-function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly ExplainedRule[] {
+function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly RuleEnforcementWithSource[] {
   const { settings, sources, changedBy } = effective;
-  return (Object.keys(settings.enforcement) as Reason[]).map((reason) => {
-    const { enforcement, need } = effectOfRule(reason, effective, kind);
+  return (Object.keys(settings.enforcement) as ViolationReason[]).map((reason) => {
+    const { enforcement, need } = actualEnforcementOfRule(reason, effective, kind);
     return {
       reason,
       enforcement,
-      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtInSource,
+      from: sources.get(`rules[${reason}]`) ?? changedBy?.get(reason) ?? builtInDefaultsSourceLabel,
       ...(need && { needs: need.setting }),
     };
   });
@@ -283,12 +295,12 @@ function rulesOf(effective: EffectivePolicy, { kind }: LockRef): readonly Explai
 /** The values that a policy sets for this lock, and that do not do what they say. */
 function idleValuesOf(effective: EffectivePolicy, { kind, namespace }: LockRef): readonly string[] {
   const { settings, sources } = effective;
-  const rules = (Object.keys(settings.enforcement) as Reason[]).flatMap((reason) => {
-    const { need } = effectOfRule(reason, effective, kind);
+  const rules = (Object.keys(settings.enforcement) as ViolationReason[]).flatMap((reason) => {
+    const { need } = actualEnforcementOfRule(reason, effective, kind);
     const isByProfile =
       need?.isMinor !== true &&
       settings.enforcement[reason] === 'Deny' &&
-      compatibleProfile[reason] !== 'Deny';
+      compatibleEnforcementProfile[reason] !== 'Deny';
     const source = sources.get(`rules[${reason}]`) ?? (isByProfile ? sources.get('profile') : undefined);
     return source === undefined || need === null ? [] : `${source}: ${describeRequiredSetting(reason, need)}`;
   });
@@ -310,7 +322,7 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     tombstone,
     holderPod,
     protection,
-    thief = requesterNamed('thief', ''),
+    thief = simulatedPodRequester('thief', ''),
   } = subject;
   const holderProcess = processForTakeover(subject);
   if (protection?.state === 'FailingClosed')
@@ -323,23 +335,28 @@ function takeoverOf(subject: ExplanationInputs, configured: Settings): Explained
     ({ cause, ways }) => unjudged.includes(cause) && ways.includes('Take'),
   );
   const settings = passesUnjudged === true ? suspendedSettings(configured) : configured;
-  const write = takeoverNow({ lock, memory, now }, thief);
-  const bindings = { ...emptyFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
-  const facts = { ...emptyFacts, serverNow: now, tombstone, bindings };
+  const write = simulatedTakeoverWrite({ lock, memory, now }, thief);
+  const bindings = { ...emptyDecisionFacts.bindings, holderPod, takenBy: holderPod, holderProcess };
+  const facts = { ...emptyDecisionFacts, serverNow: now, tombstone, bindings };
   const { outcome, violations } = decide(write, facts, overriddenSettings(settings, noRequirements));
   const warns = violations[0]?.enforcement === 'Warn';
-  const isFree = recordOf(write.before)?.holder == null;
+  const isFree = lockRecordOf(write.before)?.holder == null;
   return {
     outcome: outcome === 'Deny' ? outcome : warns ? 'Warn' : isFree ? 'Free' : outcome,
     messages: violations.filter(({ enforcement }) => enforcement !== 'Audit').map(({ message }) => message),
-    onlyIf: [...new Set(withFloors(settings).flatMap(requirementsOf))],
+    onlyIf: [...new Set(floorAndOwnSettings(settings).flatMap(requirementsOf))],
   };
 }
 
 /** A pod that completed and left its lock held on purpose has not died, so its lock cannot be taken early. */
-function processForTakeover({ state, holderProcess, holderReport = null }: ExplanationInputs): ProcessState {
-  const tenancy = state && holderTimesOf(state);
-  const isLeftHeld = tenancy !== null && holderReport !== null && hasLeftLockHeld(holderReport, tenancy);
+function processForTakeover({
+  state,
+  holderProcess,
+  holderReport = null,
+}: ExplanationInputs): HolderProcessState {
+  const tenancy = state && holderAcquireAndRenewTimesOf(state);
+  const isLeftHeld =
+    tenancy !== null && holderReport !== null && podCompletedLeavingLockHeld(holderReport, tenancy);
   return isLeftHeld && holderProcess === 'ended' ? 'unknown' : holderProcess;
 }
 
@@ -353,10 +370,10 @@ const noRequirements: Pick<Settings, 'candidates' | 'conditions' | 'leaseDuratio
 function requirementsOf({ candidates, conditions, leaseDurationMs, enforcement }: Settings): string[] {
   const { usernames, holder, holderCondition } = candidates;
   const lease = describeDurationBounds(leaseDurationMs);
-  const requirements: readonly (readonly [Reason, string | false])[] = [
+  const requirements: readonly (readonly [ViolationReason, string | false])[] = [
     [
       'CandidateNotAllowed',
-      usernames !== null && `its ServiceAccount is one of: ${describeAccounts(usernames)}`,
+      usernames !== null && `its ServiceAccount is one of: ${describeServiceAccounts(usernames)}`,
     ],
     ['HolderMismatch', holder === 'PodName' && 'its identity is the name of its pod'],
     ['HolderMismatch', holder === 'PodNamePrefix' && 'its identity begins with the name of its pod'],

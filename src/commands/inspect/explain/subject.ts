@@ -1,40 +1,49 @@
 /** Picks from a snapshot what `explain` needs to know about one lock. Pure. */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import { blockingFailureOf, describeFailure, worstFailureOf } from '../../../enforcement/claims/failures.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
 import {
-  protectionWhileDown,
+  findFailureThatBlocks,
+  describeFailure,
+  worstFailureOf,
+} from '../../../enforcement/claims/failures.ts';
+import {
+  protectionWhileWebhookIsDown,
   likeliestThiefOf,
   type Protection,
 } from '../../../enforcement/claims/protection.ts';
 import { theftMethodsFor } from '../../../enforcement/claims/thefts.ts';
-import { assessCluster, generalCause } from '../cluster/assessment.ts';
-import type { LockWithHolder } from '../cluster/one-lock.ts';
-import { isJudgeKnown, failoverOutlookIn, protectionIn, theftTargetIn } from '../cluster/rows/claims.ts';
-import { rowOf, shownFindings } from '../cluster/rows/lock-rows.ts';
-import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
-import { policyFaultsOf } from './cluster-faults.ts';
+import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
+import type { LockWithHolderProcess } from '../cluster/one-lock.ts';
+import {
+  isEnforcementStateKnown,
+  predictFailoverIfHolderDies,
+  lockProtectionInSnapshot,
+  theftSimulationInputsFor,
+} from '../cluster/rows/claims.ts';
+import { lockRowOf, findingsToPrintForLock } from '../cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
+import { policyProblemsOfLock } from './cluster-faults.ts';
 import type { ExplanationInputs } from './explanation.ts';
 
 export function explanationInputsIn(
-  snapshot: Snapshot,
+  snapshot: ClusterSnapshot,
   lock: LockRef,
-  found: LockWithHolder,
+  found: LockWithHolderProcess,
   fenceFaults: readonly string[],
 ): ExplanationInputs {
   const { context, own } = snapshot;
   const { store, errors } = context.policies;
   const key = describeLock(lock);
-  const row = rowOf(snapshot, lock);
-  const target = theftTargetIn(snapshot, lock);
-  const protection = protectionIn(snapshot, lock);
+  const row = lockRowOf(snapshot, lock);
+  const target = theftSimulationInputsFor(snapshot, lock);
+  const protection = lockProtectionInSnapshot(snapshot, lock);
   // The API server does not send an object without a record to lockwarden, whatever the policies say.
   const effective = found.state?.reading.kind === 'none' ? null : store.effectiveFor(lock);
   const account = context.accounts.get(key) ?? null;
-  const record = recordOf(found.state);
+  const record = lockRecordOf(found.state);
   const fences = context.fences && (context.fences.get(key) ?? []);
   const failure = own.obstacle?.isUnprovable
-    ? blockingFailureOf(own.failures, 'proof')
+    ? findFailureThatBlocks(own.failures, 'proof')
     : worstFailureOf(own.failures);
   const { causes, lockedOut } = assessCluster(snapshot, row === null ? [] : [row]);
   const isRegisteredKnown = own.obstacle === null || snapshot.objects.configuration.kind !== 'unread';
@@ -45,12 +54,12 @@ export function explanationInputsIn(
     now: target.now,
     object: snapshot.locks.get(lock)?.last?.object,
     pod: row?.pod ?? null,
-    findings: row === null ? [] : shownFindings(row),
+    findings: row === null ? [] : findingsToPrintForLock(row),
     leaseless: context.leaseless.get(key) ?? null,
     account,
     effective,
     arePoliciesKnown: errors.length === 0,
-    isJudgeKnown: isJudgeKnown(snapshot),
+    isJudgeKnown: isEnforcementStateKnown(snapshot),
     isInstalled:
       own.obstacle?.kind === 'NotInstalled' || own.obstacle?.kind === 'TurnedOff'
         ? false
@@ -59,34 +68,34 @@ export function explanationInputsIn(
       ? failure && { failure: `a replica ${describeFailure(failure)}` }
       : { protection }),
     ...(effective && { thief: likeliestThiefOf(target, effective.settings) }),
-    cause: generalCause(causes),
-    ifHolderDies: failoverOutlookIn(snapshot, lock),
+    cause: worstProblemForAllLocks(causes),
+    ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
     fences,
     faults: [
       ...lockedOut.filter((each) => each.lock === key).map(({ message }) => `it has no leader: ${message}`),
-      ...policyFaultsOf(store, lock, record?.holder == null ? null : { record, requester: account }),
+      ...policyProblemsOfLock(store, lock, record?.holder == null ? null : { record, requester: account }),
       ...(fences?.length && own.state === 'Suspended'
         ? ['while lockwarden is suspended, only fences that were applied by hand reject anything']
         : []),
       ...fenceFaults,
     ],
-    limits: limitsOf(snapshot),
+    limits: unreadDataOfSnapshot(snapshot),
   };
 }
 
 function whileDownIn(
-  snapshot: Snapshot,
+  snapshot: ClusterSnapshot,
   lock: LockRef,
   protection: Protection | null,
 ): Pick<ExplanationInputs, 'whileDown' | 'gapWhileDown'> {
   const { own, context } = snapshot;
-  const target = theftTargetIn(snapshot, lock);
+  const target = theftSimulationInputsFor(snapshot, lock);
   if (target.memory.stored?.state.reading.kind === 'none')
     return { whileDown: 'Nothing', gapWhileDown: protection?.gaps[0] ?? null };
   if (own.doubt?.kind === 'Denied' || own.doubt?.kind === 'ReadFailed' || own.state === 'Elsewhere')
     return { whileDown: 'Unknown' };
-  const { by, gap } = protectionWhileDown(
-    own.guard,
+  const { by, gap } = protectionWhileWebhookIsDown(
+    own.installation,
     target,
     context.policies.store.effectiveFor(lock)?.settings ?? null,
   );

@@ -3,17 +3,21 @@
  * standby at that time.
  */
 import { describeLock } from '../../../core/lock.ts';
-import { hasPodName } from '../../../core/pod-names.ts';
-import { podPattern } from '../../../enforcement/fence/pods.ts';
-import type { PodWrite } from '../../../enforcement/fence/suggest.ts';
-import { mayBeWork } from '../../../reports/diagnosis/work/overlaps.ts';
-import type { PodRequest, PodTerm, PodRole } from '../../../reports/diagnosis/work/role.ts';
-import type { TokenPod } from '../../../reports/history/event.ts';
-import { toleranceMs } from '../../../reports/history/term.ts';
-import { setNewest } from '../../../reports/records/lru.ts';
+import { identityContainsPodName } from '../../../core/pod-names.ts';
+import { workloadPodNamePattern } from '../../../enforcement/fence/pods.ts';
+import type { CandidatePodWrite } from '../../../enforcement/fence/suggest.ts';
+import { mayBeLeaderOnlyWrite } from '../../../reports/diagnosis/work/overlaps.ts';
+import type {
+  PodRequestInAuditLog,
+  LeadershipTermOfPod,
+  PodElectionRole,
+} from '../../../reports/diagnosis/work/role.ts';
+import type { PodBoundToToken } from '../../../reports/history/event.ts';
+import { leaseExpiryToleranceMs } from '../../../reports/history/term.ts';
+import { setInLruMap } from '../../../reports/records/lru.ts';
 
 /** The present state of an election in the cluster. Times are Unix milliseconds. */
-export interface Election {
+export interface CurrentElectionState {
   readonly namespace: string;
   readonly lock: string;
   readonly workload: string;
@@ -26,13 +30,13 @@ export interface Election {
 }
 
 interface LockWrite {
-  readonly term: PodTerm;
+  readonly term: LeadershipTermOfPod;
   readonly atMs: number;
 }
 
 /** Equal writes of one pod. Their role is null if they came before the log showed any holder. */
-interface Seen extends Omit<PodWrite, 'role'> {
-  readonly role: PodWrite['role'] | null;
+interface Seen extends Omit<CandidatePodWrite, 'role'> {
+  readonly role: CandidatePodWrite['role'] | null;
   readonly firstMs: number;
   readonly lastMs: number;
 }
@@ -41,8 +45,8 @@ interface Seen extends Omit<PodWrite, 'role'> {
 const keptMax = 100_000;
 
 /** Takes the requests of the candidates' ServiceAccount from a `PodAudit`. */
-export class PodWrites {
-  readonly #election: Election;
+export class CandidatePodWriteCollector {
+  readonly #election: CurrentElectionState;
   readonly #lock: string;
   readonly #candidates: RegExp;
   readonly #seen = new Map<string, Seen>();
@@ -54,13 +58,13 @@ export class PodWrites {
   events = 0;
   eventsOfPods = 0;
 
-  constructor(election: Election) {
+  constructor(election: CurrentElectionState) {
     this.#election = election;
     this.#lock = describeLock({ kind: 'Lease', namespace: election.namespace, name: election.lock });
-    this.#candidates = new RegExp(podPattern(election.workload));
+    this.#candidates = new RegExp(workloadPodNamePattern(election.workload));
   }
 
-  add(request: PodRequest, role: () => PodRole): void {
+  add(request: PodRequestInAuditLog, role: () => PodElectionRole): void {
     const { pod } = request;
     this.events += 1;
     if (pod === null) return;
@@ -68,7 +72,7 @@ export class PodWrites {
     // A fence rejects neither the other pods of the ServiceAccount, such as those of a Job, nor writes as another user.
     if (!this.#candidates.test(pod.name) || request.impersonated !== null) return;
     if (request.lock === this.#lock) this.#addForLock(pod, request, role);
-    else if (request.isWrite && mayBeWork(request.target)) this.#addWrite(pod, request, role);
+    else if (request.isWrite && mayBeLeaderOnlyWrite(request.target)) this.#addWrite(pod, request, role);
   }
 
   /** Whether the log has writes to the lock. Only those tell a former holder from a standby. */
@@ -76,25 +80,25 @@ export class PodWrites {
     return this.#firstLockWrite !== null;
   }
 
-  get writes(): readonly PodWrite[] {
+  get writes(): readonly CandidatePodWrite[] {
     return [...this.#seen.values()].flatMap((seen) => {
       const role = seen.role ?? this.#roleAtStartOfLog(seen);
       return role === null ? [] : { ...seen, role };
     });
   }
 
-  #addForLock(pod: TokenPod, request: PodRequest, role: () => PodRole): void {
+  #addForLock(pod: PodBoundToToken, request: PodRequestInAuditLog, role: () => PodElectionRole): void {
     const { verb, isWrite, isDryRun, result, arrivedMs: atMs } = request;
     if (verb === 'get' && !this.#firstReadsMs.has(pod.name))
-      setNewest(this.#firstReadsMs, pod.name, atMs, keptMax);
+      setInLruMap(this.#firstReadsMs, pod.name, atMs, keptMax);
     if (!isWrite || isDryRun || result !== 'succeeded') return;
     const term = role().held.findLast(({ lock }) => lock === this.#lock);
     if (term === undefined) return;
     this.#firstLockWrite ??= { term, atMs };
-    setNewest(this.#renewals, pod.id, { term, atMs }, keptMax);
+    setInLruMap(this.#renewals, pod.id, { term, atMs }, keptMax);
   }
 
-  #addWrite(pod: TokenPod, request: PodRequest, roleOf: () => PodRole): void {
+  #addWrite(pod: PodBoundToToken, request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
     const { apiGroup, resource, namespace } = request.target;
     const inNamespace = namespace === this.#election.namespace ? 'own namespace' : 'other namespace';
     const place = namespace === '' ? 'cluster' : inNamespace;
@@ -102,28 +106,32 @@ export class PodWrites {
     const write = { pod: pod.name, role, apiGroup, resource, place, outcome: outcomeOf(request) } as const;
     const key = JSON.stringify(write);
     const { firstMs = request.arrivedMs } = this.#seen.get(key) ?? {};
-    setNewest(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
+    setInLruMap(this.#seen, key, { ...write, firstMs, lastMs: request.arrivedMs }, keptMax);
   }
 
   /** The tolerance of `PodRole` does not fit here: a pod may write at its start, and win the lock a moment later. */
-  #roleOf(pod: TokenPod, { target, arrivedMs }: PodRequest, { own }: PodRole): PodWrite['role'] {
+  #roleOf(
+    pod: PodBoundToToken,
+    { target, arrivedMs }: PodRequestInAuditLog,
+    { own }: PodElectionRole,
+  ): CandidatePodWrite['role'] {
     const renewal = this.#renewals.get(pod.id);
     const restartMs = this.#election.restartsMs.get(pod.name) ?? NaN;
     if (renewal === undefined || (renewal.atMs < restartMs && restartMs <= arrivedMs)) return 'standby';
     const term = own.find(({ lock, seenMs }) => lock === this.#lock && seenMs === renewal.term.seenMs);
     if (term !== undefined && arrivedMs <= term.endedMs) return 'holder';
     // A pod that has lost the lock must still be able to take the leader's label off itself.
-    return hasPodName(target.name, pod.name) ? 'standby' : 'former holder';
+    return identityContainsPodName(target.name, pod.name) ? 'standby' : 'former holder';
   }
 
   /** The role of a pod before the log's first write to the lock. Null if the pod may or may not have led then. */
-  #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): PodWrite['role'] | null {
+  #roleAtStartOfLog({ pod, firstMs, lastMs }: Seen): CandidatePodWrite['role'] | null {
     const { pod: holder, sinceMs } = this.#election;
     const first = this.#firstLockWrite;
     if (first !== null) {
       if (first.term.writer.name !== pod || first.term.fromMs !== -Infinity) return 'standby';
       // The Lease tells only when the present term began.
-      if (pod !== holder || first.atMs < sinceMs - toleranceMs) return null;
+      if (pod !== holder || first.atMs < sinceMs - leaseExpiryToleranceMs) return null;
     }
     if (pod === holder && !Number.isNaN(sinceMs)) return firstMs < sinceMs ? 'standby' : 'holder';
     // A candidate begins by reading the lock.
@@ -133,7 +141,7 @@ export class PodWrites {
   }
 }
 
-function outcomeOf({ result, isDryRun }: PodRequest): PodWrite['outcome'] {
+function outcomeOf({ result, isDryRun }: PodRequestInAuditLog): CandidatePodWrite['outcome'] {
   if (isDryRun) return 'attempt';
   if (result === 'succeeded') return 'stored';
   return result === 'conflict' ? 'conflict' : 'attempt';

@@ -1,10 +1,10 @@
 /** Finds writes that a fence covers, to try them as dry runs. */
-import { collectionPath, objectPath, type Collection } from '../../../api-server/paths.ts';
+import { collectionPath, objectPath, type ResourceCollection } from '../../../api-server/paths.ts';
 import type { KubeObject } from '../../../api-server/objects.ts';
-import { listOnce } from '../../../api-server/list.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
-import type { FenceEntry, LockFence } from '../../../enforcement/fence/api.ts';
+import { nullOnErrorKind } from '../../../api-server/errors.ts';
+import type { FencedResourceRule, LockFence } from '../../../enforcement/fence/api.ts';
 import {
   describeResource,
   resourcesProtectedBy,
@@ -12,7 +12,7 @@ import {
 } from '../../../enforcement/fence/resources.ts';
 import type { ServedResources } from '../../../enforcement/fence/served.ts';
 
-export interface FenceTarget {
+export interface FencedResourceToDryRun {
   /** The resource, such as `deployments.apps`. */
   readonly resource: string;
   /** Looks for an object now, and gives a patch of it. If there is none, it gives the creation of an empty one, or null. */
@@ -20,11 +20,11 @@ export interface FenceTarget {
 }
 
 /** One target for each resource of each entry. `*` leaves out resources that store nothing, such as reviews. */
-export function fenceTargetsOf(
+export function fencedResourcesToDryRun(
   client: KubeClient,
   fence: LockFence,
   served: ServedResources,
-): readonly FenceTarget[] {
+): readonly FencedResourceToDryRun[] {
   return fence.writes.flatMap((entry) =>
     resourcesProtectedBy(entry, served)
       .filter((each) => isPatchable(each) || !entry.resources.includes('*'))
@@ -42,7 +42,7 @@ function isPatchable({ verbs }: ProtectedResource): boolean {
 async function findWrite(
   client: KubeClient,
   resource: ProtectedResource,
-  entry: FenceEntry,
+  entry: FencedResourceRule,
   own: string,
 ): Promise<KubeRequest | null> {
   const path = isPatchable(resource) ? await findObject(client, resource, entry, own) : null;
@@ -68,7 +68,7 @@ async function findWrite(
 async function findObject(
   client: KubeClient,
   resource: ProtectedResource,
-  { namespaces, objects = {} }: FenceEntry,
+  { namespaces, objects = {} }: FencedResourceRule,
   own: string,
 ): Promise<string | null> {
   const isNamespace = resource.apiGroup === '' && resource.name === 'namespaces';
@@ -79,8 +79,8 @@ async function findObject(
   const query = { limit: '1', labelSelector: labels.join(',') };
   // Try the candidates' own namespace first, because they most likely have write access there.
   for (const namespace of resource.isNamespaced ? (namespaces ?? [own, '']) : ['']) {
-    const found = await listOnce(client, collectionOf(resource, namespace), { query }).catch(
-      nullIf('forbidden'),
+    const found = await listWithoutPaging(client, collectionOf(resource, namespace), { query }).catch(
+      nullOnErrorKind('forbidden'),
     );
     const metadata = found?.[0]?.metadata;
     if (metadata !== undefined)
@@ -89,6 +89,9 @@ async function findObject(
   return null;
 }
 
-function collectionOf({ apiVersion, name }: ProtectedResource, namespace: string): Collection<KubeObject> {
+function collectionOf(
+  { apiVersion, name }: ProtectedResource,
+  namespace: string,
+): ResourceCollection<KubeObject> {
   return { apiVersion, plural: name, namespace: namespace === '' ? null : namespace };
 }

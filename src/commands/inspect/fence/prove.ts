@@ -4,43 +4,56 @@
  */
 import type { KubeConfig } from '@kubernetes/client-node';
 import { leases as leaseResource, pods as podResource } from '../../../api-server/resources.ts';
-import { listOnce } from '../../../api-server/list.ts';
-import { exchange } from '../../../api-server/requests.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
+import { sendObjectRequest } from '../../../api-server/requests.ts';
 import { createKubeClient, type KubeClient, type KubeRequest } from '../../../api-server/client.ts';
-import { KubeError, nullIf } from '../../../api-server/errors.ts';
-import { quote } from '../../../core/message.ts';
+import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
+import { quoteUntrustedText } from '../../../core/message.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { hasAnchor } from '../../../enforcement/cel/anchors.ts';
+import { hasLeaseWatchAnchorPolicy } from '../../../enforcement/cel/anchors.ts';
 import { describeFence, fenceWorkloadOf, type LockFence } from '../../../enforcement/fence/api.ts';
 import { fenceRejectionSuffix } from '../../../enforcement/fence/expressions.ts';
-import { describeFenceGap, fenceGapsOf, type FenceGap } from '../../../enforcement/fence/gaps.ts';
-import { installedFences } from '../../../enforcement/fence/installed.ts';
-import { policyNameOf } from '../../../enforcement/fence/objects.ts';
-import { identityPattern, isIdentityOf, podPattern, siblingOf } from '../../../enforcement/fence/pods.ts';
-import { readServedResources, type ServedResources } from '../../../enforcement/fence/served.ts';
-import { readAdmissionPolicies, readLeaseFacts, readNamespaceFacts } from '../cluster/fences.ts';
-import { impersonationUnread, readImpersonation } from '../cluster/impersonation.ts';
-import { findLock } from '../cluster/one-lock.ts';
-import { fenceTargetsOf, type FenceTarget } from './protected-object.ts';
 import {
-  answersFor,
-  letsNonHoldersPass,
-  quotesOlderLease,
+  describeFenceProtectionGap,
+  findFenceProtectionGaps,
+  type FenceProtectionGap,
+} from '../../../enforcement/fence/gaps.ts';
+import { installedFences } from '../../../enforcement/fence/installed.ts';
+import { fenceAdmissionPolicyNameOf } from '../../../enforcement/fence/objects.ts';
+import {
+  workloadHolderIdentityPattern,
+  identityStartsWithPodName,
+  workloadPodNamePattern,
+  madeUpSiblingPodName,
+} from '../../../enforcement/fence/pods.ts';
+import { readServedResources, type ServedResources } from '../../../enforcement/fence/served.ts';
+import {
+  readAdmissionPolicies,
+  readLeaseInfoForFenceCheck,
+  findMissingFenceNamespaces,
+} from '../cluster/fences.ts';
+import { impersonationUnknownMessage, canFencedAccountImpersonate } from '../cluster/impersonation.ts';
+import { fetchLockWithHolder } from '../cluster/one-lock.ts';
+import { fencedResourcesToDryRun, type FencedResourceToDryRun } from './protected-object.ts';
+import {
+  installedFenceCoversWrites,
+  didFenceAllowAllNonHolders,
+  didFenceSeeStaleLease,
   fencedLeaseOf,
-  type TrialOutcome,
+  type FenceDryRunOutcome,
   type FencedLease,
 } from './stale-view.ts';
 
 /** One write that was tried. */
-export interface FenceTrial extends TrialOutcome {
+export interface FenceDryRunWrite extends FenceDryRunOutcome {
   readonly fence: LockFence;
   readonly server: string;
-  readonly target: FenceTarget;
+  readonly target: FencedResourceToDryRun;
   readonly pod: string;
 }
 
-export interface ProofScope {
+export interface FenceVerificationOptions {
   readonly admin: KubeClient;
   readonly servers: readonly string[];
   /** The kubeconfig that reaches one API server. */
@@ -53,7 +66,7 @@ export interface ProofScope {
 
 /** The facts about a fence that need no dry run. */
 interface Survey {
-  readonly gaps: readonly FenceGap[];
+  readonly gaps: readonly FenceProtectionGap[];
   readonly notes: readonly string[];
   /** Whether the cluster has this very fence, so that an API server must reject the other candidates or warn them. */
   readonly mustAnswer: boolean;
@@ -64,16 +77,19 @@ interface Survey {
 interface Plan extends Survey {
   readonly lease: FencedLease;
   readonly pods: readonly string[];
-  readonly targets: readonly FenceTarget[];
+  readonly targets: readonly FencedResourceToDryRun[];
 }
 
 /** LIMIT: an API server learns of a new policy within about a second, and of a Lease within milliseconds. */
 const catchUpMs = 2_000;
 
 /** Tries a fence at each API server. @throws KubeError, or LockwardenError if there is nothing to try */
-export async function proveFence(fence: LockFence, scope: ProofScope): Promise<FenceProof> {
+export async function verifyFenceWithDryRuns(
+  fence: LockFence,
+  scope: FenceVerificationOptions,
+): Promise<FenceVerificationResult> {
   const plan = await prepare(fence, scope);
-  const [all, staleServers]: [FenceTrial[], string[]] = [[], []];
+  const [all, staleServers]: [FenceDryRunWrite[], string[]] = [[], []];
   for (const server of scope.servers) {
     const { trials, isStale } = await tryServer(fence, plan, scope, server);
     all.push(...trials);
@@ -87,13 +103,14 @@ export async function proveFence(fence: LockFence, scope: ProofScope): Promise<F
 async function tryServer(
   fence: LockFence,
   plan: Plan,
-  { admin, configFor, sleep }: ProofScope,
+  { admin, configFor, sleep }: FenceVerificationOptions,
   server: string,
-): Promise<{ readonly trials: readonly FenceTrial[]; readonly isStale: boolean }> {
+): Promise<{ readonly trials: readonly FenceDryRunWrite[]; readonly isStale: boolean }> {
   const { lease, mustAnswer, gaps } = plan;
   const rejectsSome = gaps.every(({ kind }) => !openingGaps.includes(kind));
-  const seemsStale = (trials: readonly FenceTrial[], { isLive }: FencedLease): boolean =>
-    mustAnswer && (quotesOlderLease(trials, lease) || (rejectsSome && isLive && letsNonHoldersPass(trials)));
+  const seemsStale = (trials: readonly FenceDryRunWrite[], { isLive }: FencedLease): boolean =>
+    mustAnswer &&
+    (didFenceSeeStaleLease(trials, lease) || (rejectsSome && isLive && didFenceAllowAllNonHolders(trials)));
   const first = await tryAll(fence, plan, configFor(server), server);
   if (!seemsStale(first, lease)) return { trials: first, isStale: false };
   await sleep(catchUpMs);
@@ -104,15 +121,15 @@ async function tryServer(
 }
 
 /** The gaps with which every dry run passes. */
-const openingGaps: readonly FenceGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
+const openingGaps: readonly FenceProtectionGap['kind'][] = ['HolderNotRecognised', 'LongWorkloadName'];
 
 async function tryAll(
   fence: LockFence,
   plan: Plan,
   config: KubeConfig,
   server: string,
-): Promise<readonly FenceTrial[]> {
-  const trials: FenceTrial[] = [];
+): Promise<readonly FenceDryRunWrite[]> {
+  const trials: FenceDryRunWrite[] = [];
   for (const target of plan.targets)
     for (const outcome of await tryTarget(fence, plan, config, target))
       trials.push({ fence, server, target, ...outcome });
@@ -127,15 +144,16 @@ async function tryTarget(
   fence: LockFence,
   { lease, pods }: Plan,
   config: KubeConfig,
-  { findWrite }: FenceTarget,
-): Promise<readonly (TrialOutcome & Pick<FenceTrial, 'pod'>)[]> {
+  { findWrite }: FencedResourceToDryRun,
+): Promise<readonly (FenceDryRunOutcome & Pick<FenceDryRunWrite, 'pod'>)[]> {
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
     const write = await findWrite();
     if (write === null) break;
     const outcomes = [];
     for (const pod of pods) {
       const outcome = await tryWrite(config, fence, pod, write);
-      if (outcome !== null) outcomes.push({ pod, holds: isIdentityOf(pod, lease.holder), ...outcome });
+      if (outcome !== null)
+        outcomes.push({ pod, holds: identityStartsWithPodName(pod, lease.holder), ...outcome });
     }
     if (outcomes.length === pods.length) return outcomes;
     if (write.method === 'POST') break;
@@ -144,12 +162,12 @@ async function tryTarget(
 }
 
 /** A controller may create a resource without being allowed to patch it. That is no fault, unless nothing else could be tried. */
-function withoutForbidden(trials: readonly FenceTrial[]): readonly FenceTrial[] {
+function withoutForbidden(trials: readonly FenceDryRunWrite[]): readonly FenceDryRunWrite[] {
   const allowed = trials.filter(({ result }) => result !== 'forbidden');
   return allowed.length > 0 ? allowed : trials;
 }
 
-export interface FenceProof {
+export interface FenceVerificationResult {
   readonly fence: LockFence;
   /** The fence was seen to reject the other candidates, and to let the holder write. */
   readonly isProven: boolean;
@@ -157,10 +175,10 @@ export interface FenceProof {
   readonly isComplete: boolean;
   /** Whether the fence's candidates may write as other users, which no dry run tries. Null: not known. */
   readonly mayImpersonate: boolean | null;
-  readonly trials: readonly FenceTrial[];
+  readonly trials: readonly FenceDryRunWrite[];
   /** Sentences about the fence's gaps, and about what could not be tried. */
   readonly notes: readonly string[];
-  readonly gaps: readonly FenceGap[];
+  readonly gaps: readonly FenceProtectionGap[];
   /** The API servers that judge by an outdated Lease. */
   readonly staleServers: readonly string[];
 }
@@ -168,9 +186,9 @@ export interface FenceProof {
 function proofOf(
   fence: LockFence,
   plan: Plan,
-  all: readonly FenceTrial[],
+  all: readonly FenceDryRunWrite[],
   { servers, staleServers }: Readonly<Record<'servers' | 'staleServers', readonly string[]>>,
-): FenceProof {
+): FenceVerificationResult {
   const tried = withoutForbidden(all);
   const hasRejected = (server: string): boolean =>
     tried.some((each) => each.server === server && each.result === 'refused');
@@ -178,9 +196,9 @@ function proofOf(
   const isProven =
     !hasFault &&
     staleServers.length === 0 &&
-    tried.every((trial) => isExpectedResult(trial) && trial.result !== 'warned') &&
+    tried.every((trial) => isExpectedDryRunResult(trial) && trial.result !== 'warned') &&
     servers.every(hasRejected);
-  const resourcesOf = (some: readonly FenceTarget[]): string =>
+  const resourcesOf = (some: readonly FencedResourceToDryRun[]): string =>
     [...new Set(some.map(({ resource }) => resource))].join(', ');
   const missing = resourcesOf(
     plan.targets.filter(
@@ -195,7 +213,7 @@ function proofOf(
         `the fence is applied, but the API server at ${server} does not use the present state of lease/${fence.lock}`,
     ),
     ...plan.notes,
-    ...plan.gaps.map(describeFenceGap),
+    ...plan.gaps.map(describeFenceProtectionGap),
     ...(missing === '' ? [] : [`not tried, because no object was found: ${missing}`]),
     ...(forbidden === '' ? [] : [`not tried, because the candidates may not patch them: ${forbidden}`]),
     ...(tried.some(({ result }) => result === 'warned') ? [warningNote(fence)] : []),
@@ -212,9 +230,9 @@ function warningNote({ enforcement = 'Deny' }: LockFence): string {
 }
 
 /** Finds the lock's holder, the candidates, and the resources to write. */
-async function prepare(fence: LockFence, scope: ProofScope): Promise<Plan> {
+async function prepare(fence: LockFence, scope: FenceVerificationOptions): Promise<Plan> {
   const [{ admin }, { lock, namespace }] = [scope, fence];
-  const lease = await readLease(fence, admin).catch(nullIf('not-found'));
+  const lease = await readLease(fence, admin).catch(nullOnErrorKind('not-found'));
   const served = await readServedResources(admin, [fence]);
   const known = await survey(fence, served, scope);
   if (lease === null) {
@@ -222,12 +240,12 @@ async function prepare(fence: LockFence, scope: ProofScope): Promise<Plan> {
     throw new KubeError('not-found', unproven(fence, why, known));
   }
   const pods = await podsOf(fence, admin);
-  const holderPod = pods.find((pod) => isIdentityOf(pod, lease.holder));
+  const holderPod = pods.find((pod) => identityStartsWithPodName(pod, lease.holder));
   if (holderPod === undefined) throw usageError(unproven(fence, whyNoHolder(fence, lease, known), known));
-  const targets = fenceTargetsOf(admin, fence, served);
+  const targets = fencedResourcesToDryRun(admin, fence, served);
   if (pods.length > 1) return { ...known, lease, pods, targets };
   // Impersonation needs only a name, and the next rollout has a second pod too.
-  const standby = siblingOf(holderPod);
+  const standby = madeUpSiblingPodName(holderPod);
   const notes = [
     ...known.notes,
     `the workload has one pod, so the other write was tried as ${standby}, which does not exist`,
@@ -239,47 +257,57 @@ function whyNoHolder(fence: LockFence, { holder, isLive }: FencedLease, { gaps }
   const held = `lease/${fence.lock} is held by`;
   if (holder === '') return `${held} nobody, so it rejects nobody`;
   const wasCandidate =
-    new RegExp(identityPattern(fenceWorkloadOf(fence))).test(holder) &&
+    new RegExp(workloadHolderIdentityPattern(fenceWorkloadOf(fence))).test(holder) &&
     gaps.every(({ kind }) => !openingGaps.includes(kind));
-  if (!wasCandidate) return `${held} ${quote(holder)}, which is not one of its pods`;
+  if (!wasCandidate) return `${held} ${quoteUntrustedText(holder)}, which is not one of its pods`;
   const effect = isLive ? '\n  until that lease expires, the fence applies to the other pods' : '';
-  return `${held} ${quote(holder)}, whose pod is gone. Prove it again once a new pod leads${effect}`;
+  return `${held} ${quoteUntrustedText(holder)}, whose pod is gone. Prove it again once a new pod leads${effect}`;
 }
 
 async function readLease({ namespace, lock: name }: LockFence, admin: KubeClient): Promise<FencedLease> {
-  const { object, dateMs } = await exchange(admin, { ...leaseResource, namespace, name }, { method: 'GET' });
+  const { object, dateMs } = await sendObjectRequest(
+    admin,
+    { ...leaseResource, namespace, name },
+    { method: 'GET' },
+  );
   return fencedLeaseOf(object, dateMs);
 }
 
 async function survey(
   fence: LockFence,
   served: ServedResources,
-  { admin: client, clock, ownNamespace, configFor }: ProofScope,
+  { admin: client, clock, ownNamespace, configFor }: FenceVerificationOptions,
 ): Promise<Survey> {
   const { namespace, name } = fence;
   const lock = { kind: 'Lease', namespace, name: fence.lock } as const;
-  const leases = await readLeaseFacts(
+  const leases = await readLeaseInfoForFenceCheck(
     client,
     lock,
-    await findLock({ client, clock, namespace, ownNamespace }, lock),
+    await fetchLockWithHolder({ client, clock, namespace, ownNamespace }, lock),
   );
-  const namespaces = await readNamespaceFacts(client, [fence]);
-  const mayImpersonate = await readImpersonation(client, fence, configFor(client.server));
+  const namespaces = await findMissingFenceNamespaces(client, [fence]);
+  const mayImpersonate = await canFencedAccountImpersonate(client, fence, configFor(client.server));
   const admission = await readAdmissionPolicies(client);
   const { policies = [], bindings = [] } = admission ?? {};
   const fences = installedFences(policies, bindings).filter((each) => each.namespace === namespace);
   const installed = fences.find((each) => each.name === name && each.lock === fence.lock);
-  const mustAnswer = installed !== undefined && answersFor(installed, fence);
+  const mustAnswer = installed !== undefined && installedFenceCoversWrites(installed, fence);
   const identities = mustAnswer ? installed.identities : undefined;
   const enforced = { ...fence, identities, expiredRenewal: installed?.expiredRenewal };
   const notes = [
     ...leases.unread,
     ...namespaces.unread,
-    ...(mayImpersonate === null ? [impersonationUnread] : []),
+    ...(mayImpersonate === null ? [impersonationUnknownMessage] : []),
     ...(admission === null ? [unreadPolicies] : []),
-    ...(installed === undefined || hasAnchor(policies, bindings) ? [] : [missingAnchor]),
+    ...(installed === undefined || hasLeaseWatchAnchorPolicy(policies, bindings) ? [] : [missingAnchor]),
   ];
-  const gaps = fenceGapsOf(enforced, { ...leases, ...namespaces, served, fences, mayImpersonate });
+  const gaps = findFenceProtectionGaps(enforced, {
+    ...leases,
+    ...namespaces,
+    served,
+    fences,
+    mayImpersonate,
+  });
   return { gaps, notes, mustAnswer, mayImpersonate };
 }
 
@@ -289,12 +317,14 @@ const missingAnchor =
   'the cluster has no anchor, so deleting this fence can freeze the API servers’ view of Leases (`lockwarden fence FILE | kubectl apply -f -` adds one)';
 
 function unproven(fence: LockFence, why: string, { gaps }: Survey): string {
-  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceGap)].join('\n  ');
+  return [`${describeFence(fence)} cannot be proven: ${why}`, ...gaps.map(describeFenceProtectionGap)].join(
+    '\n  ',
+  );
 }
 
 async function podsOf(fence: LockFence, admin: KubeClient): Promise<readonly string[]> {
-  const pods = await listOnce(admin, { ...podResource, namespace: fence.namespace });
-  const isCandidate = new RegExp(podPattern(fenceWorkloadOf(fence)));
+  const pods = await listWithoutPaging(admin, { ...podResource, namespace: fence.namespace });
+  const isCandidate = new RegExp(workloadPodNamePattern(fenceWorkloadOf(fence)));
   return pods
     .filter((pod) => pod.spec?.serviceAccountName === fence.candidates.serviceAccount)
     .map((pod) => pod.metadata?.name ?? '')
@@ -307,7 +337,7 @@ async function tryWrite(
   fence: LockFence,
   pod: string,
   write: KubeRequest,
-): Promise<Pick<FenceTrial, 'result' | 'why'> | null> {
+): Promise<Pick<FenceDryRunWrite, 'result' | 'why'> | null> {
   const { namespace, candidates } = fence;
   const client = createKubeClient(config, {
     impersonate: {
@@ -335,11 +365,12 @@ async function tryWrite(
 
 /** The rejection of another fence proves nothing about this one. */
 function isSaidBy(fence: LockFence, message: string): boolean {
-  const [, policy = policyNameOf(fence)] = /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
-  return message.includes(fenceRejectionSuffix) && policy === policyNameOf(fence);
+  const [, policy = fenceAdmissionPolicyNameOf(fence)] =
+    /ValidatingAdmissionPolicy '([^']+)'/.exec(message) ?? [];
+  return message.includes(fenceRejectionSuffix) && policy === fenceAdmissionPolicyNameOf(fence);
 }
 
-export function isExpectedResult({ fence, holds, result }: FenceTrial): boolean {
+export function isExpectedDryRunResult({ fence, holds, result }: FenceDryRunWrite): boolean {
   if (holds) return result === 'passes';
   return result === 'refused' || (result === 'warned' && fence.enforcement === 'Warn');
 }

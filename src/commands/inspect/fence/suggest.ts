@@ -8,30 +8,30 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import type { Pod } from '../../../api-server/objects.ts';
 import { leases as leaseResource, pods as podResource } from '../../../api-server/resources.ts';
-import { listOnce } from '../../../api-server/list.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { KubeClient } from '../../../api-server/client.ts';
-import { resolvePod } from '../../../core/holder-pod.ts';
+import { resolveHolderPod } from '../../../core/holder-pod.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { lockFence, type LockFenceObject } from '../../../enforcement/fence/api.ts';
-import { describeFenceGap, impersonationGap } from '../../../enforcement/fence/gaps.ts';
-import type { FencedAccount } from '../../../enforcement/fence/impersonation.ts';
-import { quote } from '../../../core/message.ts';
+import { lockFenceKindDefinition, type LockFenceObject } from '../../../enforcement/fence/api.ts';
+import { describeFenceProtectionGap, impersonationProtectionGapOf } from '../../../enforcement/fence/gaps.ts';
+import type { FencedServiceAccount } from '../../../enforcement/fence/impersonation.ts';
+import { quoteUntrustedText } from '../../../core/message.ts';
 import {
-  identityPattern,
-  isIdentityOf,
-  podNameMax,
-  workloadNameMax,
-  workloadsOf,
+  workloadHolderIdentityPattern,
+  identityStartsWithPodName,
+  podNameLengthMax,
+  workloadNameLengthMax,
+  possibleWorkloadNamesOfPod,
 } from '../../../enforcement/fence/pods.ts';
-import { proposalFromWrites } from '../../../enforcement/fence/suggest.ts';
+import { suggestFenceFromObservedWrites } from '../../../enforcement/fence/suggest.ts';
 import type { FenceProposal } from '../../../enforcement/fence/suggested-entries.ts';
 import { apiVersion } from '../../../policy/api.ts';
 import { printable } from '../../../text/print/text.ts';
-import { PodAudit } from '../../history/audit-pods.ts';
-import { impersonationUnread, readImpersonation } from '../cluster/impersonation.ts';
-import { PodWrites, type Election } from './pod-writes.ts';
-import { proposalFromPermissions } from './writable.ts';
+import { AuditLogPodRequestReader } from '../../history/audit-pods.ts';
+import { impersonationUnknownMessage, canFencedAccountImpersonate } from '../cluster/impersonation.ts';
+import { CandidatePodWriteCollector, type CurrentElectionState } from './pod-writes.ts';
+import { proposeFenceFromRbacRules } from './writable.ts';
 import type { AuditEvent } from '../../history/audit-check.ts';
 
 export interface FenceSuggestion {
@@ -42,14 +42,14 @@ export interface FenceSuggestion {
 }
 
 /** Passes on the audit events of a user, in time order. */
-export type EventReader = (user: string, onEvent: (event: AuditEvent) => void) => Promise<void>;
+export type AuditEventReader = (user: string, onEvent: (event: AuditEvent) => void) => Promise<void>;
 
 /** `readEvents` is null if there is no audit log. @throws KubeError, or LockwardenError if the lock cannot be fenced */
 export async function suggestFence(
   client: KubeClient,
   config: KubeConfig,
   lock: LockRef,
-  readEvents: EventReader | null,
+  readEvents: AuditEventReader | null,
 ): Promise<FenceSuggestion> {
   const { kind, namespace, name } = lock;
   if (kind !== 'Lease') throw unfenceable(describeLock(lock), 'only Leases can be fenced');
@@ -58,7 +58,7 @@ export async function suggestFence(
   const user = `system:serviceaccount:${namespace}:${serviceAccount}`;
   const { writes, notes } =
     readEvents === null
-      ? await proposalFromPermissions(client, config, user, namespace)
+      ? await proposeFenceFromRbacRules(client, config, user, namespace)
       : await proposalFromLog(readEvents, user, election);
   if (writes.length === 0) {
     const why =
@@ -79,7 +79,7 @@ export async function suggestFence(
   const spec = { lock: name, candidates, writes, enforcement: 'Warn' };
   const gaps = await impersonationNotes(client, config, { namespace, candidates, writes });
   return {
-    fence: { apiVersion, kind: lockFence.kind, metadata, spec },
+    fence: { apiVersion, kind: lockFenceKindDefinition.kind, metadata, spec },
     notes: [...notes, ...gaps, nextStep],
   };
 }
@@ -87,11 +87,13 @@ export async function suggestFence(
 async function impersonationNotes(
   client: KubeClient,
   config: KubeConfig,
-  fence: FencedAccount,
+  fence: FencedServiceAccount,
 ): Promise<readonly string[]> {
-  const mayImpersonate = await readImpersonation(client, fence, config);
+  const mayImpersonate = await canFencedAccountImpersonate(client, fence, config);
   if (mayImpersonate === false) return [];
-  return [`this fence: ${mayImpersonate ? describeFenceGap(impersonationGap(fence)) : impersonationUnread}`];
+  return [
+    `this fence: ${mayImpersonate ? describeFenceProtectionGap(impersonationProtectionGapOf(fence)) : impersonationUnknownMessage}`,
+  ];
 }
 
 const nextStep =
@@ -101,12 +103,12 @@ const noHolders =
   'the audit log has no writes to the lock, so a former holder looks like a standby. Let the audit policy log Leases';
 
 async function proposalFromLog(
-  readEvents: EventReader,
+  readEvents: AuditEventReader,
   user: string,
-  election: Election,
+  election: CurrentElectionState,
 ): Promise<FenceProposal> {
-  const log = new PodWrites(election);
-  const audit = new PodAudit((request, standing) => log.add(request, standing));
+  const log = new CandidatePodWriteCollector(election);
+  const audit = new AuditLogPodRequestReader((request, standing) => log.add(request, standing));
   await readEvents(user, (event) => audit.read(event));
   audit.end();
   if (log.eventsOfPods === 0) {
@@ -120,7 +122,7 @@ async function proposalFromLog(
       `${why}. Leave out --audit-log to get a fence from the permissions of the ServiceAccount`,
     );
   }
-  const { writes, notes } = proposalFromWrites(election.namespace, log.writes);
+  const { writes, notes } = suggestFenceFromObservedWrites(election.namespace, log.writes);
   return { writes, notes: log.showsHolders ? notes : [...notes, noHolders] };
 }
 
@@ -132,10 +134,10 @@ async function readElection(
   client: KubeClient,
   namespace: string,
   name: string,
-): Promise<Election & { readonly serviceAccount: string }> {
+): Promise<CurrentElectionState & { readonly serviceAccount: string }> {
   const [leases, pods] = await Promise.all([
-    listOnce(client, { ...leaseResource, namespace }),
-    listOnce(client, { ...podResource, namespace }),
+    listWithoutPaging(client, { ...leaseResource, namespace }),
+    listWithoutPaging(client, { ...podResource, namespace }),
   ]);
   const holders = leases.map((lease) => ({
     lock: lease.metadata?.name ?? '',
@@ -149,17 +151,17 @@ async function readElection(
   const nameOf = (each: Pod): string => each.metadata?.name ?? '';
   // `operator-0-backup-0` also begins with the name of `operator-0`.
   const [found] = pods
-    .filter((each) => isIdentityOf(nameOf(each), own.identity))
+    .filter((each) => identityStartsWithPodName(nameOf(each), own.identity))
     .sort((a, b) => nameOf(b).length - nameOf(a).length);
   if (found === undefined) throw unfenceable(lock, whyNoPod(own.identity, namespace, pods));
   const pod = nameOf(found);
-  const [workload] = workloadsOf(pod);
+  const [workload] = possibleWorkloadNamesOfPod(pod);
   if (workload === undefined) throw unfenceable(lock, whyNoWorkload(pod));
-  const isOfWorkload = new RegExp(identityPattern(workload));
+  const isOfWorkload = new RegExp(workloadHolderIdentityPattern(workload));
   if (!isOfWorkload.test(own.identity))
     throw unfenceable(
       lock,
-      `a fence cannot tell ${quote(own.identity)} from a pod of another workload, because a \`-\` follows the name of its pod`,
+      `a fence cannot tell ${quoteUntrustedText(own.identity)} from a pod of another workload, because a \`-\` follows the name of its pod`,
     );
   const other = holders.find((each) => each.lock !== name && isOfWorkload.test(each.identity));
   if (other !== undefined)
@@ -179,19 +181,19 @@ function lastRestartMs(pod: Pod): number {
 }
 
 function whyNoPod(identity: string, namespace: string, pods: readonly Pod[]): string {
-  const holder = `its holder ${quote(identity)}`;
+  const holder = `its holder ${quoteUntrustedText(identity)}`;
   const nodes = pods.map((pod) => pod.spec?.nodeName ?? '').filter((name) => name !== '');
   // A host name is often the first label of the node's name.
-  const node = nodes.find((name) => isIdentityOf(name.split('.')[0] ?? name, identity));
+  const node = nodes.find((name) => identityStartsWithPodName(name.split('.')[0] ?? name, identity));
   if (node !== undefined)
     return `${holder} is named after the node \`${node}\`, and a fence recognises only the names of pods`;
-  if (resolvePod({ namespace, name: '' }, identity)?.certainty !== 'likely')
+  if (resolveHolderPod({ namespace, name: '' }, identity)?.certainty !== 'likely')
     return `${holder} is not named after a pod`;
   return `${holder} is not named after a pod in the namespace \`${namespace}\`: the pod is gone, or runs in another namespace, and a fence covers only pods in the namespace of their lock`;
 }
 
 function whyNoWorkload(pod: string): string {
-  return pod.length < podNameMax
+  return pod.length < podNameLengthMax
     ? `\`${pod}\` belongs to no Deployment, StatefulSet or DaemonSet`
-    : `the name of \`${pod}\` is shortened so much that it cannot be told from other workloads: a Deployment’s name may have ${workloadNameMax} characters`;
+    : `the name of \`${pod}\` is shortened so much that it cannot be told from other workloads: a Deployment’s name may have ${workloadNameLengthMax} characters`;
 }

@@ -3,16 +3,16 @@ import type { KubeConfig } from '@kubernetes/client-node';
 import { selfSubjectRulesReviews } from '../../../api-server/resources.ts';
 import { create, getApiGroups } from '../../../api-server/requests.ts';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { isKind } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import { readServedResources, type ServedResource } from '../../../enforcement/fence/served.ts';
 import { certificateWritesCaveat } from '../../../enforcement/fence/suggest.ts';
 import {
-  fenceEntriesFor,
+  suggestFenceForResources,
   isBuiltInApiGroup,
   type FenceProposal,
 } from '../../../enforcement/fence/suggested-entries.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { listed } from '../../../text/print/words.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { isWriteVerb } from '../../history/audit-event.ts';
 
 /** A rule of RBAC that allows writes. */
@@ -23,7 +23,7 @@ type Rule = Readonly<Record<'apiGroups' | 'resources', readonly string[]>>;
  *
  * @throws KubeError, or LockwardenError if it may not be impersonated
  */
-export async function proposalFromPermissions(
+export async function proposeFenceFromRbacRules(
   client: KubeClient,
   config: KubeConfig,
   user: string,
@@ -35,7 +35,7 @@ export async function proposalFromPermissions(
   const all = hasWildcard ? [...named, ...(await readGroups(client))] : named;
   const apiGroups = [...new Set(all)].filter((group) => group !== '*' && !isBuiltInApiGroup(group));
   const served = await readServedResources(client, [{ writes: [{ apiGroups, resources: ['*'] }] }]);
-  const { writes, notes } = fenceEntriesFor(
+  const { writes, notes } = suggestFenceForResources(
     apiGroups.flatMap((apiGroup) =>
       [...(served.get(apiGroup)?.values() ?? [])]
         .filter((resource) => isStored(resource) && rules.some((rule) => allows(rule, apiGroup, resource)))
@@ -51,7 +51,7 @@ export async function proposalFromPermissions(
     hasWildcard &&
       'a role allows writes in every API group, so the custom resources of other programs count too. Remove those that the leader does not write, because a fence slows down every write that it covers',
     missing.length > 0 &&
-      `these API groups are left out, because they are not installed or did not answer: ${listed(missing)}`,
+      `these API groups are left out, because they are not installed or did not answer: ${joinAsEnglishList(missing)}`,
   ];
   return { writes, notes: [...caveats.filter((each) => each !== false), ...notes] };
 }
@@ -70,7 +70,7 @@ async function readRules(
       .map(({ apiGroups = [], resources = [] }) => ({ apiGroups, resources }));
     return { rules, isIncomplete: status?.incomplete === true };
   } catch (cause) {
-    if (!isKind(cause, 'forbidden')) throw cause;
+    if (!isKubeErrorOfKind(cause, 'forbidden')) throw cause;
     const message = `the permissions of \`${user}\` cannot be read: ${cause.message}. With --audit-log, that is not needed`;
     throw new LockwardenError('PermissionMissing', message, { cause });
   } finally {

@@ -1,5 +1,5 @@
 /** Builds the policy that protects the locks of add-ons in `kube-system`, and no other lock. Pure. */
-import { policyDocument } from '../../history/exception.ts';
+import { formatPolicyAsYaml } from '../../history/exception.ts';
 import type { LockRow } from '../cluster/rows/lock-rows.ts';
 import { addOnNamespace } from '../../../policy/add-ons.ts';
 import type { PolicyRef } from '../../../policy/policy-ref.ts';
@@ -9,12 +9,12 @@ import type { PolicyStore } from '../../../policy/store.ts';
 const namesMax = 64;
 
 /** YAML for `kubectl apply`; null without locks. It gives full names, because a pattern could match a lock of a provider's control plane. */
-export function addOnPolicy(locks: readonly LockRow[], store: PolicyStore): string | null {
+export function kubeSystemAddOnPolicyYaml(locks: readonly LockRow[], store: PolicyStore): string | null {
   const refs = unusedRefs(store);
   const documents = [...Map.groupBy(locks, (_, index) => Math.floor(index / namesMax)).values()].map(
     (some) => {
       const distinct = <Key extends 'kind' | 'name'>(key: Key) => [...new Set(some.map((each) => each[key]))];
-      return policyDocument({
+      return formatPolicyAsYaml({
         ref: refs.next().value,
         spec: { match: { kinds: distinct('kind'), namespaces: [addOnNamespace], names: distinct('name') } },
         comments: some

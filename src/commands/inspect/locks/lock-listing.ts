@@ -1,22 +1,22 @@
 /** What `locks` reports from a snapshot. Pure. */
 import type { FindingCode } from '../../history/finding-codes.ts';
-import { assessCluster, generalCause } from '../cluster/assessment.ts';
+import { assessCluster, worstProblemForAllLocks } from '../cluster/assessment.ts';
 import type { ClusterProblem } from '../cluster/causes.ts';
-import type { GuardState } from '../cluster/guard.ts';
+import type { LockwardenHealth } from '../cluster/guard.ts';
 import type { UnreadData } from '../cluster/limits.ts';
-import { lockedOutIn, type LockedOut } from '../cluster/lockouts.ts';
+import { locksWithRejectedCandidatesIn, type LockWithRejectedCandidates } from '../cluster/lockouts.ts';
 import type { LockRow } from '../cluster/rows/lock-rows.ts';
-import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../cluster/unmatched-policies.ts';
-import { addOnPolicy } from './add-on-policy.ts';
+import { kubeSystemAddOnPolicyYaml } from './add-on-policy.ts';
 
 export interface LockListing {
   readonly rows: readonly LockRow[];
-  readonly state: GuardState['state'];
+  readonly state: LockwardenHealth['state'];
   /** The worst cause that limits the protection of all locks. */
   readonly cause: ClusterProblem | null;
   /** The locks of the namespace that have no leader because of lockwarden. */
-  readonly lockedOut: readonly LockedOut[];
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
   readonly unmatchedPolicies: readonly UnmatchedPolicy[];
   /** Null: all namespaces. */
   readonly namespace: string | null;
@@ -34,7 +34,7 @@ export interface LockListing {
 const secondPods =
   'whether a policy rejects a second pod with the holder’s identity; `lockwarden review --cluster` shows rejections';
 
-export function listingOf(snapshot: Snapshot, namespace: string | null): LockListing {
+export function lockListingOf(snapshot: ClusterSnapshot, namespace: string | null): LockListing {
   const { own, context, findings, ownNamespace } = snapshot;
   const { store, errors } = context.policies;
   const { rows, causes } = assessCluster(snapshot);
@@ -44,16 +44,17 @@ export function listingOf(snapshot: Snapshot, namespace: string | null): LockLis
   return {
     rows,
     state: own.state,
-    cause: generalCause(causes),
-    lockedOut: lockedOutIn(snapshot, rows, namespace),
+    cause: worstProblemForAllLocks(causes),
+    lockedOut: locksWithRejectedCandidatesIn(snapshot, rows, namespace),
     unmatchedPolicies: unmatchedPoliciesIn(snapshot, rows, namespace),
     namespace,
     ownNamespace,
-    limits: limitsOf(snapshot),
+    limits: unreadDataOfSnapshot(snapshot),
     // Replicas watch too, and report what they see.
     needWatch: ['Running', 'Suspended'].includes(own.state) ? [] : unreported(rows),
     blindSpots: rejectsSecondPods ? [...findings.blindSpots, secondPods] : findings.blindSpots,
-    addOnPolicy: errors.length === 0 ? addOnPolicy(rows.filter(isUncoveredAddOn), store) : null,
+    addOnPolicy:
+      errors.length === 0 ? kubeSystemAddOnPolicyYaml(rows.filter(isAddOnLockWithoutPolicy), store) : null,
   };
 }
 
@@ -67,6 +68,6 @@ function unreported(rows: readonly LockRow[]): readonly FindingCode[] {
 }
 
 /** Whether it is the lock of an add-on in `kube-system` that a policy could protect, and none covers. */
-export function isUncoveredAddOn(row: LockRow): boolean {
+export function isAddOnLockWithoutPolicy(row: LockRow): boolean {
   return row.enforcement === null && row.hasLease && row.isAddOn === true;
 }

@@ -3,30 +3,40 @@
  * never throws, all text is made printable, missing keys get defaults, and unknown keys are kept.
  */
 import {
-  incidentMessage,
-  parseObservedLoss,
-  recoveryMessage,
-  type ObservedLoss,
+  leaderLostLogMessage,
+  parseLockLossWithFacts,
+  leaderRegainedLogMessage,
+  type LockLossWithFacts,
 } from '../../../reports/diagnosis/incident-record.ts';
-import { numberOf, timeOf } from '../../../text/input/spellings.ts';
-import { asText, asTexts, parseJson, type JsonObject, type Unchecked } from '../../../core/locks/json.ts';
+import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../../text/input/spellings.ts';
+import {
+  asText,
+  asStringList,
+  parseJson,
+  type JsonObject,
+  type Unchecked,
+} from '../../../core/locks/json.ts';
 import type { Enforcement } from '../../../core/reasons.ts';
-import { recordsIn } from '../../../text/input/log-records.ts';
+import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
 import { printable } from '../../../text/print/text.ts';
-import { bypassMessage, parseBypass, type Bypass } from '../../../reports/records/bypass.ts';
+import {
+  webhookBypassLogMessage,
+  parseWebhookBypass,
+  type WriteThatBypassedWebhook,
+} from '../../../reports/records/bypass.ts';
 import { logLevels } from '../../../reports/records/log-level.ts';
 import {
-  changeMessage,
-  recordMessages,
-  startMessage,
-  type ChangeRecord,
+  holderChangedLogMessage,
+  violationLogMessageByEnforcement,
+  processStartLogMessage,
+  type HolderChangeRecord,
 } from '../../../reports/records/record.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
-import { hasViolationMarks, isFragment } from './unreadable.ts';
+import { hasViolationRecordKeywords, isTruncatedLogRecord } from './unreadable.ts';
 
 /** A line of lockwarden's log, with the keys that its writers declare. */
 type LoggedLine = Unchecked<RejectionRecord> &
-  Unchecked<ChangeRecord> &
+  Unchecked<HolderChangeRecord> &
   Unchecked<Record<'level' | 'time' | 'msg' | 'observed' | 'atMs', unknown>>;
 
 interface EntryOf<Kind, Fields> {
@@ -37,31 +47,32 @@ interface EntryOf<Kind, Fields> {
   readonly record: Readonly<Fields> & JsonObject;
 }
 
-export type Rejection = EntryOf<
+export type LoggedViolation = EntryOf<
   'rejection',
   ReturnType<typeof rejectionFields> & Pick<LoggedLine, 'neverRefusedFor'>
 >;
 export type LoggedHolderChange = EntryOf<'change', ReturnType<typeof changeFields>>;
-export type LockLogEntry = Rejection | LoggedHolderChange;
+export type LockLogEntry = LoggedViolation | LoggedHolderChange;
 /** A line about a lost lock, with the evidence that the replica had. */
-export interface LoggedIncident {
+export interface LoggedLockLoss {
   readonly kind: 'incident';
-  readonly observed: ObservedLoss;
+  readonly observed: LockLossWithFacts;
 }
-export interface LoggedBypass {
+export interface LoggedWebhookBypass {
   readonly kind: 'bypass';
-  readonly bypass: Bypass;
+  readonly bypass: WriteThatBypassedWebhook;
 }
 export type LoggedLockName = Pick<LockLogEntry['record'], 'lockKind' | 'namespace' | 'name'>;
 
 /** `other`: from lockwarden, but not about a lock. `incomplete`: truncated, or without required keys. `foreign`: from another program. */
-export type ParsedRecord = LockLogEntry | LoggedIncident | LoggedBypass | 'other' | 'incomplete' | 'foreign';
+export type ParsedLogRecord =
+  LockLogEntry | LoggedLockLoss | LoggedWebhookBypass | 'other' | 'incomplete' | 'foreign';
 
 /** The last two messages are from version 0.1.0, whose lines have fewer keys. */
 const enforcementByMessage = new Map<unknown, Enforcement>([
-  [recordMessages.Deny, 'Deny'],
-  [recordMessages.Warn, 'Warn'],
-  [recordMessages.Audit, 'Audit'],
+  [violationLogMessageByEnforcement.Deny, 'Deny'],
+  [violationLogMessageByEnforcement.Warn, 'Warn'],
+  [violationLogMessageByEnforcement.Audit, 'Audit'],
   ['lock write allowed with a warning', 'Warn'],
   ['lock write allowed and recorded', 'Audit'],
 ]);
@@ -74,45 +85,54 @@ const textMax = 1_024;
 const depthMax = 4;
 
 /** Any line of lockwarden, as proof that it ran. `isStart`: the first line of a process. */
-export interface OwnLine {
+export interface LockwardenLogLineTime {
   readonly atMs: number;
   readonly isStart: boolean;
 }
 
 /** Parses the records in a line, ignoring any wrapping around them. Returns at least one result. */
-export function parseLine(line: string, onOwnLine?: (line: OwnLine) => void): readonly ParsedRecord[] {
+export function parseLockwardenLogLine(
+  line: string,
+  onOwnLine?: (line: LockwardenLogLineTime) => void,
+): readonly ParsedLogRecord[] {
   const skipped: string[] = [];
-  const found = recordsIn(
+  const found = findJsonRecordsInText(
     line,
     ({ msg }: LoggedLine) => typeof msg === 'string' && !msg.includes('{"'),
     (text) => skipped.push(text),
   );
   if (typeof found === 'string')
     return [
-      found === 'torn' || hasViolationMarks(line) || skipped.some(isFragment) ? 'incomplete' : 'foreign',
+      found === 'torn' || hasViolationRecordKeywords(line) || skipped.some(isTruncatedLogRecord)
+        ? 'incomplete'
+        : 'foreign',
     ];
   const records = found.map(({ value: json, writtenAt }) => {
     const value: LoggedLine = json;
     const loggedMs = parseTime(value.time) ?? parseTime(writtenAt);
     const record = parseRecord(value, loggedMs);
     if (record !== 'foreign' && loggedMs !== null)
-      onOwnLine?.({ atMs: loggedMs, isStart: value.msg === startMessage });
+      onOwnLine?.({ atMs: loggedMs, isStart: value.msg === processStartLogMessage });
     return record;
   });
   // A line that has lost its end runs into the next one.
-  return skipped.some(isFragment) ? [...records, 'incomplete'] : records;
+  return skipped.some(isTruncatedLogRecord) ? [...records, 'incomplete'] : records;
 }
 
-function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedRecord {
+function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedLogRecord {
   const enforcement = enforcementByMessage.get(value.msg);
-  if (enforcement !== undefined) return parseRejection(value, enforcement, loggedMs) ?? 'incomplete';
-  if (value.msg === changeMessage) return parseChange(value, loggedMs) ?? 'incomplete';
-  if (value.msg === incidentMessage || value.msg === recoveryMessage) {
-    const observed = parseObservedLoss(parseJson(asText(value.observed)) ?? value.observed);
+  if (enforcement !== undefined) return parseLoggedViolation(value, enforcement, loggedMs) ?? 'incomplete';
+  if (value.msg === holderChangedLogMessage) return parseLoggedHolderChange(value, loggedMs) ?? 'incomplete';
+  if (value.msg === leaderLostLogMessage || value.msg === leaderRegainedLogMessage) {
+    const observed = parseLockLossWithFacts(parseJson(asText(value.observed)) ?? value.observed);
     return observed === null ? 'incomplete' : { kind: 'incident', observed };
   }
-  if (value.msg === bypassMessage) {
-    const bypass = parseBypass({ newHolder: null, ...value, atMs: numberOf(value.atMs) });
+  if (value.msg === webhookBypassLogMessage) {
+    const bypass = parseWebhookBypass({
+      newHolder: null,
+      ...value,
+      atMs: parseNumberOrNumericText(value.atMs),
+    });
     return bypass === null ? 'incomplete' : { kind: 'bypass', bypass };
   }
   // This is a violation whose message was damaged.
@@ -123,11 +143,11 @@ function parseRecord(value: LoggedLine, loggedMs: number | null): ParsedRecord {
 }
 
 /** Parses the record of a violation. Null if the time, the lock or the reason is missing. */
-export function parseRejection(
+export function parseLoggedViolation(
   raw: LoggedLine,
   enforcement: Enforcement,
   loggedMs: number | null,
-): Rejection | null {
+): LoggedViolation | null {
   const atMs = parseTime(raw.firstSeen) ?? loggedMs;
   if (atMs === null || !namesLock(raw) || text(raw.reason) === '') return null;
   const lastMs = Math.max(atMs, parseTime(raw.lastSeen) ?? atMs);
@@ -136,7 +156,7 @@ export function parseRejection(
 }
 
 /** Parses the record of a change of holder. Null if the time or the lock is missing. */
-export function parseChange(raw: LoggedLine, atMs: number | null): LoggedHolderChange | null {
+export function parseLoggedHolderChange(raw: LoggedLine, atMs: number | null): LoggedHolderChange | null {
   if (atMs === null || !namesLock(raw)) return null;
   return { kind: 'change', atMs, lastMs: atMs, record: withUnknownKeys(changeFields(raw), raw) };
 }
@@ -154,18 +174,18 @@ function commonFields(raw: LoggedLine) {
     requester: text(raw.requester),
     pod: text(raw.pod) || null,
     evidence: text(raw.evidence) || 'none',
-    elapsedMinMs: numberOf(raw.elapsedMinMs),
-    elapsedMaxMs: numberOf(raw.elapsedMaxMs),
-    leaseDurationMs: numberOf(raw.leaseDurationMs),
+    elapsedMinMs: parseNumberOrNumericText(raw.elapsedMinMs),
+    elapsedMaxMs: parseNumberOrNumericText(raw.elapsedMaxMs),
+    leaseDurationMs: parseNumberOrNumericText(raw.leaseDurationMs),
     reviewUid: text(raw.reviewUid),
     instance: text(raw.instance),
   };
 }
 
 function rejectionFields(raw: LoggedLine, enforcement: Enforcement, atMs: number, lastMs: number) {
-  const alsoViolated = asTexts(raw.alsoViolated);
+  const alsoViolated = asStringList(raw.alsoViolated);
   return {
-    recordVersion: numberOf(raw.recordVersion) ?? 1,
+    recordVersion: parseNumberOrNumericText(raw.recordVersion) ?? 1,
     ...commonFields(raw),
     enforcement,
     wouldBeHolder: text(raw.wouldBeHolder) || null,
@@ -175,10 +195,10 @@ function rejectionFields(raw: LoggedLine, enforcement: Enforcement, atMs: number
     alsoViolated: alsoViolated.map((reason) => printable(reason, textMax)),
     policy: text(raw.policy),
     detail: text(raw.detail),
-    remainingMinMs: numberOf(raw.remainingMinMs),
-    remainingMaxMs: numberOf(raw.remainingMaxMs),
+    remainingMinMs: parseNumberOrNumericText(raw.remainingMinMs),
+    remainingMaxMs: parseNumberOrNumericText(raw.remainingMaxMs),
     dryRun: raw.dryRun === true || raw.dryRun === 'true',
-    count: Math.max(1, Math.floor(numberOf(raw.count) ?? 1)),
+    count: Math.max(1, Math.floor(parseNumberOrNumericText(raw.count) ?? 1)),
     firstSeen: new Date(atMs).toISOString(),
     lastSeen: new Date(lastMs).toISOString(),
   };
@@ -218,17 +238,17 @@ function text(value: unknown): string {
 }
 
 function parseTime(value: unknown): number | null {
-  const time = timeOf(value);
+  const time = parseTimestampInAnyFormat(value);
   return time && Date.parse(time.text);
 }
 
 /** A unique key for a lock. Kubernetes names cannot contain slashes. */
-export function lockKey({ lockKind, namespace, name }: LoggedLockName): string {
+export function loggedLockKey({ lockKind, namespace, name }: LoggedLockName): string {
   return `${lockKind}/${namespace}/${name}`;
 }
 
 /** A lock's name for people, such as `lease/orders in team`. */
-export function lockTitle({ lockKind, namespace, name }: LoggedLockName): string {
+export function lockDisplayName({ lockKind, namespace, name }: LoggedLockName): string {
   return `${lockKind.toLowerCase()}/${name} in ${namespace}`;
 }
 
@@ -236,7 +256,7 @@ export function lockTitle({ lockKind, namespace, name }: LoggedLockName): string
  * Identifies an entry, so that a line that is read twice counts once. A summary of repeated rejections has the review uid of the first
  * rejection, so the key includes the count and the last time. Without a review uid, only identical records are duplicates.
  */
-export function entryKey({ kind, record }: LockLogEntry): string {
+export function logEntryDeduplicationKey({ kind, record }: LockLogEntry): string {
   const summary = kind === 'rejection' ? [record.reason, record.count, record.lastSeen] : null;
   return JSON.stringify([record.reviewUid || record, record.instance, summary]);
 }

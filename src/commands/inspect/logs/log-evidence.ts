@@ -1,20 +1,23 @@
 /** Reads one log into evidence. It may be lockwarden's, a candidate's, or several mixed by `kubectl logs --prefix`. */
 import {
-  CandidateLog,
-  type LogOrigin,
-  type LogSummary,
+  CandidateLogReader,
+  type LogFileOrPodOrigin,
+  type CandidateLogStatistics,
 } from '../../../reports/diagnosis/logs/candidate-log.ts';
-import { LockoutLog } from '../../../reports/diagnosis/logs/lockout-log.ts';
+import { CandidateLockoutLogReader } from '../../../reports/diagnosis/logs/lockout-log.ts';
 import type { DiagnosisEvidence } from '../../../reports/diagnosis/evidence.ts';
-import { addObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
-import { addChange, addViolation } from '../../../reports/diagnosis/judged-writes.ts';
-import { piecesByChunk } from '../../../text/input/log-pieces.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { FilePeriods } from './log-periods.ts';
-import { parseLine, type ParsedRecord } from './entry.ts';
+import { addLockLossToEvidence } from '../../../reports/diagnosis/incident-record.ts';
+import {
+  addEvidenceFromHolderChange,
+  addEvidenceFromViolation,
+} from '../../../reports/diagnosis/judged-writes.ts';
+import { splitLogIntoLinesOrObjects } from '../../../text/input/log-pieces.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { PeriodsCoveredByLogFile } from './log-periods.ts';
+import { parseLockwardenLogLine, type ParsedLogRecord } from './entry.ts';
 
 /** How much evidence one log had, as the JSON of `diagnose` lists it. */
-export interface EvidenceSourceCounts {
+export interface LineCountsOfLogSource {
   readonly name: string;
   readonly lines: number;
   readonly electionLines: number;
@@ -22,35 +25,37 @@ export interface EvidenceSourceCounts {
   readonly otherLines: number;
 }
 
-export interface LogCounts extends LogSummary {
+export interface LogLineCountsAndPeriods extends CandidateLogStatistics {
   readonly lines: number;
   /** The number of lockwarden's own lines. */
   readonly own: number;
-  readonly seen: readonly Period[];
+  readonly seen: readonly TimePeriod[];
 }
 
 /** Any program's JSON line has a level, a time and a message. lockwarden's have them in this order, or its name. */
 const looksOwn = /lockwarden|"level":"\w{4,5}","time":"/;
 
-export async function readLogInto(
+export async function readLogIntoEvidence(
   evidence: DiagnosisEvidence,
   chunks: AsyncIterable<Buffer>,
-  origin: LogOrigin,
-): Promise<LogCounts> {
-  const log = new CandidateLog(evidence, origin);
-  const lockouts = new LockoutLog(origin);
-  const periods = new FilePeriods();
+  origin: LogFileOrPodOrigin,
+): Promise<LogLineCountsAndPeriods> {
+  const log = new CandidateLogReader(evidence, origin);
+  const lockouts = new CandidateLockoutLogReader(origin);
+  const periods = new PeriodsCoveredByLogFile();
   const onOwn = periods.add.bind(periods);
   let [lines, own, isOwn] = [0, 0, false];
-  for await (const pieces of piecesByChunk(chunks))
+  for await (const pieces of splitLogIntoLinesOrObjects(chunks))
     for (const piece of pieces) {
       if ('tooLong' in piece || piece.bytes.length === 0) continue;
       const line = piece.bytes.toString('utf8');
       lines += 1;
       lockouts.read(line);
       const records =
-        line.includes('msg') && (line.includes('lock') || looksOwn.test(line)) ? parseLine(line, onOwn) : [];
-      const added = records.filter((record) => addOwnRecord(evidence, record)).length;
+        line.includes('msg') && (line.includes('lock') || looksOwn.test(line))
+          ? parseLockwardenLogLine(line, onOwn)
+          : [];
+      const added = records.filter((record) => addLockwardenRecordToEvidence(evidence, record)).length;
       own += added || Number(records.includes('other') && looksOwn.test(line));
       isOwn ||= added > 0 || (records.includes('other') && line.includes('lockwarden'));
       if (added > 0) log.skip(line);
@@ -66,11 +71,11 @@ export async function readLogInto(
 }
 
 /** Returns whether the record is about a lock. */
-export function addOwnRecord(evidence: DiagnosisEvidence, record: ParsedRecord): boolean {
+export function addLockwardenRecordToEvidence(evidence: DiagnosisEvidence, record: ParsedLogRecord): boolean {
   if (typeof record === 'string') return false;
-  if (record.kind === 'incident') addObservedLoss(evidence, record.observed);
+  if (record.kind === 'incident') addLockLossToEvidence(evidence, record.observed);
   else if (record.kind === 'bypass') evidence.facts.push({ kind: 'bypass', ...record.bypass });
-  else if (record.kind === 'change') addChange(evidence, record.record, record.atMs);
-  else addViolation(evidence, record.record);
+  else if (record.kind === 'change') addEvidenceFromHolderChange(evidence, record.record, record.atMs);
+  else addEvidenceFromViolation(evidence, record.record);
   return true;
 }

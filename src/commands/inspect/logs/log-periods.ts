@@ -5,9 +5,9 @@ import { KubeError } from '../../../api-server/errors.ts';
 import type { ContainerState, Pod } from '../../../api-server/objects.ts';
 import { objectPath } from '../../../api-server/paths.ts';
 import { pods } from '../../../api-server/resources.ts';
-import { instantOf } from '../../../core/locks/recorded-time.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { parseLine, type OwnLine } from './entry.ts';
+import { parseTimestampMs } from '../../../core/locks/recorded-time.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { parseLockwardenLogLine, type LockwardenLogLineTime } from './entry.ts';
 
 /** LIMIT: a process that restarts every five minutes for a month. Later runs count as not seen. */
 const periodsMax = 10_000;
@@ -16,11 +16,11 @@ const periodsMax = 10_000;
  * The periods that a saved log covers. It proves nothing before its first line, after its last, or just before the first line of a new
  * process.
  */
-export class FilePeriods {
+export class PeriodsCoveredByLogFile {
   readonly periods: { fromMs: number; toMs: number }[] = [];
   #current: { fromMs: number; toMs: number } | null = null;
 
-  add({ atMs, isStart }: OwnLine): void {
+  add({ atMs, isStart }: LockwardenLogLineTime): void {
     if (this.#current !== null && !isStart) {
       this.#current.fromMs = Math.min(this.#current.fromMs, atMs);
       this.#current.toMs = Math.max(this.#current.toMs, atMs);
@@ -32,10 +32,10 @@ export class FilePeriods {
 }
 
 /** The time for which all that a replica has logged can be read. It ends at infinity if that includes the present. */
-export interface ReplicaLog {
+export interface PeriodsCoveredByReplicaLog {
   readonly replica: string;
   readonly isRunning: boolean;
-  readonly periods: readonly Period[];
+  readonly periods: readonly TimePeriod[];
 }
 
 export interface ReplicaPod {
@@ -53,21 +53,21 @@ export function replicaPodOf(pod: Pod, namespace: string): ReplicaPod {
   const containers = pod.spec?.containers?.map(({ name }) => name) ?? [];
   const container = containers.find((name) => name === 'lockwarden') ?? containers[0] ?? '';
   const status = pod.status?.containerStatuses?.find(({ name }) => name === container);
-  const endedMs = (state?: ContainerState) => instantOf(state?.terminated?.finishedAt ?? '');
+  const endedMs = (state?: ContainerState) => parseTimestampMs(state?.terminated?.finishedAt ?? '');
   return {
     name: pod.metadata?.name ?? '',
     namespace,
     container,
     hasRestarted: (status?.restartCount ?? 0) > 0,
-    startedMs: instantOf(status?.state?.running?.startedAt ?? ''),
+    startedMs: parseTimestampMs(status?.state?.running?.startedAt ?? ''),
     idleSinceMs:
       endedMs(status?.state) ??
       endedMs(status?.lastState) ??
-      instantOf(pod.metadata?.creationTimestamp ?? ''),
+      parseTimestampMs(pod.metadata?.creationTimestamp ?? ''),
   };
 }
 
-export function logPath(namespace: string, name: string): string {
+export function podLogApiPath(namespace: string, name: string): string {
   return objectPath({ ...pods, namespace, name, subresource: 'log' });
 }
 
@@ -75,13 +75,13 @@ export function logPath(namespace: string, name: string): string {
 const timeoutMs = 30_000;
 
 /** @throws KubeError */
-export async function openLog(
+export async function openReplicaPodLog(
   client: KubeClient,
   pod: ReplicaPod,
   flags: Readonly<Record<string, string>>,
   signal?: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
-  const path = logPath(pod.namespace, pod.name);
+  const path = podLogApiPath(pod.namespace, pod.name);
   const query = { timestamps: 'true', ...(pod.container !== '' && { container: pod.container }), ...flags };
   const accept = 'application/json, */*';
   return (await client.stream({ method: 'GET', path, query, accept, signal, timeoutMs })).chunks;
@@ -91,11 +91,11 @@ export async function openLog(
  * Finds the periods that a pod's log covers; none if it cannot be read. Call this after reading the log, so that a rotation in between
  * counts.
  */
-export async function readReplicaLog(
+export async function readPeriodsCoveredByReplicaLog(
   client: KubeClient,
   pod: ReplicaPod,
   withPrevious: boolean,
-): Promise<ReplicaLog> {
+): Promise<PeriodsCoveredByReplicaLog> {
   const { name: replica, startedMs, idleSinceMs } = pod;
   if (startedMs === null) {
     const periods = idleSinceMs === null ? [] : [{ fromMs: idleSinceMs, toMs: Infinity }];
@@ -105,7 +105,7 @@ export async function readReplicaLog(
     firstLineOf(client, pod, {}),
     withPrevious && pod.hasRestarted ? firstLineOf(client, pod, { previous: 'true' }) : null,
   ]);
-  const periods: Period[] = [];
+  const periods: TimePeriod[] = [];
   // If the first line is a later one, the node has rotated the log.
   if (first !== null) periods.push({ fromMs: first.isStart ? startedMs : first.atMs, toMs: Infinity });
   if (previous !== null) periods.push({ fromMs: previous.atMs, toMs: startedMs });
@@ -115,11 +115,15 @@ export async function readReplicaLog(
 /** LIMIT: more than the longest line. */
 const limitBytes = String(16 * 1024);
 
-async function firstLineOf(client: KubeClient, pod: ReplicaPod, flags: object): Promise<OwnLine | null> {
-  const lines: OwnLine[] = [];
+async function firstLineOf(
+  client: KubeClient,
+  pod: ReplicaPod,
+  flags: object,
+): Promise<LockwardenLogLineTime | null> {
+  const lines: LockwardenLogLineTime[] = [];
   try {
-    const start = await text(await openLog(client, pod, { ...flags, limitBytes }));
-    for (const line of start.split('\n')) parseLine(line, (own) => lines.push(own));
+    const start = await text(await openReplicaPodLog(client, pod, { ...flags, limitBytes }));
+    for (const line of start.split('\n')) parseLockwardenLogLine(line, (own) => lines.push(own));
   } catch (error) {
     if (!(error instanceof KubeError)) throw error;
   }

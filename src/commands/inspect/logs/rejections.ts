@@ -1,48 +1,55 @@
 /** Merges rejections with the summaries of their repeats, and describes them. */
-import { asTexts } from '../../../core/locks/json.ts';
-import { rejectsSecondPod } from '../../../reports/records/shared-identity.ts';
-import { replayInstance } from '../../history/past-records.ts';
-import { mergeRecords } from '../../../reports/records/record.ts';
-import { lockKey, type LockLogEntry, type Rejection } from './entry.ts';
+import { asStringList } from '../../../core/locks/json.ts';
+import { isSecondPodWithIdentityViolation } from '../../../reports/records/shared-identity.ts';
+import { replicaNameInReplayRecords } from '../../history/past-records.ts';
+import { mergeRecordCountsAndTimes } from '../../../reports/records/record.ts';
+import { loggedLockKey, type LockLogEntry, type LoggedViolation } from './entry.ts';
 
 /** The key that a rejection shares with the summaries of its repeats. */
-export function groupKey({ record, atMs }: Rejection): string {
+export function repeatedRejectionKey({ record, atMs }: LoggedViolation): string {
   const { reviewUid, instance, rule, reason } = record;
-  return JSON.stringify([reviewUid || [lockKey(record), atMs], instance, rule, reason]);
+  return JSON.stringify([reviewUid || [loggedLockKey(record), atMs], instance, rule, reason]);
 }
 
 /** One rejection for each group, with the fields of its first write and the total count. Sorted by first write. */
-export function groupRejections(entries: readonly LockLogEntry[]): readonly Rejection[] {
+export function mergeRepeatedRejections(entries: readonly LockLogEntry[]): readonly LoggedViolation[] {
   const rejections = entries.filter((entry) => entry.kind === 'rejection');
-  const groups = [...Map.groupBy(rejections, groupKey).values()];
+  const groups = [...Map.groupBy(rejections, repeatedRejectionKey).values()];
   return groups.map((group) => group.reduce(merge)).sort((a, b) => a.atMs - b.atMs);
 }
 
-function merge(a: Rejection, b: Rejection): Rejection {
+function merge(a: LoggedViolation, b: LoggedViolation): LoggedViolation {
   const [first, later] = (a.atMs - b.atMs || a.record.count - b.record.count) <= 0 ? [a, b] : [b, a];
-  return { ...first, lastMs: Math.max(a.lastMs, b.lastMs), record: mergeRecords(first.record, later.record) };
+  return {
+    ...first,
+    lastMs: Math.max(a.lastMs, b.lastMs),
+    record: mergeRecordCountsAndTimes(first.record, later.record),
+  };
 }
 
-export function countWrites(rejections: readonly Rejection[]): number {
+export function countViolatingWrites(rejections: readonly LoggedViolation[]): number {
   return rejections.reduce((sum, { record }) => sum + record.count, 0);
 }
 
 /** Whether the record comes from `lockwarden replay`. If so, the verdict did not stop the write. */
-export function isReplayed({ instance }: Rejection['record']): boolean {
-  return instance === replayInstance;
+export function isFromAuditLogReplay({ instance }: LoggedViolation['record']): boolean {
+  return instance === replicaNameInReplayRecords;
 }
 
-export const outcomes = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
-export const outcomeStyles = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
+export const outcomeLabelByEnforcement = { Deny: 'rejected', Warn: 'warned', Audit: 'recorded' } as const;
+export const outcomeColorByEnforcement = { Deny: 'red', Warn: 'yellow', Audit: 'gray' } as const;
 
 /** The outcome for display, such as `rejected` or `would have been warned`. */
-export function outcomeOf({ record }: Pick<Rejection, 'record'>): string {
-  const outcome = `${isReplayed(record) ? 'would have been ' : ''}${outcomes[record.enforcement]}`;
+export function violationOutcomeLabelOf({ record }: Pick<LoggedViolation, 'record'>): string {
+  const outcome = `${isFromAuditLogReplay(record) ? 'would have been ' : ''}${outcomeLabelByEnforcement[record.enforcement]}`;
   return record.dryRun ? `${outcome} (dry run)` : outcome;
 }
 
 /** The pod that wrote, or the shortened user name if the pod is unknown. */
-export function writerOf({ pod, requester }: Pick<LockLogEntry['record'], 'pod' | 'requester'>): string {
+export function writerPodOrUsername({
+  pod,
+  requester,
+}: Pick<LockLogEntry['record'], 'pod' | 'requester'>): string {
   return pod ?? shortUsername(requester);
 }
 
@@ -55,9 +62,9 @@ export function shortUsername(requester: string): string {
  * Whether a record rejects a second pod with the holder's identity. Such a pod also tries to release the lock when it gives up, and its
  * record may then name another rule first.
  */
-export function isOfSecondPod(record: Rejection['record']): boolean {
+export function isDuplicateIdentityRejection(record: LoggedViolation['record']): boolean {
   const isAlso =
     record.alsoViolated.includes('DuplicateIdentity') &&
-    !asTexts(record.neverRefusedFor).includes('DuplicateIdentity');
-  return rejectsSecondPod(record) || (record.enforcement === 'Deny' && isAlso);
+    !asStringList(record.neverRefusedFor).includes('DuplicateIdentity');
+  return isSecondPodWithIdentityViolation(record) || (record.enforcement === 'Deny' && isAlso);
 }

@@ -3,7 +3,7 @@
  * All entries must be about one lock. Pure.
  */
 import type { LoggedHolderChange, LockLogEntry } from './entry.ts';
-import { isReplayed } from './rejections.ts';
+import { isFromAuditLogReplay } from './rejections.ts';
 
 export interface HolderSighting {
   readonly atMs: number;
@@ -21,7 +21,7 @@ interface Step {
 }
 
 /** LIMIT: the API server waits no longer for a review. */
-export const raceMs = 2_000;
+export const concurrentWriteWindowMs = 2_000;
 /** LIMIT: clock skew in a cluster is smaller, and watch events arrive within a second. */
 const duplicateMs = 5_000;
 /** In records of these rules (a takeover after a deletion), `holder` is that of the deleted lock. */
@@ -29,7 +29,7 @@ const clausesAfterDeletion = ['C3', 'U3'];
 const holderTransitions = ['create-held', 'acquire', 'takeover', 'release', 'delete'];
 
 /** Who held the lock when, in time order. `lastHolder` has the lock after all entries, if that is known. */
-export function sightingsIn(
+export function holderSightingsInLog(
   entries: readonly LockLogEntry[],
   lastHolder?: string | null,
 ): readonly HolderSighting[] {
@@ -44,7 +44,7 @@ export function sightingsIn(
  * Admission runs before the API server finds that a name is taken, so a replica may log creations that then fail. Each attempt has its own
  * uid. A creation has failed if later lines are only about other objects, or if the lock was held. The result is in time order.
  */
-export function withoutFailedCreations(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
+export function withoutFailedLockCreations(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
   const sorted = entries.toSorted((a, b) => a.atMs - b.atMs);
   const showsObject = ({ record }: LockLogEntry): boolean =>
     record.operation !== 'CREATE' && record.lockUid !== '';
@@ -65,11 +65,11 @@ export function withoutFailedCreations(entries: readonly LockLogEntry[]): readon
 /** Either of two candidates that create a lock at the same moment may have won. */
 function isRivalCreation(first: LoggedHolderChange, other: LockLogEntry): boolean {
   const isRival = other.kind === 'change' && other.record.newHolder !== first.record.newHolder;
-  return isRival && first.record.operation === 'CREATE' && other.atMs - first.atMs < raceMs;
+  return isRival && first.record.operation === 'CREATE' && other.atMs - first.atMs < concurrentWriteWindowMs;
 }
 
 /** Whether `entries` have a change that a watch has shown. It may have happened at any time since `fromMs`. */
-export function hasChange(
+export function isHolderChangeLogged(
   entries: readonly LockLogEntry[],
   change: LoggedHolderChange,
   fromMs = change.atMs,
@@ -89,7 +89,7 @@ function stepsOf(entries: readonly LockLogEntry[]): readonly Step[] {
   const steps = entries.flatMap(({ kind, atMs, lastMs, record }): Step[] => {
     if (kind === 'change') return [{ atMs, record, newHolder: record.newHolder }];
     // A violation that was allowed changed the lock. It is skipped if that change has its own log line.
-    const isStored = (record.enforcement !== 'Deny' || isReplayed(record)) && !record.dryRun;
+    const isStored = (record.enforcement !== 'Deny' || isFromAuditLogReplay(record)) && !record.dryRun;
     if (isStored && holderTransitions.includes(record.transition))
       return loggedChanges.has(record.reviewUid) ? [] : [{ atMs, record, newHolder: record.wouldBeHolder }];
     if (clausesAfterDeletion.includes(record.rule)) return [];
@@ -119,5 +119,9 @@ function withoutLostRaces(steps: readonly Step[], lastHolder?: string | null): r
 
 function areRacing(first: Step, other: Step): boolean {
   const areChanges = first.newHolder !== undefined && other.newHolder !== undefined;
-  return areChanges && first.record.holder === other.record.holder && other.atMs - first.atMs < raceMs;
+  return (
+    areChanges &&
+    first.record.holder === other.record.holder &&
+    other.atMs - first.atMs < concurrentWriteWindowMs
+  );
 }

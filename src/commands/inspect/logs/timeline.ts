@@ -2,18 +2,23 @@
  * Reconstructs from logs who held a lock when. Changes of holder give start and end times, and a rejection shows the holder at that moment.
  * Periods without evidence are marked unknown, never guessed.
  */
-import { emptyRecord } from '../../../core/lock.ts';
-import type { LossCause } from '../../../reports/diagnosis/evidence.ts';
-import type { ObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
-import type { Incident } from '../../../reports/diagnosis/incident.ts';
-import { next, noHistory } from '../../../reports/history/history.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { incidentsOfLog, withObservedChanges } from './lost-leaders.ts';
-import type { LockLogEntry, LoggedLockName, Rejection } from './entry.ts';
-import { groupRejections } from './rejections.ts';
-import { raceMs, sightingsIn, withoutFailedCreations, type HolderSighting } from './sightings.ts';
+import { emptyLockRecord } from '../../../core/lock.ts';
+import type { LockLossCause } from '../../../reports/diagnosis/evidence.ts';
+import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
+import type { LockLossIncident } from '../../../reports/diagnosis/incident.ts';
+import { applyWriteToLeadershipHistory, emptyLeadershipHistory } from '../../../reports/history/history.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { lockLossesInLog, withUnloggedHolderChanges } from './lost-leaders.ts';
+import type { LockLogEntry, LoggedLockName, LoggedViolation } from './entry.ts';
+import { mergeRepeatedRejections } from './rejections.ts';
+import {
+  concurrentWriteWindowMs,
+  holderSightingsInLog,
+  withoutFailedLockCreations,
+  type HolderSighting,
+} from './sightings.ts';
 
-export interface TimelineSpan extends Period {
+export interface TimelineSpan extends TimePeriod {
   /** `unknown`: the holder changed during the span, but the change is not in the logs. */
   readonly kind: 'held' | 'free' | 'unknown';
   readonly holder: string | null;
@@ -24,17 +29,17 @@ export interface TimelineSpan extends Period {
   readonly pod: string | null;
   readonly requester: string | null;
   /** Why the leader was lost, if nobody led because of that. */
-  readonly cause?: LossCause;
+  readonly cause?: LockLossCause;
 }
 
-export interface LockTimeline extends Period {
+export interface LockTimeline extends TimePeriod {
   readonly lock: LoggedLockName;
   /** Whether `toMs` is the present, so that the last span is still going on. */
   readonly isLive: boolean;
   /** The spans of the period, contiguous and in time order. */
   readonly spans: readonly TimelineSpan[];
-  readonly rejections: readonly Rejection[];
-  readonly incidents: readonly Incident[];
+  readonly rejections: readonly LoggedViolation[];
+  readonly incidents: readonly LockLossIncident[];
 }
 
 /** The holder that the lock itself names. */
@@ -50,23 +55,23 @@ const marginMinMs = 15_000;
 const marginPart = 0.04;
 
 /** Builds the timeline of a lock. All `entries` and `observed` must be about `lock`. `now` is the holder at the end of the period. */
-export function timelineOf(
+export function lockTimelineOf(
   lock: LoggedLockName,
   entries: readonly LockLogEntry[],
-  asked?: Period,
+  asked?: TimePeriod,
   now?: CurrentHolder,
-  observed: readonly ObservedLoss[] = [],
+  observed: readonly LockLossWithFacts[] = [],
 ): LockTimeline {
-  const stored = withoutFailedCreations(entries);
-  const incidents = incidentsOfLog(stored, observed);
-  const known = withObservedChanges(lock, stored, observed);
+  const stored = withoutFailedLockCreations(entries);
+  const incidents = lockLossesInLog(stored, observed);
+  const known = withUnloggedHolderChanges(lock, stored, observed);
   const vacancies = incidents.flatMap((each) => vacancyOf(each, known) ?? []);
   const period =
     asked ??
     periodAround([...known, ...vacancies.map(({ fromMs, toMs }) => ({ atMs: fromMs, lastMs: toMs }))]);
   const { fromMs } = period;
   const toMs = Math.max(fromMs + 1, period.toMs);
-  const all = spansOf(sightingsIn(known, now?.holder), fromMs);
+  const all = spansOf(holderSightingsInLog(known, now?.holder), fromMs);
   if (now === undefined) extendLast(all, toMs, false);
   else addCurrentHolder(all, now, period);
   const spans = vacancies
@@ -87,13 +92,13 @@ export function timelineOf(
     toMs,
     isLive: now !== undefined,
     spans,
-    rejections: groupRejections(entries),
+    rejections: mergeRepeatedRejections(entries),
     incidents: incidents.filter(({ time, ledAgain }) => Date.parse(ledAgain ?? time) >= fromMs),
   };
 }
 
 function vacancyOf(
-  { time, holder, leaderlessMs, cause, ongoing }: Incident,
+  { time, holder, leaderlessMs, cause, ongoing }: LockLossIncident,
   entries: readonly LockLogEntry[],
 ): TimelineSpan | null {
   if (leaderlessMs === null || leaderlessMs === 0) return null;
@@ -104,7 +109,7 @@ function vacancyOf(
       kind === 'change' &&
       holder !== null &&
       record.newHolder === holder &&
-      Math.abs(atMs - renewedMs) < raceMs,
+      Math.abs(atMs - renewedMs) < concurrentWriteWindowMs,
   );
   const fromMs = Math.max(renewedMs, (taken?.atMs ?? -Infinity) + 1);
   const toMs = Math.max(fromMs, renewedMs + leaderlessMs);
@@ -116,7 +121,7 @@ function withVacancy(spans: readonly TimelineSpan[], lost: TimelineSpan): readon
   // Without a next holder, nothing shows that the last one has come back. The log dates a takeover a little differently.
   const taken = spans.find((each) => each.kind === 'held' && each.fromMs > lost.fromMs && each.isFromKnown);
   const isOpen = !lost.isToKnown;
-  const isNear = taken !== undefined && Math.abs(taken.fromMs - lost.toMs) < raceMs;
+  const isNear = taken !== undefined && Math.abs(taken.fromMs - lost.toMs) < concurrentWriteWindowMs;
   const toMs = isOpen || isNear ? (taken?.fromMs ?? Math.max(lost.toMs, spans.at(-1)?.toMs ?? 0)) : lost.toMs;
   const before = spans
     .filter((each) => each.fromMs < lost.fromMs)
@@ -127,7 +132,7 @@ function withVacancy(spans: readonly TimelineSpan[], lost: TimelineSpan): readon
   return [...before, { ...lost, toMs, isToKnown: !isOpen || taken !== undefined }, ...after];
 }
 
-function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[]): Period {
+function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[]): TimePeriod {
   // `Math.min(...list)` overflows the stack for long lists.
   const first = entries.reduce((ms, { atMs }) => Math.min(ms, atMs), Infinity);
   const last = entries.reduce((ms, { lastMs }) => Math.max(ms, lastMs), -Infinity);
@@ -142,11 +147,18 @@ function periodAround(entries: readonly Pick<LockLogEntry, 'atMs' | 'lastMs'>[])
  */
 function spansOf(sightings: readonly HolderSighting[], fromMs: number): TimelineSpan[] {
   const spans: TimelineSpan[] = [];
-  let history = noHistory;
+  let history = emptyLeadershipHistory;
   for (const { atMs, holder, by } of sightings) {
     const [before, last, isNext] = [history.term, spans.at(-1), by !== undefined];
-    const record = { ...emptyRecord, holder };
-    history = next(history, { did: 'stored', record, atMs, isNext, client: null, pod: null });
+    const record = { ...emptyLockRecord, holder };
+    history = applyWriteToLeadershipHistory(history, {
+      did: 'stored',
+      record,
+      atMs,
+      isNext,
+      client: null,
+      pod: null,
+    });
     const { term } = history;
     if (last === undefined) spans.push(newSpan(holder, Math.min(fromMs, atMs), false));
     else if (term?.release === null ? term.writes === 1 : before?.release === null) {
@@ -160,7 +172,7 @@ function spansOf(sightings: readonly HolderSighting[], fromMs: number): Timeline
 }
 
 /** If the last logged holder is not the current one, a change is missing from the logs. */
-function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, toMs }: Period): void {
+function addCurrentHolder(spans: TimelineSpan[], now: CurrentHolder, { fromMs, toMs }: TimePeriod): void {
   let last = spans.at(-1);
   if (last?.holder !== now.holder) {
     const confirmedMs = last?.toMs ?? fromMs;

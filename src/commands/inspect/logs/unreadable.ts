@@ -1,15 +1,15 @@
 /** Lines that may be violations and cannot be read. The time around them counts as not seen. Pure. */
-import type { CoverageGap } from '../../../reports/records/coverage.ts';
+import type { PeriodMissingFromReport } from '../../../reports/records/coverage.ts';
 
 /** Whether a text has a key or a message that only the record of a violation has. */
-export function hasViolationMarks(text: string): boolean {
+export function hasViolationRecordKeywords(text: string): boolean {
   return /\b(?:recordVersion|wouldBeHolder|alsoViolated)\b|lock write (?:rej|warn|aud|allow|byp)/.test(text);
 }
 
 /** Whether text that is not JSON seems to be the rest of a record. A crash of the machine leaves zero bytes in place of lines. */
-export function isFragment(text: string): boolean {
+export function isTruncatedLogRecord(text: string): boolean {
   return (
-    (text.includes('":') && hasViolationMarks(text)) ||
+    (text.includes('":') && hasViolationRecordKeywords(text)) ||
     /^\{"?\w*$|\{"level"|^[a-z" :]*ed"\}$|\0{8}/.test(text)
   );
 }
@@ -18,8 +18,8 @@ export function isFragment(text: string): boolean {
 const suspectKey = /^(?:record|lock|name|log|message|msg|stream)/;
 
 /** A damaged line is harmless only if enough of it is left to show that it is one of lockwarden's other lines. */
-export function mayBeViolation(line: string): boolean {
-  if (hasViolationMarks(line) || line.indexOf('{') !== line.lastIndexOf('{')) return true;
+export function mayBeDamagedViolationLine(line: string): boolean {
+  if (hasViolationRecordKeywords(line) || line.indexOf('{') !== line.lastIndexOf('{')) return true;
   if (/"msg":"[^"]+"/.test(line)) return false;
   const key = /\{"level":"(?:debug|info)","time":"[^"]+","(\w+)":/.exec(line)?.[1];
   return key === undefined || suspectKey.test(key);
@@ -29,13 +29,13 @@ export function mayBeViolation(line: string): boolean {
 const gapsMax = 1_000;
 
 /** The gaps of one log. Each reaches from the last readable line before a damaged one to the next. */
-export class UnreadableLines {
-  readonly #closed: CoverageGap[] = [];
+export class UnreadableLogPeriodTracker {
+  readonly #closed: PeriodMissingFromReport[] = [];
   #lastMs: number | null = null;
   /** The known times around the present run of damaged lines. `isDated`: the last of these lines shows its time. */
   #open: { readonly times: readonly number[]; readonly isDated: boolean } | null = null;
 
-  get gaps(): readonly CoverageGap[] {
+  get gaps(): readonly PeriodMissingFromReport[] {
     if (this.#open === null) return this.#closed;
     const { times, isDated } = this.#open;
     // A last line without a time may be from any later time.
@@ -59,6 +59,6 @@ export class UnreadableLines {
 }
 
 /** The extra milliseconds keep a gap from being empty, also at either end of a log. */
-function gapAround(times: readonly number[]): CoverageGap {
+function gapAround(times: readonly number[]): PeriodMissingFromReport {
   return { fromMs: Math.min(...times) - 1, toMs: Math.max(...times) + 1, cause: 'Unreadable' };
 }

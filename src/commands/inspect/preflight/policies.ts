@@ -5,7 +5,7 @@ import { apiVersion, type ClusterLockPolicySpec } from '../../../policy/api.ts';
 import { printYaml } from '../../../text/print/data.ts';
 
 /** The name by which the suite refers to the policies. */
-export const policyFile = 'policy.yaml';
+export const recommendedPolicyFileName = 'policy.yaml';
 
 /** The recommended policies and a test suite for them, both as YAML. */
 export function recommendedPolicies(report: PreflightReport): {
@@ -50,5 +50,5 @@ function suiteFor(policies: string, isAuditOnly: boolean): string {
     };
   });
   const lock = { start: { holder: 'leader' } };
-  return printYaml({ apiVersion, kind: 'LockTest', policies: [policyFile], lock, tests });
+  return printYaml({ apiVersion, kind: 'LockTest', policies: [recommendedPolicyFileName], lock, tests });
 }

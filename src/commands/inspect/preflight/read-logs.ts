@@ -1,33 +1,38 @@
 /** Judges the writes in audit logs for `preflight`, by the built-in defaults. */
-import type { AuditSource } from '../../history/audit-log.ts';
-import type { ReadCounts } from '../../history/audit-reader.ts';
+import type { AuditLogSource } from '../../history/audit-log.ts';
+import type { AuditLogReadStatistics } from '../../history/audit-reader.ts';
 import { caveatsOfAuditLog } from '../../history/caveats.ts';
-import { History, type HistoryOptions } from '../../history/history.ts';
-import { judgeAndDiagnose, rejectUnjudged } from '../../history/judge-logs.ts';
+import { PastWriteChecker, type PastWriteCheckerOptions } from '../../history/history.ts';
+import { checkAndDiagnoseAuditLogs, throwIfAuditLogIsInconclusive } from '../../history/judge-logs.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
-import { inputNameOf } from '../../../text/input/files.ts';
+import { displayNameOfInputFile } from '../../../text/input/files.ts';
 import { PolicyStore } from '../../../policy/store.ts';
-import { counted } from '../../../text/print/words.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
 
 const caveatOfLogs =
   'other webhooks, stuck rollouts and idle candidates were not checked, because an audit log does not show them';
 const caveatOfPolicies = 'no policies were read from a cluster, so the built-in defaults apply';
 
 /** @throws LockwardenError for an audit log that cannot be used */
-export async function readLogs(
-  source: AuditSource,
-  scope: Pick<HistoryOptions, 'namespace' | 'ownNamespace'>,
-): Promise<{ readonly report: PreflightReport; readonly read: ReadCounts; readonly history: History }> {
+export async function runPreflightOnAuditLogs(
+  source: AuditLogSource,
+  scope: Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>,
+): Promise<{
+  readonly report: PreflightReport;
+  readonly read: AuditLogReadStatistics;
+  readonly history: PastWriteChecker;
+}> {
   const { files } = source;
-  const history = new History({ ...scope, store: new PolicyStore(scope.ownNamespace) });
-  const { read, incidents } = await judgeAndDiagnose(source, history);
+  const history = new PastWriteChecker({ ...scope, store: new PolicyStore(scope.ownNamespace) });
+  const { read, incidents } = await checkAndDiagnoseAuditLogs(source, history);
   // The conclusion itself says so if only other namespaces had writes.
-  if (history.counts.writes > 0 || history.counts.elsewhere === 0) rejectUnjudged(files, read, history);
+  if (history.counts.writes > 0 || history.counts.elsewhere === 0)
+    throwIfAuditLogIsInconclusive(files, read, history);
   const report = preflightReport(
     history,
     {
       kind: 'audit-log',
-      name: files.map(inputNameOf).join(', '),
+      name: files.map(displayNameOfInputFile).join(', '),
       namespace: scope.namespace,
       lines: read.lines,
       ...history.span,
@@ -37,7 +42,7 @@ export async function readLogs(
   return { report: { ...report, incidents }, read, history };
 }
 
-function caveatsOfDryRuns({ counts: { dryRuns } }: History): readonly string[] {
-  const some = counted(dryRuns, 'checked write was a dry run', 'checked writes were dry runs');
+function caveatsOfDryRuns({ counts: { dryRuns } }: PastWriteChecker): readonly string[] {
+  const some = countWithNoun(dryRuns, 'checked write was a dry run', 'checked writes were dry runs');
   return dryRuns === 0 ? [] : [`${some}, which count like others here: \`lockwarden replay\` marks them`];
 }

@@ -2,26 +2,30 @@
 import { describeLock } from '../../../core/lock.ts';
 import { monotonicMs } from '../../../core/time.ts';
 import { mayBeElectionLock } from '../../../reports/diagnosis/elections.ts';
-import { windowSize } from '../../../reports/records/renewal-series.ts';
-import { counted } from '../../../text/print/words.ts';
-import { caveatsOf } from '../../history/caveats.ts';
-import { History } from '../../history/history.ts';
-import { foreseenFindings } from '../../history/lock-findings.ts';
+import { renewalIntervalsPerAnalysis } from '../../../reports/records/renewal-series.ts';
+import { countWithNoun } from '../../../text/print/words.ts';
+import { caveatsOfWriteChecking } from '../../history/caveats.ts';
+import { PastWriteChecker } from '../../history/history.ts';
+import { electionRiskFindings } from '../../history/lock-findings.ts';
 import { preflightReport, type PreflightReport } from '../../history/preflight-report.ts';
-import { describeLimit, type UnreadData } from '../cluster/limits.ts';
+import { describeUnreadData, type UnreadData } from '../cluster/limits.ts';
 import { LockLoader } from '../cluster/lock-loader.ts';
 import { LockStoreWatches } from '../cluster/lock-watches.ts';
-import { policiesUnreadMessage, tryPolicies, requirePoliciesRead } from '../cluster/policies.ts';
-import { orNull, type ClusterScope } from '../cluster/read.ts';
-import { ClusterReading } from '../cluster/reading.ts';
-import { readBriefDiagnosis } from '../cluster/rows/brief-diagnosis.ts';
-import { readHazards } from '../cluster/rows/hazards.ts';
-import { readIsRegistered } from '../cluster/rows/read-findings.ts';
+import {
+  policiesUnreadMessage,
+  readPoliciesCollectingErrors,
+  throwIfPolicyReadFailed,
+} from '../cluster/policies.ts';
+import { nullOnKubeError, type ClientAndNamespaces } from '../cluster/read.ts';
+import { BestEffortClusterReader } from '../cluster/reading.ts';
+import { diagnoseLocksWithoutLogs } from '../cluster/rows/brief-diagnosis.ts';
+import { readElectionRisks } from '../cluster/rows/hazards.ts';
+import { readIsWebhookRegistered } from '../cluster/rows/read-findings.ts';
 
 const caveatOfWatch =
   'a watch shows what was stored: not who wrote it, nor what was rejected, nor a write that changed nothing. So releases, renewals and deletions by the wrong pod are not found; an audit log (--audit-log) shows them';
 
-export interface WatchReport extends PreflightReport {
+export interface PreflightWatchReport extends PreflightReport {
   /** Whether lockwarden's webhook is registered already; null if that could not be read. */
   readonly isInstalled: boolean | null;
 }
@@ -31,15 +35,15 @@ export interface WatchReport extends PreflightReport {
  *
  * @throws KubeError if the cluster cannot be watched
  */
-export async function watchCluster(
-  scope: ClusterScope,
-  watching: (history: History) => Promise<unknown>,
-): Promise<{ readonly report: WatchReport; readonly limits: readonly UnreadData[] }> {
+export async function runPreflightByWatchingLocks(
+  scope: ClientAndNamespaces,
+  watching: (history: PastWriteChecker) => Promise<unknown>,
+): Promise<{ readonly report: PreflightWatchReport; readonly limits: readonly UnreadData[] }> {
   const { client, clock, namespace, ownNamespace } = scope;
   const startMs = clock.monotonicMs();
-  const before = await ClusterReading.begin(scope);
-  const policies = requirePoliciesRead(await tryPolicies(before));
-  const history = new History({ namespace, ownNamespace, store: policies.store });
+  const before = await BestEffortClusterReader.begin(scope);
+  const policies = throwIfPolicyReadFailed(await readPoliciesCollectingErrors(before));
+  const history = new PastWriteChecker({ namespace, ownNamespace, store: policies.store });
   const loader = new LockLoader(before, history.locks);
   const watches = new LockStoreWatches(scope, history);
   try {
@@ -51,14 +55,15 @@ export async function watchCluster(
   const watchedMs = Math.round(clock.monotonicMs() - startMs);
 
   // A request that fails now must not cost the report of a long watch.
-  const reading = (await orNull(ClusterReading.begin(scope))) ?? before;
-  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOf(history)]) reading.note(sentence);
+  const reading = (await nullOnKubeError(BestEffortClusterReader.begin(scope))) ?? before;
+  for (const sentence of [caveatOfWatch, ...watches.gaps, ...caveatsOfWriteChecking(history)])
+    reading.note(sentence);
   for (const error of policies.errors) reading.note(policiesUnreadMessage, error);
   // Without these facts, the identities of holders still name most pods.
-  await orNull(loader.addFacts(reading));
+  await nullOnKubeError(loader.addFacts(reading));
   await loader.findPods(reading);
-  const { incidents, abandoned, evidence } = await readBriefDiagnosis(reading, loader, watchedMs);
-  const { hazards } = await readHazards(reading, loader, policies, evidence);
+  const { incidents, abandoned, evidence } = await diagnoseLocksWithoutLogs(reading, loader, watchedMs);
+  const { hazards } = await readElectionRisks(reading, loader, policies, evidence);
   for (const sentence of tooShort(history)) reading.note(sentence);
   const limits = [...reading.takeLimits(), ...watches.limits];
 
@@ -69,24 +74,29 @@ export async function watchCluster(
     watchedMs,
     kinds: watches.kinds,
   } as const;
-  const report = preflightReport(history, source, limits.map(describeLimit));
+  const report = preflightReport(history, source, limits.map(describeUnreadData));
   const locks = report.locks.map((lock) => {
     const seen = history.locks.get(lock);
     // The report is about the watched period, so the Events of earlier near misses do not count.
     const found = { ...hazards.get(describeLock(lock)), 'near-miss': undefined };
     if (abandoned.has(describeLock(lock))) return { ...lock, findings: [] };
-    return seen === null ? lock : { ...lock, findings: foreseenFindings(seen, ownNamespace, found) };
+    return seen === null ? lock : { ...lock, findings: electionRiskFindings(seen, ownNamespace, found) };
   });
-  return { report: { ...report, locks, incidents, isInstalled: await readIsRegistered(reading) }, limits };
+  return {
+    report: { ...report, locks, incidents, isInstalled: await readIsWebhookRegistered(reading) },
+    limits,
+  };
 }
 
-function tooShort({ locks, options }: History): readonly string[] {
+function tooShort({ locks, options }: PastWriteChecker): readonly string[] {
   const { length } = [...locks.all()].filter(
     ({ lock, record, renewals }) =>
-      record?.holder != null && renewals.count <= windowSize && mayBeElectionLock(lock, options.ownNamespace),
+      record?.holder != null &&
+      renewals.count <= renewalIntervalsPerAnalysis &&
+      mayBeElectionLock(lock, options.ownNamespace),
   );
   if (length === 0) return [];
   return [
-    `${counted(length, 'lock was', 'locks were')} not renewed often enough to show a shared identity: watch for longer`,
+    `${countWithNoun(length, 'lock was', 'locks were')} not renewed often enough to show a shared identity: watch for longer`,
   ];
 }

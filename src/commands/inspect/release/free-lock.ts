@@ -1,14 +1,24 @@
 /** Frees a lock by hand, or the name of a lock that is gone, unless its holder may still be at work. */
-import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../../../api-server/errors.ts';
 import type { LockObject } from '../../../api-server/lock-resources.ts';
 import type { ObjectResponse } from '../../../api-server/requests.ts';
-import { releasersGroup } from '../../../core/identity.ts';
+import { forcedReleaseUserGroup } from '../../../core/identity.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { usageError } from '../../../runtime/errors.ts';
-import { findLock, type FoundLock } from '../cluster/one-lock.ts';
-import { holderStatusOf, whyChanged, whyForceIsNeeded, type HolderStatus } from './holding.ts';
-import { nextHolderOf } from './next-holder.ts';
-import { writeEvent, writeLock, type ReleaseRequest, type LockToRelease } from './write.ts';
+import { fetchLockWithHolder, type FetchedLockWithHolder } from '../cluster/one-lock.ts';
+import {
+  holderStatusOf,
+  whyConcurrentWriteStopsRelease,
+  whyForceIsNeeded,
+  type HolderStatus,
+} from './holding.ts';
+import { pollForNextHolder } from './next-holder.ts';
+import {
+  writeLockReleasedEvent,
+  writeReleasedLock,
+  type ReleaseRequest,
+  type LockToRelease,
+} from './write.ts';
 
 /** The result of a release. `Free`: nobody held the lock. `Held`: the lock was not changed, for the reason in `why`. */
 export interface ReleaseOutcome {
@@ -23,12 +33,12 @@ export interface ReleaseOutcome {
 }
 
 /** A message for the user during a release. A `warning` comes from the API server. */
-export interface ReleaseNotice {
+export interface ReleaseMessageForUser {
   readonly kind: 'warning' | 'note';
   readonly text: string;
 }
 
-type Notify = (notice: ReleaseNotice) => void;
+type Notify = (notice: ReleaseMessageForUser) => void;
 
 /** LIMIT: a leader renews every two seconds and an attempt takes far less, so renewals cannot cause five conflicts in a row. */
 const attemptsMax = 5;
@@ -41,11 +51,11 @@ const attemptsMax = 5;
 export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<ReleaseOutcome> {
   let previous: HolderStatus | 'nobody' | null = null;
   for (let attempt = 1; ; attempt += 1) {
-    const found = await findLock(task.scope, task.lock);
+    const found = await fetchLockWithHolder(task.scope, task.lock);
     const holding = holderStatusOf(found);
     try {
       if (holding === null) return await freeName(task, found, notify);
-      const change = previous === null ? null : whyChanged(previous, holding, task.force);
+      const change = previous === null ? null : whyConcurrentWriteStopsRelease(previous, holding, task.force);
       const obstacle = change ?? (task.force ? null : whyForceIsNeeded(holding));
       if (obstacle !== null) return { outcome: 'Held', why: obstacle, was: holding };
       return await store(task, found, holding, notify);
@@ -58,7 +68,11 @@ export async function freeLock(task: ReleaseRequest, notify: Notify): Promise<Re
 }
 
 /** Nobody holds the lock, but lockwarden may keep its name for the last holder, if somebody else has deleted or released it. */
-async function freeName(task: ReleaseRequest, found: FoundLock, notify: Notify): Promise<ReleaseOutcome> {
+async function freeName(
+  task: ReleaseRequest,
+  found: FetchedLockWithHolder,
+  notify: Notify,
+): Promise<ReleaseOutcome> {
   const { state, tombstone } = found;
   if (state?.reading.kind === 'unreadable' || !(await isNameKept(task, found, notify))) {
     requireLock(found, task.lock);
@@ -73,16 +87,20 @@ async function freeName(task: ReleaseRequest, found: FoundLock, notify: Notify):
  * Whether lockwarden still reserves the lock for its last holder. A dry run tells that exactly, and needs no permission to read the shared
  * facts.
  */
-async function isNameKept(task: ReleaseRequest, found: FoundLock, notify: Notify): Promise<boolean> {
+async function isNameKept(
+  task: ReleaseRequest,
+  found: FetchedLockWithHolder,
+  notify: Notify,
+): Promise<boolean> {
   try {
-    const { warnings } = await writeLock({ ...task, dryRun: true }, shownLock(found, null));
+    const { warnings } = await writeReleasedLock({ ...task, dryRun: true }, shownLock(found, null));
     return warnings.some(isAboutKeptName);
   } catch (error) {
     if (!(error instanceof KubeError) || isRace(error)) throw error;
     const { message } = error;
     if (isRejection(error) && isAboutKeptName(message)) return true;
     // A name or a namespace that cannot exist is not kept.
-    if (isKind(error, 'not-found') || isKind(error, 'invalid')) return false;
+    if (isKubeErrorOfKind(error, 'not-found') || isKubeErrorOfKind(error, 'invalid')) return false;
     if (found.tombstone !== null) throw error;
     notify({
       kind: 'note',
@@ -92,7 +110,7 @@ async function isNameKept(task: ReleaseRequest, found: FoundLock, notify: Notify
   }
 }
 
-function requireLock({ state }: FoundLock, lock: LockRef): void {
+function requireLock({ state }: FetchedLockWithHolder, lock: LockRef): void {
   const name = `\`${describeLock(lock)}\``;
   if (state === null) throw usageError(`${name} does not exist: check the name, and -n`);
   const { reading } = state;
@@ -104,17 +122,17 @@ function requireLock({ state }: FoundLock, lock: LockRef): void {
 /** Stores the released lock, unless lockwarden rejects that, and sees what becomes of it. */
 async function store(
   task: ReleaseRequest,
-  found: FoundLock,
+  found: FetchedLockWithHolder,
   was: HolderStatus | null,
   notify: Notify,
 ): Promise<ReleaseOutcome> {
   const shown = shownLock(found, was);
   let answer: ObjectResponse<LockObject>;
   try {
-    answer = await writeLock(task, shown);
+    answer = await writeReleasedLock(task, shown);
   } catch (error) {
     if (!isRejection(error)) throw error;
-    const advice = `; --force needs the permission to impersonate your own user and the group \`${releasersGroup}\``;
+    const advice = `; --force needs the permission to impersonate your own user and the group \`${forcedReleaseUserGroup}\``;
     return { outcome: 'Held', why: `${error.message}${task.force ? advice : ''}`, was };
   }
   for (const text of answer.warnings) notify({ kind: 'warning', text });
@@ -122,23 +140,25 @@ async function store(
   const released = { outcome: 'Released', why: null, was, mayComeBack } as const;
   if (task.dryRun) return released;
   // The lock is already released, so an API error only causes a warning.
-  await writeEvent(task, { ...shown, object: shown.object ?? answer.object }).catch((error: unknown) => {
-    if (!(error instanceof KubeError)) throw error;
-    notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
-  });
-  return mayComeBack ? { ...released, nextHolder: await nextHolderOf(task) } : released;
+  await writeLockReleasedEvent(task, { ...shown, object: shown.object ?? answer.object }).catch(
+    (error: unknown) => {
+      if (!(error instanceof KubeError)) throw error;
+      notify({ kind: 'note', text: `no Event was recorded: ${error.message}` });
+    },
+  );
+  return mayComeBack ? { ...released, nextHolder: await pollForNextHolder(task) } : released;
 }
 
-function shownLock({ object, now }: FoundLock, holding: HolderStatus | null): LockToRelease {
+function shownLock({ object, now }: FetchedLockWithHolder, holding: HolderStatus | null): LockToRelease {
   return { object, holder: holding?.holder ?? null, atMs: Math.round(now.min) };
 }
 
 function isRace(error: unknown): boolean {
-  return isKind(error, 'conflict') || isKind(error, 'already-exists');
+  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
 }
 
 function isRejection(error: unknown): error is KubeError {
-  return isKind(error, 'forbidden') && error.message.includes('[lockwarden ');
+  return isKubeErrorOfKind(error, 'forbidden') && error.message.includes('[lockwarden ');
 }
 
 function isAboutKeptName(message: string): boolean {

@@ -1,20 +1,20 @@
 /** What `lockwarden release` shows of a lock before it writes, and whether the lock may be freed. Pure. */
 import type { PodRef } from '../../../core/facts.ts';
 import { expiryOf } from '../../../core/expiry.ts';
-import { quote, seconds } from '../../../core/message.ts';
-import type { ProcessState } from '../../../core/process.ts';
-import { span } from '../../../core/span.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import { leaseViewOf, type LockView } from '../../../enforcement/judge/lock-view.ts';
+import { quoteUntrustedText, formatDurationInSeconds } from '../../../core/message.ts';
+import type { HolderProcessState } from '../../../core/process.ts';
+import { formatTimeSpan } from '../../../core/span.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import { leaseStateAndAgeOf, type LockDisplayState } from '../../../enforcement/judge/lock-view.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { FoundLock } from '../cluster/one-lock.ts';
+import type { FetchedLockWithHolder } from '../cluster/one-lock.ts';
 
 /** A held lock. Unknown or absent values are null. */
-export interface HolderStatus extends Pick<LockView, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
+export interface HolderStatus extends Pick<LockDisplayState, 'lease' | 'renewedAgoMs' | 'leaseDurationMs'> {
   readonly holder: string;
   /** The pod that lockwarden saw take the lock. */
   readonly pod: PodRef | null;
-  readonly process: ProcessState;
+  readonly process: HolderProcessState;
   /** Why the pod is not known, if the shared facts could not be read. */
   readonly caveat: string | null;
   /** The renew time as the lock has it, unparsed. */
@@ -28,15 +28,15 @@ export function holderStatusOf({
   holderProcess,
   now,
   caveat,
-}: FoundLock): HolderStatus | null {
-  const record = recordOf(state);
+}: FetchedLockWithHolder): HolderStatus | null {
+  const record = lockRecordOf(state);
   if (record?.holder == null) return null;
   return {
     holder: record.holder,
     pod: holderPod,
     process: holderProcess,
     caveat,
-    ...leaseViewOf(expiryOf(state, null, now, 0)),
+    ...leaseStateAndAgeOf(expiryOf(state, null, now, 0)),
     leaseDurationMs: record.leaseDurationMs,
     renewTime: record.renewTime?.raw ?? null,
   };
@@ -53,17 +53,17 @@ export function whyForceIsNeeded({ lease, process }: HolderStatus): string | nul
  * Why a concurrent write stops the release, or null if it does not. A user who forces the release of a live lock expects renewals, but not
  * a new holder.
  */
-export function whyChanged(
+export function whyConcurrentWriteStopsRelease(
   shown: HolderStatus | 'nobody',
   present: HolderStatus,
   force: boolean,
 ): string | null {
   if (shown === 'nobody' || present.holder !== shown.holder)
-    return `${quote(present.holder)} has taken it meanwhile`;
+    return `${quoteUntrustedText(present.holder)} has taken it meanwhile`;
   return force || present.renewTime === shown.renewTime ? null : 'its holder has renewed it meanwhile';
 }
 
-const processes: Readonly<Record<ProcessState, string>> = {
+const processes: Readonly<Record<HolderProcessState, string>> = {
   running: 'is not known to have ended',
   ended: 'has ended',
   abandoned: 'may still run: its pod was deleted before the kubelet reported its end',
@@ -77,9 +77,11 @@ export function describeHolderStatus(holding: HolderStatus): string {
   const whyUnknown = printable(caveat ?? 'lockwarden has not seen which pod took the lock');
   const where = pod === null ? whyUnknown : `pod ${pod.namespace}/${pod.name}`;
   const lease =
-    leaseDurationMs === null ? 'its lease has no duration' : `its lease is ${seconds(leaseDurationMs)}`;
+    leaseDurationMs === null
+      ? 'its lease has no duration'
+      : `its lease is ${formatDurationInSeconds(leaseDurationMs)}`;
   return [
-    `  holder   ${quote(holder)}`,
+    `  holder   ${quoteUntrustedText(holder)}`,
     `  process  ${processes[process]} (${where})`,
     `  renewed  ${describeAge(renewedAgoMs)}; ${lease}`,
     '',
@@ -88,5 +90,7 @@ export function describeHolderStatus(holding: HolderStatus): string {
 
 function describeAge(age: HolderStatus['renewedAgoMs']): string {
   if (age === null) return 'never, according to the lock';
-  return age.max === null ? `at least ${span(age.min)} ago` : `${span((age.min + age.max) / 2)} ago`;
+  return age.max === null
+    ? `at least ${formatTimeSpan(age.min)} ago`
+    : `${formatTimeSpan((age.min + age.max) / 2)} ago`;
 }

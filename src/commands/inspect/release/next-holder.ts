@@ -1,7 +1,7 @@
 /** Sees who takes a lock after its release. A leader that hangs but still renews is often the first. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KubeError } from '../../../api-server/errors.ts';
-import { lockPlace } from '../../../api-server/lock-resources.ts';
+import { lockApiLocation } from '../../../api-server/lock-resources.ts';
 import { get } from '../../../api-server/requests.ts';
 import { storedRecordOf } from '../../../core/locks/lock-object.ts';
 import type { ReleaseRequest } from './write.ts';
@@ -11,11 +11,11 @@ const reads = 12;
 const pauseMs = 250;
 
 /** The first holder that is seen. Null if there is none, or if the lock cannot be read: the release has succeeded all the same. */
-export async function nextHolderOf({ scope, lock }: ReleaseRequest): Promise<string | null> {
+export async function pollForNextHolder({ scope, lock }: ReleaseRequest): Promise<string | null> {
   try {
     for (let read = 0; read < reads; read += 1) {
       await sleep(pauseMs);
-      const object = await get(scope.client, lockPlace(lock));
+      const object = await get(scope.client, lockApiLocation(lock));
       const holder = (object && storedRecordOf(lock.kind, object))?.holder ?? '';
       if (holder !== '') return holder;
     }

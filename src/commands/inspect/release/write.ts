@@ -3,20 +3,25 @@ import { randomBytes } from 'node:crypto';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
-import { eventName, eventOf, eventsFor, type EventContent } from '../../../api-server/event.ts';
-import { lockPlace, type LockObject } from '../../../api-server/lock-resources.ts';
+import {
+  eventName,
+  buildEventObject,
+  eventCollectionFor,
+  type EventContent,
+} from '../../../api-server/event.ts';
+import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
 import type { User } from '../../../api-server/own-user.ts';
-import { create, exchange, type ObjectResponse } from '../../../api-server/requests.ts';
-import { releasersGroup } from '../../../core/identity.ts';
+import { create, sendObjectRequest, type ObjectResponse } from '../../../api-server/requests.ts';
+import { forcedReleaseUserGroup } from '../../../core/identity.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { releaseManager, releaseReasonAnnotation } from '../../../core/locks/write.ts';
+import { releaseCommandFieldManager, releaseReasonAnnotation } from '../../../core/locks/write.ts';
 import { apiVersionOf, newLock, releasedLock } from '../../../core/locks/lock-object.ts';
 import { mergePatch } from '../../../core/locks/merge-patch.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { ClusterScope } from '../cluster/read.ts';
+import type { ClientAndNamespaces } from '../cluster/read.ts';
 
 export interface ReleaseRequest {
-  readonly scope: ClusterScope;
+  readonly scope: ClientAndNamespaces;
   readonly config: KubeConfig;
   readonly lock: LockRef;
   readonly user: User;
@@ -43,18 +48,19 @@ const noteMax = 1_000;
  *
  * @throws KubeError, of the kind `conflict` or `already-exists` if somebody has written the lock since it was read
  */
-export async function writeLock(
+export async function writeReleasedLock(
   release: ReleaseRequest,
   shown: LockToRelease,
 ): Promise<ObjectResponse<LockObject>> {
   const { scope, config, lock, user, force, dryRun } = release;
-  const query = { fieldManager: releaseManager, ...(dryRun && { dryRun: 'All' }) };
+  const query = { fieldManager: releaseCommandFieldManager, ...(dryRun && { dryRun: 'All' }) };
   const method = shown.object === null ? 'POST' : 'PUT';
   const body = released(release, shown);
-  const writeWith = (client: KubeClient) => exchange(client, lockPlace(lock), { method, query, body });
+  const writeWith = (client: KubeClient) =>
+    sendObjectRequest(client, lockApiLocation(lock), { method, query, body });
   if (!force) return writeWith(scope.client);
   // The API server adds `system:authenticated` itself, and few users may impersonate it.
-  const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), releasersGroup];
+  const groups = [...user.groups.filter((group) => group !== 'system:authenticated'), forcedReleaseUserGroup];
   const releaser = createKubeClient(config, { impersonate: { user: user.name, groups } });
   try {
     return await writeWith(releaser);
@@ -76,7 +82,7 @@ function released({ lock, reason }: ReleaseRequest, { object, atMs }: LockToRele
 }
 
 /** @throws KubeError */
-export async function writeEvent(
+export async function writeLockReleasedEvent(
   release: ReleaseRequest,
   { object, holder, atMs }: LockToRelease,
 ): Promise<void> {
@@ -90,6 +96,9 @@ export async function writeEvent(
     note: printable(`${user.name} freed it by hand: ${reason}${was}`, noteMax),
   };
   const name = eventName(event, randomBytes(8).toString('hex'));
-  const body = eventOf({ content: event, name, count: 1, firstMs: atMs, lastMs: atMs }, releaseManager);
-  await create(scope.client, eventsFor(event), body);
+  const body = buildEventObject(
+    { content: event, name, count: 1, firstMs: atMs, lastMs: atMs },
+    releaseCommandFieldManager,
+  );
+  await create(scope.client, eventCollectionFor(event), body);
 }

@@ -1,26 +1,26 @@
 /** Says which recorded writes a cluster would reject if it enforced its policies, and which policy would let them pass. Pure. */
-import { asTexts } from '../../../core/locks/json.ts';
+import { asStringList } from '../../../core/locks/json.ts';
 import { lockKinds, type LockRef } from '../../../core/lock.ts';
-import { compatibleProfile, type Reason } from '../../../core/reasons.ts';
+import { compatibleEnforcementProfile, type ViolationReason } from '../../../core/reasons.ts';
 import type { Settings } from '../../../core/settings.ts';
 import {
-  exceptionOf,
-  exceptionRef,
-  exceptionSettings,
-  isReason,
+  exceptionPolicyForLock,
+  exceptionPolicyRefForLock,
+  settingsToAllowRejectedWriters,
+  isKnownViolationReason,
   type ExceptionPolicy,
-  type ExceptionSettings,
+  type PolicyExceptionSettings,
   type RejectedWriter,
 } from '../../history/exception.ts';
 import { parsePolicy, type Policy } from '../../../policy/policy.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { resolveEffectivePolicy } from '../../../policy/resolve.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import type { Rejection } from '../logs/entry.ts';
+import type { LoggedViolation } from '../logs/entry.ts';
 
-type Violation = Rejection['record'];
+type Violation = LoggedViolation['record'];
 
-export interface EnforcementForecast {
+export interface RejectionPredictor {
   /** The reasons for which the write would be rejected; none if it would pass. */
   rejectionsOf(record: Violation): readonly string[];
   /** The policy that lets `records`, which are rejected writes to one lock, pass. Null if no new policy can. */
@@ -28,23 +28,25 @@ export interface EnforcementForecast {
 }
 
 /** Without a cluster, a rejection stays one, and a write that passed is judged by the default profile. */
-export const forecastByRecords: EnforcementForecast = {
+export const logOnlyRejectionPredictor: RejectionPredictor = {
   rejectionsOf(record) {
-    const rejected = provenReasons(record).filter((reason) => compatibleProfile[reason] === 'Deny');
+    const rejected = provenReasons(record).filter(
+      (reason) => compatibleEnforcementProfile[reason] === 'Deny',
+    );
     return record.enforcement === 'Deny' ? [...new Set([record.reason, ...rejected])] : rejected;
   },
 
   exceptionFor(records) {
     const [lock, policy] = [lockOf(records[0]), records.at(-1)?.policy ?? ''];
-    const writers = writersOf(records, (record) => forecastByRecords.rejectionsOf(record));
+    const writers = writersOf(records, (record) => logOnlyRejectionPredictor.rejectionsOf(record));
     if (lock === null || writers === null) return null;
-    const settings = exceptionSettings(writers);
+    const settings = settingsToAllowRejectedWriters(writers);
     // A floor may void the exemptions of a LockPolicy. Any LockPolicy may override the rules of a ClusterLockPolicy.
     const isLocal =
       !policy.includes('/') ||
-      policy === describePolicy(exceptionRef('LockPolicy', lock)) ||
+      policy === describePolicy(exceptionPolicyRefForLock('LockPolicy', lock)) ||
       (policy.startsWith('lockpolicy/') && settings.exempt === undefined);
-    const exception = exceptionOf(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
+    const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
     const doubt = 'The cluster was not read. If a policy exempts somebody from this lock, add those here.';
     // A record names only the policy that set the rule. Others may cover the lock too.
     const rival = isLocal ? 'A floor' : 'A LockPolicy';
@@ -56,7 +58,7 @@ export const forecastByRecords: EnforcementForecast = {
 };
 
 /** Judges by the policies that the cluster has now, without the audit-only setting of the cluster or of whole namespaces. */
-export class ForecastByPolicies implements EnforcementForecast {
+export class PolicyBasedRejectionPredictor implements RejectionPredictor {
   readonly #store: PolicyStore;
   readonly #ownNamespace: string;
   readonly #added: readonly Policy[];
@@ -71,7 +73,8 @@ export class ForecastByPolicies implements EnforcementForecast {
   rejectionsOf(record: Violation): readonly string[] {
     const lock = lockOf(record);
     // A newer lockwarden may have rejected for a reason that this one does not know.
-    if (lock === null || !isReason(record.reason)) return forecastByRecords.rejectionsOf(record);
+    if (lock === null || !isKnownViolationReason(record.reason))
+      return logOnlyRejectionPredictor.rejectionsOf(record);
     return rejectionsBy(this.#settingsOf(lock), record);
   }
 
@@ -81,7 +84,11 @@ export class ForecastByPolicies implements EnforcementForecast {
     if (lock === null || writers === null) return null;
     // A tenant can apply a LockPolicy, so that is tried first.
     const candidates = (['LockPolicy', 'ClusterLockPolicy'] as const).map((kind) =>
-      exceptionOf(kind, lock, exceptionSettings(writers, this.#replacedBy(kind, lock))),
+      exceptionPolicyForLock(
+        kind,
+        lock,
+        settingsToAllowRejectedWriters(writers, this.#replacedBy(kind, lock)),
+      ),
     );
     const works = (candidate: ExceptionPolicy): boolean => {
       const policy = policyOf(candidate);
@@ -94,10 +101,10 @@ export class ForecastByPolicies implements EnforcementForecast {
   }
 
   /** A policy's exemptions replace those that it inherits, and an exception replaces the earlier one of its name. */
-  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): ExceptionSettings {
+  #replacedBy(kind: PolicyRef['kind'], lock: LockRef): PolicyExceptionSettings {
     const { usernames = [], groups = [] } = this.#settingsOf(lock)?.exempt ?? {};
     const exempt = { users: [...usernames], ...(groups.length > 0 && { groups: [...groups] }) };
-    const rules = this.#store.get(exceptionRef(kind, lock))?.inForce?.spec.rules;
+    const rules = this.#store.get(exceptionPolicyRefForLock(kind, lock))?.inForce?.spec.rules;
     return { rules, ...(usernames.length + groups.length > 0 && { exempt }) };
   }
 
@@ -117,25 +124,27 @@ export class ForecastByPolicies implements EnforcementForecast {
 }
 
 /** Whether a policy keeps all its locks from being enforced. One that names locks is an exception, and stays as it is. */
-export function preventsEnforcement({ layer, spec }: Policy): boolean {
+export function isBlanketNonEnforcingPolicy({ layer, spec }: Policy): boolean {
   return (layer.enforcement ?? 'Deny') !== 'Deny' && (spec.match?.names?.includes('*') ?? true);
 }
 
 function enforced(policy: Policy): Policy {
-  return preventsEnforcement(policy)
+  return isBlanketNonEnforcingPolicy(policy)
     ? { ...policy, layer: { ...policy.layer, enforcement: 'Deny' } }
     : policy;
 }
 
-function rejectionsBy(settings: Settings | null, record: Violation): readonly Reason[] {
+function rejectionsBy(settings: Settings | null, record: Violation): readonly ViolationReason[] {
   if (settings === null || settings.exempt.usernames.includes(record.requester)) return [];
   return provenReasons(record).filter((reason) => settings.enforcement[reason] === 'Deny');
 }
 
 /** The records of earlier releases do not say which violations were only suspected. Those count as proven. */
-function provenReasons(record: Violation): readonly Reason[] {
-  const capped = asTexts(record.neverRefusedFor);
-  return [record.reason, ...record.alsoViolated].filter(isReason).filter((each) => !capped.includes(each));
+function provenReasons(record: Violation): readonly ViolationReason[] {
+  const capped = asStringList(record.neverRefusedFor);
+  return [record.reason, ...record.alsoViolated]
+    .filter(isKnownViolationReason)
+    .filter((each) => !capped.includes(each));
 }
 
 /** The writers of the records. Null if a record names no user, or one whose name the log has cut or escaped. */
@@ -146,7 +155,7 @@ function writersOf(
   if (records.some(({ requester }) => requester === '' || /…$|\\u\{/.test(requester))) return null;
   return records.map((record) => ({
     user: record.requester,
-    reasons: rejectionsOf(record).filter(isReason),
+    reasons: rejectionsOf(record).filter(isKnownViolationReason),
   }));
 }
 

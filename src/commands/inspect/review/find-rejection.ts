@@ -1,16 +1,16 @@
 /** Finds one rejection by its uid, with the other log entries about its lock and the policy that would let it pass. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
-import { policyDocument } from '../../history/exception.ts';
-import { ForecastByPolicies, forecastByRecords } from './enforcing.ts';
-import { lockKey, type LockLogEntry, type Rejection } from '../logs/entry.ts';
-import { readAllPolicies } from './may-enforce.ts';
-import { NewestEntries } from '../logs/newest.ts';
-import { readPeriod } from './read-period.ts';
-import { groupRejections, isOfSecondPod } from '../logs/rejections.ts';
-import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
+import { formatPolicyAsYaml } from '../../history/exception.ts';
+import { PolicyBasedRejectionPredictor, logOnlyRejectionPredictor } from './enforcing.ts';
+import { loggedLockKey, type LockLogEntry, type LoggedViolation } from '../logs/entry.ts';
+import { readAllPoliciesOrNull } from './may-enforce.ts';
+import { NewestLogEntries } from '../logs/newest.ts';
+import { readLogEntriesOfPeriod } from './read-period.ts';
+import { mergeRepeatedRejections, isDuplicateIdentityRejection } from '../logs/rejections.ts';
+import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../logs/sources/options.ts';
 
-export interface FoundRejection {
-  readonly rejection: Rejection;
+export interface RejectionWithRemedy {
+  readonly rejection: LoggedViolation;
   readonly ofLock: readonly LockLogEntry[];
   /**
    * `passes`: enforcing the present policies would not reject the write. `none`: only a change of another policy can help.
@@ -22,39 +22,50 @@ export interface FoundRejection {
 }
 
 /** @throws LockwardenError unless exactly one review's uid starts with `uid` */
-export async function findRejection(uid: string, sources: LogSources, io: SourceIo): Promise<FoundRejection> {
+export async function findRejectionByUid(
+  uid: string,
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+): Promise<RejectionWithRemedy> {
   const { namespace } = sources;
-  const startMs = startTimeOf(sources, io) ?? -Infinity;
+  const startMs = logPeriodStartMs(sources, io) ?? -Infinity;
   const isAsked = ({ lastMs, record }: LockLogEntry): boolean =>
     lastMs >= startMs && (namespace === undefined || record.namespace === namespace);
   const hasUid = ({ kind, record }: LockLogEntry): boolean =>
     kind === 'rejection' && record.reviewUid.startsWith(uid);
   // INVARIANT: matching entries are stored separately, so that other, newer lines cannot evict them.
-  const [matches, all] = [new NewestEntries(), new NewestEntries()];
+  const [matches, all] = [new NewestLogEntries(), new NewestLogEntries()];
   const onEntry = (entry: LockLogEntry): void => {
     if (!isAsked(entry)) return;
     if (hasUid(entry)) matches.add(entry);
     all.add(entry);
   };
-  const summarised = (await readPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
+  const summarised = (await readLogEntriesOfPeriod(sources, io, { onEntry })).summarised.filter(isAsked);
 
-  const rejection = singleMatch(uid, groupRejections([...matches.entries(), ...summarised.filter(hasUid)]));
+  const rejection = singleMatch(
+    uid,
+    mergeRepeatedRejections([...matches.entries(), ...summarised.filter(hasUid)]),
+  );
   const { record } = rejection;
-  const ofLock = [...all.entries(), ...summarised].filter((each) => lockKey(each.record) === lockKey(record));
+  const ofLock = [...all.entries(), ...summarised].filter(
+    (each) => loggedLockKey(each.record) === loggedLockKey(record),
+  );
   const store = sources.cluster
-    ? ((await readAllPolicies({ ...sources, namespace: record.namespace }, io))?.store ?? null)
+    ? ((await readAllPoliciesOrNull({ ...sources, namespace: record.namespace }, io))?.store ?? null)
     : null;
   const enforcing =
-    store === null ? forecastByRecords : new ForecastByPolicies(store, sources.lockwardenNamespace);
+    store === null
+      ? logOnlyRejectionPredictor
+      : new PolicyBasedRejectionPredictor(store, sources.lockwardenNamespace);
   const found = { rejection, ofLock };
-  if (isOfSecondPod(record)) return { ...found, wayOut: 'wanted', policy: '' };
+  if (isDuplicateIdentityRejection(record)) return { ...found, wayOut: 'wanted', policy: '' };
   if (enforcing.rejectionsOf(record).length === 0) return { ...found, wayOut: 'passes', policy: '' };
   const exception = enforcing.exceptionFor([record]);
   if (exception === null) return { ...found, wayOut: 'none', policy: '' };
-  return { ...found, wayOut: 'policy', policy: policyDocument(exception) };
+  return { ...found, wayOut: 'policy', policy: formatPolicyAsYaml(exception) };
 }
 
-function singleMatch(uid: string, matches: readonly Rejection[]): Rejection {
+function singleMatch(uid: string, matches: readonly LoggedViolation[]): LoggedViolation {
   const uids = [...new Set(matches.map(({ record }) => record.reviewUid))].slice(0, 5);
   if (uids.length > 1)
     throw usageError(`several uids start with \`${uid}\`: give more of one (${uids.join(', ')})`);

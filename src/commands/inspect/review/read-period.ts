@@ -1,29 +1,33 @@
 /** Reads what happened in a period: from logs, and in a cluster also from the summary where the logs end. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { parseNamespace } from '../../../replica/config.ts';
-import type { Coverage } from '../../../reports/records/coverage.ts';
-import { kubeconfigOf, withClient } from '../cluster/connect.ts';
-import { readFences } from '../cluster/fences.ts';
-import { isNamespaceMissing, orNull } from '../cluster/read.ts';
-import type { LockLogEntry, LoggedIncident, Rejection } from '../logs/entry.ts';
+import type { ReportTimeCoverage } from '../../../reports/records/coverage.ts';
+import { kubeconfigOf, withKubeClient } from '../cluster/connect.ts';
+import { readFenceNamesByLock } from '../cluster/fences.ts';
+import { isNamespaceMissing, nullOnKubeError } from '../cluster/read.ts';
+import type { LockLogEntry, LoggedLockLoss, LoggedViolation } from '../logs/entry.ts';
 import { LogEntryCollector } from '../logs/sources/collector.ts';
-import { startTimeOf, type LogSources, type SourceIo } from '../logs/sources/options.ts';
-import { checkSources, readEntries } from '../logs/sources/read-entries.ts';
-import { Cluster, NoReplicas } from '../logs/sources/replicas.ts';
-import { noSummary, readSummary, SummaryBeyondLogs } from '../logs/summary.ts';
+import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from '../logs/sources/options.ts';
+import { validateLogSourceFlags, readLogEntries } from '../logs/sources/read-entries.ts';
+import { LazyClusterConnection, NoReplicasError } from '../logs/sources/replicas.ts';
+import {
+  summaryConfigMapNotFound,
+  readSummaryConfigMap,
+  SummaryAndLogDeduplicator,
+} from '../logs/summary.ts';
 
-export interface Listeners {
+export interface LogEntryListeners {
   /** Gets every entry of the logs, also those before the period and from other namespaces. */
   readonly onEntry: (entry: LockLogEntry) => void;
-  readonly onIncident?: (incident: LoggedIncident) => void;
+  readonly onIncident?: (incident: LoggedLockLoss) => void;
   /** Whether to skip the summary, for a report that needs details that only logs have. */
   readonly logsOnly?: boolean;
 }
 
-export interface PeriodReading {
-  readonly coverage: Coverage;
+export interface LogPeriodReadResult {
+  readonly coverage: ReportTimeCoverage;
   /** The violations of the period that only the summary has, in all namespaces. */
-  readonly summarised: readonly Rejection[];
+  readonly summarised: readonly LoggedViolation[];
   /** The number of rejections in the logs, before any filter. */
   readonly rejections: number;
   /** At least this many changes of holder were judged in the period and the namespace. */
@@ -31,49 +35,51 @@ export interface PeriodReading {
 }
 
 /** @throws LockwardenError if there is neither a log nor a summary to read; KubeError if a request to the cluster fails */
-export async function readPeriod(
-  sources: LogSources,
-  io: SourceIo,
-  listeners: Listeners,
-): Promise<PeriodReading> {
-  checkSources(sources);
-  const cluster = new Cluster(sources);
+export async function readLogEntriesOfPeriod(
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+  listeners: LogEntryListeners,
+): Promise<LogPeriodReadResult> {
+  validateLogSourceFlags(sources);
+  const cluster = new LazyClusterConnection(sources);
   return readFrom(cluster, sources, io, listeners).finally(() => cluster.close());
 }
 
 /** The namespace that was asked about, if it is known not to exist. Files and `--server` may be of any cluster, so none is asked for them. */
-export async function missingNamespaceOf(sources: LogSources): Promise<string | null> {
+export async function requestedNamespaceIfMissing(sources: LogSourceOptions): Promise<string | null> {
   const { namespace } = sources;
   if (namespace === undefined || !readsCluster(sources)) return null;
-  const isMissing = await withClient(kubeconfigOf(sources), (client) =>
+  const isMissing = await withKubeClient(kubeconfigOf(sources), (client) =>
     isNamespaceMissing(client, namespace),
   );
   return isMissing ? namespace : null;
 }
 
 /** True if a cluster is read that has a fence, or whose fences cannot be listed. */
-export async function mayHaveFences(sources: LogSources): Promise<boolean> {
+export async function clusterMayHaveFences(sources: LogSourceOptions): Promise<boolean> {
   if (!readsCluster(sources)) return false;
-  const fences = await withClient(kubeconfigOf(sources), (client) => orNull(readFences(client)));
+  const fences = await withKubeClient(kubeconfigOf(sources), (client) =>
+    nullOnKubeError(readFenceNamesByLock(client)),
+  );
   return fences === null || fences.size > 0;
 }
 
-function readsCluster({ cluster, live = false, server }: LogSources): boolean {
+function readsCluster({ cluster, live = false, server }: LogSourceOptions): boolean {
   return cluster || (live && server === undefined);
 }
 
 async function readFrom(
-  cluster: Cluster,
-  sources: LogSources,
-  io: SourceIo,
-  { onEntry, onIncident, logsOnly = false }: Listeners,
-): Promise<PeriodReading> {
-  const [fromMs, namespace] = [startTimeOf(sources, io), sources.namespace ?? null];
+  cluster: LazyClusterConnection,
+  sources: LogSourceOptions,
+  io: LogReaderIo,
+  { onEntry, onIncident, logsOnly = false }: LogEntryListeners,
+): Promise<LogPeriodReadResult> {
+  const [fromMs, namespace] = [logPeriodStartMs(sources, io), sources.namespace ?? null];
   const { summary, isFound, caveats } =
     sources.cluster && !logsOnly
-      ? await readSummary(cluster.client, parseNamespace(sources.lockwardenNamespace))
-      : noSummary;
-  const beyond = new SummaryBeyondLogs(summary, fromMs);
+      ? await readSummaryConfigMap(cluster.client, parseNamespace(sources.lockwardenNamespace))
+      : summaryConfigMapNotFound;
+  const beyond = new SummaryAndLogDeduplicator(summary, fromMs);
   const changes = { logged: 0, unsaved: 0 };
   const collector = new LogEntryCollector((entry) => {
     onEntry(entry);
@@ -86,10 +92,10 @@ async function readFrom(
   }, onIncident);
 
   try {
-    await readEntries(cluster, sources, io, collector);
+    await readLogEntries(cluster, sources, io, collector);
   } catch (error) {
-    if (!isFound || !(error instanceof NoReplicas || error instanceof KubeError)) throw error;
-    const why = error instanceof NoReplicas ? 'lockwarden has no pod' : error.message;
+    if (!isFound || !(error instanceof NoReplicasError || error instanceof KubeError)) throw error;
+    const why = error instanceof NoReplicasError ? 'lockwarden has no pod' : error.message;
     io.onCaveat(`only the summary was read, and no log: ${why}`);
   }
   for (const caveat of caveats) io.onCaveat(caveat);

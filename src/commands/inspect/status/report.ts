@@ -1,38 +1,38 @@
 /** Whether lockwarden protects a cluster, and what is wrong, from what the API server says about it. Pure. */
 import { describeLock } from '../../../core/lock.ts';
-import type { Failure } from '../../../enforcement/claims/failures.ts';
+import type { ReplicaTaskFailure } from '../../../enforcement/claims/failures.ts';
 import type { Suspension } from '../../../enforcement/judge/suspension.ts';
-import { describeBypass } from '../../../reports/records/bypass.ts';
-import { instantText } from '../../../text/print/words.ts';
-import { findingCodes, isProblem, type FindingCode } from '../../history/finding-codes.ts';
-import { certsFactsOf } from '../certs/facts.ts';
+import { describeWebhookBypass } from '../../../reports/records/bypass.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
+import { findingCodes, findingNeedsAttention, type FindingCode } from '../../history/finding-codes.ts';
+import { installationCertsInfoOf } from '../certs/facts.ts';
 import { certsStatusOf as certificatesOf } from '../certs/report.ts';
-import { serverGapOf, type ServerGap } from '../cluster/api-servers.ts';
+import { worstApiServerFaultOf, type ApiServerFault } from '../cluster/api-servers.ts';
 import { assessCluster, type ClusterAssessment, type ProtectionVerdict } from '../cluster/assessment.ts';
-import { bypassesIn } from '../cluster/causes.ts';
-import { slowestTime } from '../cluster/clocks.ts';
-import type { GuardState, WebhookCallProof, StandInState } from '../cluster/guard.ts';
-import { objectOf, type InstallationObjects } from '../cluster/installation.ts';
-import { describeLimit, limitLines } from '../cluster/limits.ts';
-import type { LockedOut } from '../cluster/lockouts.ts';
-import type { TwoInstallations } from '../cluster/own-namespace.ts';
+import { recentWebhookBypassesIn } from '../cluster/causes.ts';
+import { slowestApiServerTimeMs } from '../cluster/clocks.ts';
+import type { LockwardenHealth, WebhookCallProof, StandInState } from '../cluster/guard.ts';
+import { foundObjectOrNull, type InstallationCertObjects } from '../cluster/installation.ts';
+import { describeUnreadData, unreadDataWarningLines } from '../cluster/limits.ts';
+import type { LockWithRejectedCandidates } from '../cluster/lockouts.ts';
+import type { InstallationConflict } from '../cluster/own-namespace.ts';
 import {
   invalidPoliciesIn,
-  riskyPoliciesIn,
+  policiesRejectingCurrentHolder,
   type InvalidPolicy,
-  type RiskyPolicy,
+  type PolicyRejectingCurrentHolder,
 } from '../cluster/policies.ts';
-import { rowsOf, type LockRow } from '../cluster/rows/lock-rows.ts';
-import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
+import { lockRowsOf, type LockRow } from '../cluster/rows/lock-rows.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
 import { unmatchedPoliciesIn, type UnmatchedPolicy } from '../cluster/unmatched-policies.ts';
 
 /** The JSON of `status`. Instants are like `2026-01-02T03:04:05Z`, in the API server's time. Null means not known. */
 export interface ClusterStatus {
   readonly namespace: string;
   /** Absent unless lockwarden was installed in two namespaces. */
-  readonly installations?: TwoInstallations;
+  readonly installations?: InstallationConflict;
   readonly at: string;
-  readonly state: GuardState['state'];
+  readonly state: LockwardenHealth['state'];
   /** Whether thefts are rejected. */
   readonly protected: boolean;
   /** Why the cluster is not protected; null if it is. */
@@ -48,13 +48,13 @@ export interface ClusterStatus {
     readonly uncalled: readonly string[];
     /** A lower bound on the difference between their clocks; 0 within the default tolerance. */
     readonly clockSkewMs: number;
-    readonly gap: ServerGap | null;
+    readonly gap: ApiServerFault | null;
   } | null;
   /** The tasks that fail at a replica, with the reasons that it gives. */
-  readonly failures: readonly Failure[];
+  readonly failures: readonly ReplicaTaskFailure[];
   readonly suspension: Suspension | null;
   /** The locks that have no leader because of lockwarden. */
-  readonly lockedOut: readonly LockedOut[];
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** The last writes of the past hour that ended a live lease although no replica had allowed them, newest first. */
   readonly bypasses: readonly { readonly lock: string; readonly at: string; readonly message: string }[];
   readonly lastProof: WebhookCallProof | null;
@@ -71,7 +71,7 @@ export interface ClusterStatus {
   /** The stand-in: whether the API server protects Leases while lockwarden is down. */
   readonly switch: StandInState;
   readonly invalidPolicies: readonly InvalidPolicy[];
-  readonly riskyPolicies: readonly RiskyPolicy[];
+  readonly riskyPolicies: readonly PolicyRejectingCurrentHolder[];
   /** The policies that match no lock; absent if none is known. */
   readonly unmatchedPolicies?: readonly UnmatchedPolicy[];
   readonly locks: {
@@ -97,27 +97,36 @@ export interface StatusReport extends ClusterStatus {
   };
 }
 
-function apiServersOf({ servers }: GuardState): ClusterStatus['apiServers'] {
+function apiServersOf({ servers }: LockwardenHealth): ClusterStatus['apiServers'] {
   if (servers === null) return null;
   const { count, proven, uncalled, clockSkewMs } = servers;
   const names = uncalled.map(({ name }) => name);
-  return { count, proven, uncalled: names, clockSkewMs: clockSkewMs?.min ?? 0, gap: serverGapOf(servers) };
+  return {
+    count,
+    proven,
+    uncalled: names,
+    clockSkewMs: clockSkewMs?.min ?? 0,
+    gap: worstApiServerFaultOf(servers),
+  };
 }
 
-type CertificateObjects = Pick<InstallationObjects, 'secret' | 'lease'>;
+type CertificateObjects = Pick<InstallationCertObjects, 'secret' | 'lease'>;
 
-export function clusterStatusOf(snapshot: Snapshot, certificateObjects: CertificateObjects): StatusReport {
+export function clusterStatusOf(
+  snapshot: ClusterSnapshot,
+  certificateObjects: CertificateObjects,
+): StatusReport {
   const { own, objects, context } = snapshot;
   const { certificates, ...replicas } = replicasOf(snapshot, certificateObjects);
-  const assessment = assessCluster(snapshot, rowsOf(snapshot), certificates.isKnown && !certificates.ok);
+  const assessment = assessCluster(snapshot, lockRowsOf(snapshot), certificates.isKnown && !certificates.ok);
   const { rows, verdict, headline, tone, next, causes } = assessment;
   const findings = rankedFindings(rows);
-  const limits = limitsOf(snapshot);
+  const limits = unreadDataOfSnapshot(snapshot);
   const unmatchedPolicies = unmatchedPoliciesIn(snapshot, rows, null);
   return {
     namespace: objects.namespace,
     ...(objects.installations !== null && { installations: objects.installations }),
-    at: instantText(objects.nowMs),
+    at: formatRfc3339Seconds(objects.nowMs),
     state: own.state,
     protected: verdict.answer === 'yes',
     why: verdict.answer === 'yes' ? null : verdict.sentence,
@@ -127,31 +136,31 @@ export function clusterStatusOf(snapshot: Snapshot, certificateObjects: Certific
     failures: own.failures,
     suspension: own.suspension,
     lockedOut: assessment.lockedOut,
-    bypasses: bypassesIn(snapshot).map((each) => ({
+    bypasses: recentWebhookBypassesIn(snapshot).map((each) => ({
       lock: each.lock,
-      at: instantText(each.atMs),
-      message: describeBypass(each),
+      at: formatRfc3339Seconds(each.atMs),
+      message: describeWebhookBypass(each),
     })),
     lastProof: own.lastProof,
     ...replicas,
     certificates,
     switch: own.standIn,
     invalidPolicies: invalidPoliciesIn(context.policies),
-    riskyPolicies: riskyPoliciesIn(context.policies),
+    riskyPolicies: policiesRejectingCurrentHolder(context.policies),
     ...(unmatchedPolicies.length > 0 && { unmatchedPolicies }),
     locks: {
       count: rows.length,
       isComplete: snapshot.hasAllLocks,
       // If lockwarden is installed elsewhere, `own-namespace` is wrong, because it assumes that the given namespace is lockwarden's.
       problems: findings.filter(
-        ({ code }) => isProblem(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
+        ({ code }) => findingNeedsAttention(code) && (code !== 'own-namespace' || own.state !== 'Elsewhere'),
       ),
       abandoned: findings
         .filter(({ code }) => code === 'abandoned')
         .map(({ lock, message }) => ({ lock, message })),
     },
-    limits: limits.map(describeLimit),
-    summary: { headline, tone, next, causes, unread: limitLines(limits) },
+    limits: limits.map(describeUnreadData),
+    summary: { headline, tone, next, causes, unread: unreadDataWarningLines(limits) },
   };
 }
 
@@ -170,15 +179,15 @@ function rankedFindings(rows: readonly LockRow[]): ClusterStatus['locks']['probl
 }
 
 function replicasOf(
-  { own, objects }: Snapshot,
+  { own, objects }: ClusterSnapshot,
   certificateObjects: CertificateObjects,
 ): Pick<ClusterStatus, 'replicas' | 'silentReplicas' | 'certificates'> {
   const { namespace, namespaceObject, configuration, roster, heartbeat } = objects;
   const certs = certificatesOf(
-    certsFactsOf({
+    installationCertsInfoOf({
       ...certificateObjects,
       namespace,
-      nowMs: slowestTime(objectOf(heartbeat), objects.nowMs),
+      nowMs: slowestApiServerTimeMs(foundObjectOrNull(heartbeat), objects.nowMs),
       namespaceExists: namespaceObject.kind !== 'missing' || heartbeat.kind !== 'missing',
       configuration,
       replicas: roster,

@@ -4,22 +4,22 @@
  */
 import { isAdmissionPolicy } from '../../../enforcement/cel/admission-paths.ts';
 import type { AdmissionPolicy, KubeObject } from '../../../api-server/objects.ts';
-import { unixMs } from '../../../api-server/unix-ms.ts';
-import { quotesEarlierRenewal } from '../../../enforcement/cel/stale-view.ts';
+import { timestampToUnixMs } from '../../../api-server/unix-ms.ts';
+import { isQuotedRenewTimeStale } from '../../../enforcement/cel/stale-view.ts';
 import {
-  answersHeartbeatQuestion,
-  frozenViewsIn,
-  ignoresFrozenViews,
-  type SeenHeartbeat,
+  answersCachedHeartbeatQuery,
+  frozenLeaseViewsNotedIn,
+  policySkipsFrozenLeaseViews,
+  type CachedHeartbeatRenewTime,
 } from '../../../enforcement/stand-in/frozen-view.ts';
 import { isHeartbeatLive } from '../../../enforcement/stand-in/guard.ts';
-import { recordOf } from '../../../election/record.ts';
-import { askForHeartbeats } from '../../../replica/probe/canary-path.ts';
-import type { GuardObjects } from '../cluster/guard-objects.ts';
-import { objectOf } from '../cluster/installation.ts';
-import type { ClusterScope } from '../cluster/read.ts';
+import { leaseRecordFromSpec } from '../../../election/record.ts';
+import { fetchHeartbeatsSeenByApiServers } from '../../../replica/probe/canary-path.ts';
+import type { LockwardenHealthObjects } from '../cluster/guard-objects.ts';
+import { foundObjectOrNull } from '../cluster/installation.ts';
+import type { ClientAndNamespaces } from '../cluster/read.ts';
 
-type Objects = Pick<GuardObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
+type Objects = Pick<LockwardenHealthObjects, 'configuration' | 'standIn' | 'heartbeat' | 'nowMs'>;
 
 /** LIMIT: the leader writes the stand-in right after the webhook configuration. Stamps have whole seconds. */
 const writtenWithinMs = 2_000;
@@ -31,14 +31,14 @@ const noticedWithinMs = 30_000;
 const connections = 4;
 
 /** What API servers say about the heartbeat. Empty for a user who may make no dry run on the canary. */
-export function askStandIn(
-  { client, clock }: ClusterScope,
-  { canary, namespace }: GuardObjects,
-): Promise<readonly SeenHeartbeat[]> {
+export function readHeartbeatsSeenByStandIn(
+  { client, clock }: ClientAndNamespaces,
+  { canary, namespace }: LockwardenHealthObjects,
+): Promise<readonly CachedHeartbeatRenewTime[]> {
   const addresses = Array.from({ length: connections }, () => null);
   const { signal } = new AbortController();
   return canary === 'proven'
-    ? askForHeartbeats(client, addresses, { clock, namespace, signal })
+    ? fetchHeartbeatsSeenByApiServers(client, addresses, { clock, namespace, signal })
     : Promise.resolve([]);
 }
 
@@ -48,60 +48,73 @@ export function askStandIn(
  *
  * @param answers those of API servers that were asked after `objects` were read
  */
-export function isUnproven(answers: readonly SeenHeartbeat[], objects: Objects): boolean {
+export function isStandInUnverified(answers: readonly CachedHeartbeatRenewTime[], objects: Objects): boolean {
   if (answeringPolicyIn(objects) === null) return false;
   return answers.length === 0 ? isNew(objects) : !answers.every((seen) => isCurrent(seen, objects));
 }
 
 /** What `status --wait` still waits for, or null. */
-export async function awaitedOfStandIn(scope: ClusterScope, objects: GuardObjects): Promise<string | null> {
-  const answers = await askStandIn(scope, objects);
-  const awaited = (answers.length === 0 ? [undefined] : answers).map((seen) => awaitedAfter(seen, objects));
+export async function readPendingStandInCondition(
+  scope: ClientAndNamespaces,
+  objects: LockwardenHealthObjects,
+): Promise<string | null> {
+  const answers = await readHeartbeatsSeenByStandIn(scope, objects);
+  const awaited = (answers.length === 0 ? [undefined] : answers).map((seen) =>
+    pendingStandInConditionFor(seen, objects),
+  );
   return awaited.find((each) => each !== null) ?? null;
 }
 
 /** @param seen the answer of an API server that was asked after `objects` were read; undefined without one */
-export function awaitedAfter(seen: SeenHeartbeat | undefined, objects: Objects): string | null {
+export function pendingStandInConditionFor(
+  seen: CachedHeartbeatRenewTime | undefined,
+  objects: Objects,
+): string | null {
   if (objects.heartbeat.kind === 'unread') return null;
-  const [policy, views] = [answeringPolicyIn(objects), frozenViewsIn(objectOf(objects.heartbeat))];
-  const isLoading = objects.standIn.some((each) => ageMsOf(objectOf(each), objects) < loadedWithinMs);
+  const [policy, views] = [
+    answeringPolicyIn(objects),
+    frozenLeaseViewsNotedIn(foundObjectOrNull(objects.heartbeat)),
+  ];
+  const isLoading = objects.standIn.some(
+    (each) => ageMsOf(foundObjectOrNull(each), objects) < loadedWithinMs,
+  );
   const loading = 'the API server to load the stand-in';
   const mayLearn = policy !== null && views.length === 0 && isNew(objects);
   const proof = mayLearn ? 'proof that the stand-in sees the heartbeat (at most 30s)' : null;
   if (seen === undefined) return proof;
   if (seen === null) {
     if (policy !== null) return isLoading ? loading : proof;
-    const mayFollow = ageMsOf(objectOf(objects.configuration), objects) < writtenWithinMs;
+    const mayFollow = ageMsOf(foundObjectOrNull(objects.configuration), objects) < writtenWithinMs;
     return mayFollow ? 'the leader to set up the stand-in' : null;
   }
   if (!isOutdated(seen, objects)) return isCurrent(seen, objects) ? null : proof;
-  if (views.includes(seen) && ignoresFrozenViews(policy, views)) return isLoading ? loading : null;
+  if (views.includes(seen) && policySkipsFrozenLeaseViews(policy, views)) return isLoading ? loading : null;
   return 'the stand-in to leave thefts to the webhook (an API server sees an outdated heartbeat)';
 }
 
 function answeringPolicyIn({ standIn }: Objects): AdmissionPolicy | null {
-  const found = standIn.map(objectOf).filter((each) => each !== null);
-  return found.filter(isAdmissionPolicy).find(answersHeartbeatQuestion) ?? null;
+  const found = standIn.map(foundObjectOrNull).filter((each) => each !== null);
+  return found.filter(isAdmissionPolicy).find(answersCachedHeartbeatQuery) ?? null;
 }
 
 function isOutdated(seen: string, objects: Objects): boolean {
-  const heartbeat = objectOf(objects.heartbeat);
-  return heartbeat === null || quotesEarlierRenewal(seen, heartbeat.spec?.renewTime ?? '');
+  const heartbeat = foundObjectOrNull(objects.heartbeat);
+  return heartbeat === null || isQuotedRenewTimeStale(seen, heartbeat.spec?.renewTime ?? '');
 }
 
 /** A frozen view looks like any other while the heartbeat stands still. */
-function isCurrent(seen: SeenHeartbeat, objects: Objects): boolean {
-  const record = recordOf(objectOf(objects.heartbeat)?.spec);
+function isCurrent(seen: CachedHeartbeatRenewTime, objects: Objects): boolean {
+  const record = leaseRecordFromSpec(foundObjectOrNull(objects.heartbeat)?.spec);
   return seen !== null && !isOutdated(seen, objects) && isHeartbeatLive(record, objects.nowMs);
 }
 
 /** A lock policy changes only some of the objects, so the oldest one dates the installation. */
 function isNew(objects: Objects): boolean {
-  return objects.standIn.every((each) => ageMsOf(objectOf(each), objects) < noticedWithinMs);
+  return objects.standIn.every((each) => ageMsOf(foundObjectOrNull(each), objects) < noticedWithinMs);
 }
 
 /** The time since an object's last write. A time in managedFields that lies in the future shows only that clocks differ. */
 function ageMsOf(object: KubeObject | null, { nowMs }: Objects): number {
-  const stamps = (object?.metadata?.managedFields ?? []).map((each) => unixMs(each.time));
+  const stamps = (object?.metadata?.managedFields ?? []).map((each) => timestampToUnixMs(each.time));
   return Math.abs(nowMs - Math.max(...stamps.filter((each) => each !== null)));
 }

@@ -1,6 +1,6 @@
 /** Finds what still rejects writes although lockwarden is suspended. Each result is a sentence with a remedy. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
+import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { AdmissionPolicy, AdmissionPolicyBinding } from '../../../api-server/objects.ts';
 import { create } from '../../../api-server/requests.ts';
 import {
@@ -8,28 +8,32 @@ import {
   admissionPolicyBindings,
   subjectAccessReviews,
 } from '../../../api-server/resources.ts';
-import { nameOf } from '../../../enforcement/cel/admission-paths.ts';
+import { metadataNameOf } from '../../../enforcement/cel/admission-paths.ts';
 import { celString } from '../../../enforcement/cel/cel.ts';
-import { isSuspendable, suspensionName, suspensionRule } from '../../../enforcement/cel/suspension.ts';
-import { configurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
+import {
+  hasSuspensionCheck,
+  suspensionRoleBindingName,
+  suspensionRbacRule,
+} from '../../../enforcement/cel/suspension.ts';
+import { webhookConfigurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { isFencePolicy } from '../../../enforcement/fence/objects.ts';
 import { standInNames } from '../../../enforcement/stand-in/policies.ts';
-import { objectOf, readObject } from '../cluster/installation.ts';
-import { namespaceOfCanary } from '../cluster/own-namespace.ts';
-import { caveatIfDenied, listEach } from '../cluster/read.ts';
-import type { ProbeResult, Rejecter } from './probes.ts';
+import { foundObjectOrNull, readObjectIfPermitted } from '../cluster/installation.ts';
+import { ownNamespaceInWebhookSelector } from '../cluster/own-namespace.ts';
+import { warningIfForbidden, forEachListedObject } from '../cluster/read.ts';
+import type { TheftDryRunResult, RejectingComponent } from './probes.ts';
 
 const removeWebhook = 'kubectl delete validatingwebhookconfiguration lockwarden';
 const removeBinding = 'kubectl delete validatingadmissionpolicybinding';
 
-const explanations: Readonly<Record<Rejecter, string>> = {
+const explanations: Readonly<Record<RejectingComponent, string>> = {
   replica: `a replica still rejects: it is of an earlier release, or cannot watch the suspension. Run: ${removeWebhook}`,
   'closed entry': `a policy still fails closed. Run: ${removeWebhook}`,
   'stand-in': `the stand-in still rejects. Run: ${removeBinding} lockwarden-switch`,
 };
 
-export function rejectionsIn(results: readonly ProbeResult[]): readonly string[] {
+export function describeRejectionsWhileSuspended(results: readonly TheftDryRunResult[]): readonly string[] {
   return Object.entries(explanations).flatMap(([rejecter, sentence]) => {
     const rejected = results.find(({ outcome }) => outcome === rejecter);
     return rejected === undefined ? [] : `${describeLock(rejected.lock)}: ${sentence}`;
@@ -59,29 +63,30 @@ async function deafAuthorizer(client: KubeClient, namespace: string): Promise<re
     apiGroups: [group],
     resources: [resource],
     verbs: [verb],
-  } = suspensionRule;
+  } = suspensionRbacRule;
   const spec = {
-    user: `system:serviceaccount:${namespace}:${suspensionName}`,
+    user: `system:serviceaccount:${namespace}:${suspensionRoleBindingName}`,
     groups: ['system:serviceaccounts', `system:serviceaccounts:${namespace}`],
     resourceAttributes: { group, resource, verb, namespace },
   };
-  const review = await create(client, subjectAccessReviews, { spec }).catch(nullIf('forbidden'));
+  const review = await create(client, subjectAccessReviews, { spec }).catch(nullOnErrorKind('forbidden'));
   const reason = review?.status?.reason ?? '';
-  if (review === null || (reason.includes(suspensionName) && review.status?.allowed === true)) return [];
+  if (review === null || (reason.includes(suspensionRoleBindingName) && review.status?.allowed === true))
+    return [];
   return [
     `the API server does not see the suspension (${reason || 'RBAC is off, or the RoleBinding is wrong'}), so the stand-in, fences and policies that fail closed still reject. Run: ${removeWebhook}`,
   ];
 }
 
 async function deafEntries(client: KubeClient, ownNamespace: string): Promise<readonly string[]> {
-  const configuration = objectOf(await readObject(client, configurationPlace));
-  const registered = namespaceOfCanary(configuration) ?? ownNamespace;
+  const configuration = foundObjectOrNull(await readObjectIfPermitted(client, webhookConfigurationPlace));
+  const registered = ownNamespaceInWebhookSelector(configuration) ?? ownNamespace;
   if (registered !== ownNamespace)
     return [
       `the webhook configuration is left from an installation in \`${registered}\`, and ignores this suspension. Run: ${removeWebhook}`,
     ];
   const deaf = (configuration?.webhooks ?? []).filter(
-    (entry) => entry.name?.startsWith('fail') === true && !isSuspendable(entry),
+    (entry) => entry.name?.startsWith('fail') === true && !hasSuspensionCheck(entry),
   );
   return deaf.length === 0
     ? []
@@ -93,18 +98,18 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
   const deaf = new Map<string, string>();
   const bindings: AdmissionPolicyBinding[] = [];
   const lists = Promise.all([
-    listEach(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
-    listEach(client, admissionPolicies, ({ object: policy }) => {
+    forEachListedObject(client, admissionPolicyBindings, ({ object }) => bindings.push(object)),
+    forEachListedObject(client, admissionPolicies, ({ object: policy }) => {
       const what = describePolicy(policy);
-      if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(nameOf(policy), what);
+      if (what !== null && ignoresSuspension(policy, ownNamespace)) deaf.set(metadataNameOf(policy), what);
     }),
   ]);
-  const unread = await caveatIfDenied('fences and the stand-in were not checked', lists);
+  const unread = await warningIfForbidden('fences and the stand-in were not checked', lists);
   const rejecting = bindings.flatMap((binding) => {
     const what = deaf.get(binding.spec?.policyName ?? '');
     const denies = binding.spec?.validationActions?.includes('Deny') === true;
     return what !== undefined && denies
-      ? `${what} still rejects. Run: ${removeBinding} ${nameOf(binding)}`
+      ? `${what} still rejects. Run: ${removeBinding} ${metadataNameOf(binding)}`
       : [];
   });
   return [...unread, ...rejecting];
@@ -113,13 +118,13 @@ async function deafPolicies(client: KubeClient, ownNamespace: string): Promise<r
 /** Says which of lockwarden's admission policies this is. Null if it is not lockwarden's. */
 function describePolicy(policy: AdmissionPolicy): string | null {
   if (isFencePolicy(policy)) return 'a fence that was applied by hand, or by an earlier release,';
-  const isStandIn = Object.values(standInNames).some((name) => nameOf(policy).includes(name));
+  const isStandIn = Object.values(standInNames).some((name) => metadataNameOf(policy).includes(name));
   return isStandIn ? 'the stand-in of an earlier release, or of another namespace,' : null;
 }
 
 function ignoresSuspension(policy: AdmissionPolicy, ownNamespace: string): boolean {
   const asks = (policy.spec?.variables ?? []).some(
-    (variable) => isSuspendable(variable) && variable.expression?.includes(celString(ownNamespace)),
+    (variable) => hasSuspensionCheck(variable) && variable.expression?.includes(celString(ownNamespace)),
   );
   return (policy.spec?.validations ?? []).length > 0 && !asks;
 }

@@ -1,36 +1,36 @@
 /** Dry runs of thefts, which show whether anything of lockwarden rejects them. */
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
-import { lockPlace, lockResources } from '../../../api-server/lock-resources.ts';
+import { lockApiLocation, lockResources } from '../../../api-server/lock-resources.ts';
 import type { Lease } from '../../../api-server/objects.ts';
 import { collectionPath, objectPath } from '../../../api-server/paths.ts';
-import { probeIdentity as identity } from '../../../core/canary.ts';
+import { dryRunHolderIdentity as identity } from '../../../core/canary.ts';
 import { expiryOf } from '../../../core/expiry.ts';
-import { emptyMemory, next } from '../../../core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory } from '../../../core/lock-memory.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { monotonicMs, secondIntervalOf } from '../../../core/time.ts';
-import { protectionWhileCalled } from '../../../enforcement/claims/protection.ts';
+import { monotonicMs, oneSecondIntervalFrom } from '../../../core/time.ts';
+import { protectionWhileWebhookIsCalled } from '../../../enforcement/claims/protection.ts';
 import type { TheftTarget } from '../../../enforcement/claims/thefts.ts';
-import { microTime } from '../../../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
 import { readLock } from '../../../core/locks/registry.ts';
-import { webhookCallClasses } from '../../../policy/classes.ts';
+import { groupNamespacesByWebhookSettings } from '../../../policy/classes.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
 import { readServerTimeMs } from '../cluster/installation.ts';
-import { caveatIfDenied, listEach } from '../cluster/read.ts';
+import { warningIfForbidden, forEachListedObject } from '../cluster/read.ts';
 
-export interface Probe {
+export interface TheftDryRun {
   readonly lock: LockRef;
   readonly request: KubeRequest;
   /** Whether lockwarden rejects this write, or warns of it, unless it is suspended. */
   readonly isViolation: boolean;
 }
 
-export type Rejecter = 'replica' | 'closed entry' | 'stand-in';
+export type RejectingComponent = 'replica' | 'closed entry' | 'stand-in';
 
-export interface ProbeResult extends Probe {
+export interface TheftDryRunResult extends TheftDryRun {
   /** What rejected the write. `failed`: it failed for a reason that has nothing to do with lockwarden, such as RBAC. */
-  readonly outcome: Rejecter | 'passed' | 'failed';
+  readonly outcome: RejectingComponent | 'passed' | 'failed';
   readonly message: string;
 }
 
@@ -40,32 +40,32 @@ const takeoversMax = 6;
 const query = { dryRun: 'All', fieldManager: identity };
 
 /** Takeovers of live Leases, and creations with a renew time in the past, which need no lock to exist. @throws KubeError */
-export async function chooseProbes(
+export async function chooseTheftDryRuns(
   client: KubeClient,
   store: PolicyStore,
   ownNamespace: string,
-): Promise<readonly Probe[]> {
+): Promise<readonly TheftDryRun[]> {
   const nowMs = await readServerTimeMs(client);
-  const byPolicies = new Map<EffectivePolicy, Probe>();
-  const listed = listEach(client, lockResources.Lease, ({ namespace, name, object }) => {
+  const byPolicies = new Map<EffectivePolicy, TheftDryRun>();
+  const listed = forEachListedObject(client, lockResources.Lease, ({ namespace, name, object }) => {
     const lock = { kind: 'Lease', namespace, name } as const;
     const effective = store.effectiveFor(lock);
     if (effective === null || byPolicies.has(effective)) return;
     const state = readLock('Lease', object);
     const isLive =
-      expiryOf(state, null, secondIntervalOf(nowMs), effective.settings.toleranceMs).verdict === 'live';
-    const memory = next(emptyMemory, {
+      expiryOf(state, null, oneSecondIntervalFrom(nowMs), effective.settings.toleranceMs).verdict === 'live';
+    const memory = nextLockMemory(emptyLockMemory, {
       kind: 'shown',
       state,
       source: 'list',
       at: monotonicMs(0),
       serverNow: null,
     });
-    if (isLive && rejectsTakeovers({ lock, memory, now: secondIntervalOf(nowMs) }, effective))
+    if (isLive && rejectsTakeovers({ lock, memory, now: oneSecondIntervalFrom(nowMs) }, effective))
       byPolicies.set(effective, takeover(lock, nowMs));
   });
-  await caveatIfDenied('', listed);
-  const closed = webhookCallClasses(store, ['Lease'], ownNamespace).special.filter(
+  await warningIfForbidden('', listed);
+  const closed = groupNamespacesByWebhookSettings(store, ['Lease'], ownNamespace).special.filter(
     ({ failurePolicy }) => failurePolicy === 'Fail',
   );
   const namespaces = new Set(['default', ...closed.flatMap(({ namespaces }) => namespaces.slice(0, 1))]);
@@ -74,29 +74,33 @@ export async function chooseProbes(
 }
 
 function rejectsTakeovers(target: TheftTarget, { settings }: EffectivePolicy): boolean {
-  return protectionWhileCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
+  return protectionWhileWebhookIsCalled(target, settings).gaps.every(({ ways }) => !ways.includes('Take'));
 }
 
-function takeover(lock: LockRef, nowMs: number): Probe {
-  const path = objectPath(lockPlace(lock));
+function takeover(lock: LockRef, nowMs: number): TheftDryRun {
+  const path = objectPath(lockApiLocation(lock));
   const body: Lease = {
-    spec: { holderIdentity: identity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) },
+    spec: {
+      holderIdentity: identity,
+      acquireTime: formatMicroTime(nowMs),
+      renewTime: formatMicroTime(nowMs),
+    },
   };
   const contentType = 'application/merge-patch+json';
   return { lock, isViolation: true, request: { method: 'PATCH', path, query, body, contentType } };
 }
 
-function staleCreation(namespace: string, store: PolicyStore): Probe {
+function staleCreation(namespace: string, store: PolicyStore): TheftDryRun {
   const lock = { kind: 'Lease', namespace, name: identity } as const;
   const spec: Lease['spec'] = {
     holderIdentity: identity,
     leaseDurationSeconds: 15,
     renewTime: '2020-01-01T00:00:00.000000Z',
   };
-  const path = collectionPath(lockPlace(lock));
+  const path = collectionPath(lockApiLocation(lock));
   const effective = store.resolve(lock);
   const isEnforced =
-    effective !== null && rejectsTakeovers({ lock, memory: emptyMemory, now: null }, effective);
+    effective !== null && rejectsTakeovers({ lock, memory: emptyLockMemory, now: null }, effective);
   const isViolation = isEnforced && effective.settings.enforcement.StaleRenewTime !== 'Audit';
   return {
     lock,
@@ -106,16 +110,19 @@ function staleCreation(namespace: string, store: PolicyStore): Probe {
 }
 
 /** The API server begins its message with the name of the webhook entry or policy. */
-const rejecters: readonly (readonly [RegExp, Rejecter])[] = [
+const rejecters: readonly (readonly [RegExp, RejectingComponent])[] = [
   [/admission webhook "[\w.-]+\.lockwarden\.dev" denied/u, 'replica'],
   [/failed calling webhook "[\w.-]+\.lockwarden\.dev"/u, 'closed entry'],
   [/ValidatingAdmissionPolicy 'lockwarden-switch'/u, 'stand-in'],
 ];
 
 /** Sends all at once, because a replica that is frozen makes each wait for two seconds. */
-export function tryProbes(client: KubeClient, probes: readonly Probe[]): Promise<readonly ProbeResult[]> {
+export function sendTheftDryRuns(
+  client: KubeClient,
+  probes: readonly TheftDryRun[],
+): Promise<readonly TheftDryRunResult[]> {
   return Promise.all(
-    probes.map(async (probe): Promise<ProbeResult> => {
+    probes.map(async (probe): Promise<TheftDryRunResult> => {
       try {
         const { warnings } = await client.request(probe.request);
         // A creation gets only a warning. That shows the state of the replica as well, because a suspended one does not warn.

@@ -1,9 +1,9 @@
 /** Stores and ends a suspension, and finds out whether that has taken effect. */
 import { randomBytes } from 'node:crypto';
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, KubeError, nullIf } from '../../../api-server/errors.ts';
-import { eventName, eventOf, eventsFor } from '../../../api-server/event.ts';
-import { ownName } from '../../../api-server/own-user.ts';
+import { isKubeErrorOfKind, KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
+import { eventName, buildEventObject, eventCollectionFor } from '../../../api-server/event.ts';
+import { readOwnUsername } from '../../../api-server/own-user.ts';
 import { create, remove, update } from '../../../api-server/requests.ts';
 import { roles } from '../../../api-server/resources.ts';
 import type { MonotonicClock } from '../../../runtime/ports.ts';
@@ -11,19 +11,19 @@ import { describeLock } from '../../../core/lock.ts';
 import {
   readSuspension,
   suspensionEvent,
-  suspensionObject,
-  suspensionPlace,
+  suspensionRoleBinding,
+  suspensionRoleBindingPlace,
   suspensionRole,
   type Suspension,
 } from '../../../enforcement/judge/suspension.ts';
-import { instantText } from '../../../text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../text/print/words.ts';
 import { readServerTimeMs } from '../cluster/installation.ts';
 import { requireOwnNamespace } from '../cluster/own-namespace.ts';
 import { readPolicies } from '../cluster/policies.ts';
-import { readOwnState } from '../cluster/read-cluster.ts';
-import type { ClusterScope } from '../cluster/read.ts';
-import { objectsIgnoringSuspension, rejectionsIn } from './leftovers.ts';
-import { chooseProbes, tryProbes, type ProbeResult } from './probes.ts';
+import { readHealthOnlySnapshot } from '../cluster/read-cluster.ts';
+import type { ClientAndNamespaces } from '../cluster/read.ts';
+import { objectsIgnoringSuspension, describeRejectionsWhileSuspended } from './leftovers.ts';
+import { chooseTheftDryRuns, sendTheftDryRuns, type TheftDryRunResult } from './probes.ts';
 
 /**
  * LIMIT: a suspension is promised to take effect within this time. Replicas and the API servers' caches of RBAC usually need a tenth of it.
@@ -39,30 +39,30 @@ export async function storeSuspension(
   forMs: number | null,
 ): Promise<Suspension> {
   const [by, nowMs] = await Promise.all([
-    ownName(client),
+    readOwnUsername(client),
     readServerTimeMs(client),
     requireOwnNamespace(client, namespace),
   ]);
-  const until = forMs === null ? null : instantText(nowMs + forMs + 999);
-  const place = suspensionPlace(namespace);
-  const body = suspensionObject(namespace, { by, reason, until });
+  const until = forMs === null ? null : formatRfc3339Seconds(nowMs + forMs + 999);
+  const place = suspensionRoleBindingPlace(namespace);
+  const body = suspensionRoleBinding(namespace, { by, reason, until });
   try {
     // The manifests have the Role, but an installation without them does not.
     await create(client, { ...roles, namespace }, suspensionRole)
-      .catch(nullIf('already-exists'))
-      .catch(nullIf('forbidden'));
-    const created = await create(client, place, body).catch(nullIf('already-exists'));
+      .catch(nullOnErrorKind('already-exists'))
+      .catch(nullOnErrorKind('forbidden'));
+    const created = await create(client, place, body).catch(nullOnErrorKind('already-exists'));
     return readSuspension(created ?? (await update(client, place, body)));
   } catch (error) {
-    if (isKind(error, 'forbidden'))
+    if (isKubeErrorOfKind(error, 'forbidden'))
       throw new KubeError('forbidden', `nothing was suspended: ${error.message}`);
-    if (!isKind(error, 'not-found')) throw error;
+    if (!isKubeErrorOfKind(error, 'not-found')) throw error;
     const why = `the namespace \`${namespace}\` does not exist; if it runs in another, name that with -n`;
     throw new KubeError('not-found', `nothing was suspended, because lockwarden is not installed: ${why}`);
   }
 }
 
-export interface SuspensionCheck {
+export interface SuspensionVerificationResult {
   /** Clauses about what still rejects, or could not be checked. */
   readonly problems: readonly string[];
   /** The number of dry runs that passed. */
@@ -70,22 +70,22 @@ export interface SuspensionCheck {
 }
 
 /** Tries dry runs until nothing rejects, or the time is over. A failed check is a problem too: the suspension is stored by now. */
-export async function checkSuspension(
+export async function verifySuspensionTookEffect(
   client: KubeClient,
   namespace: string,
   { clock, sleep }: { readonly clock: MonotonicClock; readonly sleep: (ms: number) => Promise<unknown> },
-): Promise<SuspensionCheck> {
+): Promise<SuspensionVerificationResult> {
   const deadline = clock.monotonicMs() + settleMs;
   try {
     const { store } = await readPolicies(client, null, namespace);
-    const probes = await chooseProbes(client, store, namespace);
+    const probes = await chooseTheftDryRuns(client, store, namespace);
     for (;;) {
       const isLast = clock.monotonicMs() >= deadline;
       const [results, deaf] = await Promise.all([
-        tryProbes(client, probes),
+        sendTheftDryRuns(client, probes),
         objectsIgnoringSuspension(client, namespace),
       ]);
-      const rejections = rejectionsIn(results);
+      const rejections = describeRejectionsWhileSuspended(results);
       const passed = results.filter(({ outcome }) => outcome === 'passed').length;
       if (isLast || rejections.length + deaf.length === 0)
         return { problems: [...rejections, ...deaf, ...unchecked(results)], passed };
@@ -97,13 +97,13 @@ export async function checkSuspension(
   }
 }
 
-function unchecked(results: readonly ProbeResult[]): readonly string[] {
+function unchecked(results: readonly TheftDryRunResult[]): readonly string[] {
   const isInconclusive = results.every(({ outcome }) => outcome === 'failed');
   return isInconclusive ? [`no dry run was possible: ${results[0]?.message ?? ''}`] : [];
 }
 
 /** Replicas record an Event too, but none may be running. It is only a record, so a failure is ignored. */
-export async function recordSuspension(
+export async function recordSuspensionEvent(
   client: KubeClient,
   namespace: string,
   suspension: Suspension,
@@ -112,8 +112,11 @@ export async function recordSuspension(
   const name = eventName(content, randomBytes(8).toString('hex'));
   const record = async (): Promise<unknown> => {
     const atMs = await readServerTimeMs(client);
-    const body = eventOf({ content, name, count: 1, firstMs: atMs, lastMs: atMs }, 'lockwarden-suspend');
-    return create(client, eventsFor(content), body);
+    const body = buildEventObject(
+      { content, name, count: 1, firstMs: atMs, lastMs: atMs },
+      'lockwarden-suspend',
+    );
+    return create(client, eventCollectionFor(content), body);
   };
   await record().catch(() => undefined);
 }
@@ -122,9 +125,12 @@ export async function recordSuspension(
 export async function endSuspension(client: KubeClient, namespace: string): Promise<boolean> {
   await requireOwnNamespace(client, namespace);
   try {
-    return (await remove(client, suspensionPlace(namespace)).catch(nullIf('not-found'))) !== null;
+    return (
+      (await remove(client, suspensionRoleBindingPlace(namespace)).catch(nullOnErrorKind('not-found'))) !==
+      null
+    );
   } catch (error) {
-    throw isKind(error, 'forbidden')
+    throw isKubeErrorOfKind(error, 'forbidden')
       ? new KubeError('forbidden', `nothing was resumed: ${error.message}`)
       : error;
   }
@@ -134,14 +140,16 @@ export async function endSuspension(client: KubeClient, namespace: string): Prom
  * The proof of protection that is still to be waited for, or null. The canary is rejected during a suspension too, so thefts of other locks
  * must be tried. Without an installation there is nothing to wait for. @throws KubeError
  */
-export async function missingProof(scope: ClusterScope): Promise<string | null> {
+export async function readPendingResumeCondition(scope: ClientAndNamespaces): Promise<string | null> {
   const { client, ownNamespace: namespace } = scope;
   const { store } = await readPolicies(client, null, namespace);
-  const { obstacle, suspension } = (await readOwnState(scope)).own;
+  const { obstacle, suspension } = (await readHealthOnlySnapshot(scope)).own;
   if (suspension !== null) return `the end of a new suspension by ${suspension.by}`;
   if (obstacle !== null) return obstacle.kind === 'NotInstalled' ? null : obstacle.awaited;
-  const thefts = (await chooseProbes(client, store, namespace)).filter(({ isViolation }) => isViolation);
-  const results = await tryProbes(client, thefts);
+  const thefts = (await chooseTheftDryRuns(client, store, namespace)).filter(
+    ({ isViolation }) => isViolation,
+  );
+  const results = await sendTheftDryRuns(client, thefts);
   const [first] = results;
   // One rejection is enough: the others may have passed because the user is exempt.
   if (first === undefined || results.some(({ outcome }) => outcome === 'replica')) return null;

@@ -1,50 +1,50 @@
 /** The data of `lockwarden ui`: the current locks, and the log entries of the last day. Read-only. */
 import { Backoff } from '../../../runtime/backoff.ts';
 import { createKubeClient } from '../../../api-server/client.ts';
-import { isTransient, KubeError } from '../../../api-server/errors.ts';
+import { isTransientError, KubeError } from '../../../api-server/errors.ts';
 import type { LockRef } from '../../../core/lock.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
-import type { ObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
-import { lockOfRecord } from '../../../reports/diagnosis/judged-writes.ts';
-import type { Period } from '../../../reports/records/coverage.ts';
-import { textMaxLength } from '../../../reports/records/record-schema.ts';
+import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
+import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
+import type { TimePeriod } from '../../../reports/records/coverage.ts';
+import { recordTextFieldMaxLength } from '../../../reports/records/record-schema.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { emptySummary } from '../../../stored/summary.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { LockStore } from '../../history/lock-store.ts';
-import type { SeenWrite } from '../../history/seen-write.ts';
+import type { LockHistoryStore } from '../../history/lock-store.ts';
+import type { ObservedLockWrite } from '../../history/seen-write.ts';
 import {
   assessCluster,
-  countsCaveat,
-  notableCause,
+  protectedLockCountCaveat,
+  worstNonTheftProblem,
   type ClusterAssessment,
   type ProtectionVerdict,
 } from '../cluster/assessment.ts';
-import { deniedClause } from '../cluster/causes.ts';
+import { readPermissionDeniedMessage } from '../cluster/causes.ts';
 import { kubeconfigOf } from '../cluster/connect.ts';
-import { limitLines, type UnreadData } from '../cluster/limits.ts';
-import type { LockedOut } from '../cluster/lockouts.ts';
-import { readCluster, type ReadCluster } from '../cluster/read-cluster.ts';
-import type { ClusterScope } from '../cluster/read.ts';
+import { unreadDataWarningLines, type UnreadData } from '../cluster/limits.ts';
+import type { LockWithRejectedCandidates } from '../cluster/lockouts.ts';
+import { readClusterSnapshot, type SnapshotWithLockLoader } from '../cluster/read-cluster.ts';
+import type { ClientAndNamespaces } from '../cluster/read.ts';
 import type { LockRow } from '../cluster/rows/lock-rows.ts';
-import { limitsOf, type Snapshot } from '../cluster/snapshot.ts';
+import { unreadDataOfSnapshot, type ClusterSnapshot } from '../cluster/snapshot.ts';
 import { WatchedCluster } from '../cluster/watched-cluster.ts';
 import {
-  lockKey,
-  parseChange,
+  loggedLockKey,
+  parseLoggedHolderChange,
   type LoggedHolderChange,
   type LockLogEntry,
   type LoggedLockName,
 } from '../logs/entry.ts';
-import { NewestEntries } from '../logs/newest.ts';
-import { hasChange, withoutFailedCreations } from '../logs/sightings.ts';
+import { NewestLogEntries } from '../logs/newest.ts';
+import { isHolderChangeLogged, withoutFailedLockCreations } from '../logs/sightings.ts';
 import { LogEntryCollector } from '../logs/sources/collector.ts';
-import type { LogSources, SourceIo } from '../logs/sources/options.ts';
-import { followEntries } from '../logs/sources/read-entries.ts';
+import type { LogSourceOptions, LogReaderIo } from '../logs/sources/options.ts';
+import { followLogEntries } from '../logs/sources/read-entries.ts';
 import type { CurrentHolder } from '../logs/timeline.ts';
 
 /** A lock that exists, or that appears in the logs. */
-export interface ShownLock extends LoggedLockName {
+export interface LockShownInUi extends LoggedLockName {
   /** The lock's row, as in `locks`. Null if the lock does not exist any more. */
   readonly row: LockRow | null;
   readonly now: CurrentHolder;
@@ -52,30 +52,30 @@ export interface ShownLock extends LoggedLockName {
   readonly createdMs?: number | null;
   readonly entries: readonly LockLogEntry[];
   /** The replicas' log entries about its lost leaders. */
-  readonly observed?: readonly ObservedLoss[] | undefined;
+  readonly observed?: readonly LockLossWithFacts[] | undefined;
 }
 
-export interface ShownProtection {
+export interface ProtectionStatusShownInUi {
   readonly verdict: Pick<ProtectionVerdict, 'answer' | 'sentence'> &
     Partial<Pick<ProtectionVerdict, 'locks' | 'leftOut' | 'isCertain'>>;
   /** A caveat that is shown after the counts of the locks. */
   readonly countsCaveat?: string;
-  readonly lockedOut: readonly LockedOut[];
+  readonly lockedOut: readonly LockWithRejectedCandidates[];
   /** What else `status` has in its first line. */
   readonly notice?: string | null;
 }
 
-export interface PageContent {
+export interface UiPageContent {
   /** The context of the kubeconfig, by which people know the cluster. */
   readonly context: string;
   /** By the API server's clock, in Unix milliseconds. */
   readonly nowMs: number;
   /** Set while the connection to the cluster is lost. The locks are then shown as they were last seen. */
   readonly isOutdated?: boolean;
-  readonly locks: readonly ShownLock[];
-  readonly protection: ShownProtection;
+  readonly locks: readonly LockShownInUi[];
+  readonly protection: ProtectionStatusShownInUi;
   /** The times for which rejections are known. */
-  readonly seen: readonly Period[];
+  readonly seen: readonly TimePeriod[];
   /** Sentences about facts that cannot be read. */
   readonly caveats: readonly string[];
 }
@@ -98,29 +98,35 @@ const logRetries = { baseMs: 2 * logRetryMs, capMs: 300_000 };
 /** LIMIT: the state of protection takes a dozen small requests. A suspension takes effect within the same time. */
 const objectsEveryMs = 3_000;
 
-export class LiveLocks {
+export class LiveUiDataSource {
   readonly #context: string;
-  readonly #scope: ClusterScope;
-  readonly #store: LockStore;
+  readonly #scope: ClientAndNamespaces;
+  readonly #store: LockHistoryStore;
   readonly #cluster: WatchedCluster;
-  readonly #io: SourceIo;
+  readonly #io: LogReaderIo;
   readonly #stopping = new AbortController();
-  readonly #logs = new NewestEntries();
-  readonly #observed: ObservedLoss[] = [];
+  readonly #logs = new NewestLogEntries();
+  readonly #observed: LockLossWithFacts[] = [];
   #watchedChanges: readonly LoggedHolderChange[] = [];
-  readonly #logErrors = new Map<LogSources, UnreadData>();
-  readonly #collectors = new Map<LogSources, LogEntryCollector>();
-  #content: Promise<PageContent> | null = null;
+  readonly #logErrors = new Map<LogSourceOptions, UnreadData>();
+  readonly #collectors = new Map<LogSourceOptions, LogEntryCollector>();
+  #content: Promise<UiPageContent> | null = null;
   #contentUntil = Infinity;
 
   /** @throws KubeError if no kind of lock can be listed */
-  static async start(options: LogSources, io: SourceIo): Promise<LiveLocks> {
+  static async start(options: LogSourceOptions, io: LogReaderIo): Promise<LiveUiDataSource> {
     const { namespace = null, lockwardenNamespace: ownNamespace } = options;
     const config = kubeconfigOf(options);
     const client = createKubeClient(config);
     const scope = { client, clock: io.clock, namespace, ownNamespace };
     try {
-      return new LiveLocks(config.currentContext, scope, await readCluster(scope), options, io);
+      return new LiveUiDataSource(
+        config.currentContext,
+        scope,
+        await readClusterSnapshot(scope),
+        options,
+        io,
+      );
     } catch (error) {
       client.close();
       throw error;
@@ -129,10 +135,10 @@ export class LiveLocks {
 
   private constructor(
     context: string,
-    scope: ClusterScope,
-    read: ReadCluster,
-    options: LogSources,
-    io: SourceIo,
+    scope: ClientAndNamespaces,
+    read: SnapshotWithLockLoader,
+    options: LogSourceOptions,
+    io: LogReaderIo,
   ) {
     this.#context = context;
     this.#scope = scope;
@@ -150,7 +156,7 @@ export class LiveLocks {
   }
 
   /** The present content of the page. Callers share a read that hangs, so that requests do not pile up. */
-  content(): Promise<PageContent> {
+  content(): Promise<UiPageContent> {
     if (this.#content === null || this.#io.clock.monotonicMs() >= this.#contentUntil) {
       this.#contentUntil = Infinity;
       this.#content = this.#readContent();
@@ -165,7 +171,7 @@ export class LiveLocks {
     this.#scope.client.close();
   }
 
-  async #readContent(): Promise<PageContent> {
+  async #readContent(): Promise<UiPageContent> {
     const { clock } = this.#io;
     const snapshot = await this.#cluster.next();
     const atMs = clock.monotonicMs();
@@ -178,22 +184,22 @@ export class LiveLocks {
       isOutdated: !this.#cluster.isLive,
       seen: [...this.#collectors.values()].flatMap((each) => each.coverage(emptySummary(), question).seen),
       locks: this.#locks(snapshot, assessment.rows),
-      protection: shownProtection(snapshot, assessment),
-      caveats: limitLines([...limitsOf(snapshot), ...this.#logErrors.values()]),
+      protection: protectionStatusForUi(snapshot, assessment),
+      caveats: unreadDataWarningLines([...unreadDataOfSnapshot(snapshot), ...this.#logErrors.values()]),
     };
     this.#contentUntil = atMs + Math.max(contentMs, (clock.monotonicMs() - atMs) / contentPart);
     return content;
   }
 
-  #locks({ seenAt }: Snapshot, rows: readonly LockRow[]): readonly ShownLock[] {
+  #locks({ seenAt }: ClusterSnapshot, rows: readonly LockRow[]): readonly LockShownInUi[] {
     const byLock = Map.groupBy([...this.#logs.entries(), ...this.#watchedChanges], ({ record }) =>
-      lockKey(record),
+      loggedLockKey(record),
     );
     const observed = Map.groupBy(this.#observed, ({ loss }) => loss.lock);
-    const existing = rows.map((row): ShownLock => {
+    const existing = rows.map((row): LockShownInUi => {
       const lock = { lockKind: row.kind, namespace: row.namespace, name: row.name };
-      const entries = withoutDuplicateChanges(byLock.get(lockKey(lock)) ?? []);
-      byLock.delete(lockKey(lock));
+      const entries = withoutDuplicateChanges(byLock.get(loggedLockKey(lock)) ?? []);
+      byLock.delete(loggedLockKey(lock));
       const createdMs = this.#store.get(row)?.last?.state.createdAt ?? null;
       return {
         ...lock,
@@ -201,11 +207,11 @@ export class LiveLocks {
         createdMs,
         now: { ...this.#currentHolder(row), expiredMs: this.#expiredMs(row, seenAt[row.kind]) },
         entries,
-        observed: observed.get(lockOfRecord(lock)),
+        observed: observed.get(lockNameInLogRecord(lock)),
       };
     });
     const now = { holder: null, sinceMs: null, expiredMs: null };
-    const deleted = [...byLock.values()].map((entries): ShownLock => {
+    const deleted = [...byLock.values()].map((entries): LockShownInUi => {
       const [{ record }] = entries as [LockLogEntry];
       const { lockKind, namespace, name } = record;
       return { lockKind, namespace, name, row: null, now, entries: withoutDuplicateChanges(entries) };
@@ -217,7 +223,7 @@ export class LiveLocks {
     const record = this.#store.get(lock)?.record ?? null;
     const holder = record?.holder ?? null;
     return {
-      holder: holder === null ? null : printable(holder, textMaxLength),
+      holder: holder === null ? null : printable(holder, recordTextFieldMaxLength),
       sinceMs: holder === null ? null : (record?.acquireTime?.at ?? null),
     };
   }
@@ -228,17 +234,20 @@ export class LiveLocks {
   }
 
   /** Records changes of holder from the watch. Logs also name the writer, but omit excluded locks and not every user may read them. */
-  #onWrite(seen: SeenWrite): void {
+  #onWrite(seen: ObservedLockWrite): void {
     const { kind, namespace, name } = seen.lock;
     const { holder } = this.#currentHolder(seen.lock);
     this.#store.wrote(seen);
     const { holder: newHolder } = this.#currentHolder(seen.lock);
     if (holder === newHolder) return;
-    const change = parseChange({ lockKind: kind, namespace, name, holder, newHolder }, this.#serverMs());
+    const change = parseLoggedHolderChange(
+      { lockKind: kind, namespace, name, holder, newHolder },
+      this.#serverMs(),
+    );
     if (change !== null) this.#watchedChanges = [...this.#watchedChanges.slice(1 - changesMax), change];
   }
 
-  async #followLogs(options: LogSources): Promise<void> {
+  async #followLogs(options: LogSourceOptions): Promise<void> {
     const { signal } = this.#stopping;
     const { namespace } = this.#scope;
     const onEntry = (entry: LockLogEntry): void => {
@@ -252,7 +261,7 @@ export class LiveLocks {
           if (this.#observed.push(observed) > changesMax) this.#observed.shift();
         });
         this.#collectors.set(options, collector);
-        await followEntries({ ...options, sinceMs: historyWindowMs }, this.#io, collector, signal);
+        await followLogEntries({ ...options, sinceMs: historyWindowMs }, this.#io, collector, signal);
         return;
       } catch (error) {
         if (!(error instanceof LockwardenError || error instanceof KubeError)) throw error;
@@ -264,7 +273,7 @@ export class LiveLocks {
             ? { consequence, error }
             : { consequence: `${consequence}: ${error.message}`, error: null },
         );
-        await this.#io.sleep(isTransient(error) ? backoff.nextMs() : logRetryMs, signal);
+        await this.#io.sleep(isTransientError(error) ? backoff.nextMs() : logRetryMs, signal);
       }
     }
   }
@@ -275,16 +284,16 @@ export class LiveLocks {
   }
 }
 
-export function shownProtection(
-  { own }: Snapshot,
+export function protectionStatusForUi(
+  { own }: ClusterSnapshot,
   { verdict, lockedOut, causes }: ClusterAssessment,
-): ShownProtection {
+): ProtectionStatusShownInUi {
   // The notes of the page name all missing permissions.
   const isDenied = verdict.answer === 'not known' && own.doubt?.kind === 'Denied';
-  const notable = notableCause(causes);
+  const notable = worstNonTheftProblem(causes);
   return {
-    verdict: isDenied ? { ...verdict, sentence: deniedClause } : verdict,
-    countsCaveat: countsCaveat(causes, verdict.locks),
+    verdict: isDenied ? { ...verdict, sentence: readPermissionDeniedMessage } : verdict,
+    countsCaveat: protectedLockCountCaveat(causes, verdict.locks),
     lockedOut,
     notice: notable?.kind === 'LockedOut' ? null : (notable?.headline ?? null),
   };
@@ -292,8 +301,9 @@ export function shownProtection(
 
 /** If both the watch and a log have the same change of holder, keeps only the logged one. */
 function withoutDuplicateChanges(entries: readonly LockLogEntry[]): readonly LockLogEntry[] {
-  const logged = withoutFailedCreations(entries).filter(({ record }) => record.reviewUid !== '');
+  const logged = withoutFailedLockCreations(entries).filter(({ record }) => record.reviewUid !== '');
   return entries.filter(
-    (entry) => entry.kind === 'rejection' || entry.record.reviewUid !== '' || !hasChange(logged, entry),
+    (entry) =>
+      entry.kind === 'rejection' || entry.record.reviewUid !== '' || !isHolderChangeLogged(logged, entry),
   );
 }

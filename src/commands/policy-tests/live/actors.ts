@@ -1,45 +1,45 @@
 /** The actors of a test on a cluster: ServiceAccounts, pods that never run, their tokens, and impersonated users. */
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import {
-  createAccount,
-  createPod,
+  createServiceAccount,
+  createUnscheduledPod,
   grantRole,
   requestToken,
-  untilAllowed,
-  withToken,
+  waitUntilRbacAllows,
+  kubeConfigWithToken,
   type RbacSubject,
 } from '../../../api-server/login/identity.ts';
 import { objectPath } from '../../../api-server/paths.ts';
 import { pods, roleBindings, roles, serviceAccounts } from '../../../api-server/resources.ts';
-import { kindTraits } from '../../../core/lock.ts';
-import type { Actor, Principal, Test } from '../test-case.ts';
-import { CreatedObjects } from './created.ts';
-import type { Session } from './session.ts';
+import { lockKindApiInfo } from '../../../core/lock.ts';
+import type { Actor, UserOrServiceAccount, Test } from '../test-case.ts';
+import { CreatedObjectTracker } from './created.ts';
+import type { TestClusterConnection } from './session.ts';
 
 /** LIMIT: an actor's token is valid for longer than any test runs. */
 const tokenSeconds = 3_600;
 const verbs = ['get', 'update', 'patch', 'delete'];
 
 export class LiveActors {
-  readonly #session: Session;
-  readonly #created: CreatedObjects;
+  readonly #session: TestClusterConnection;
+  readonly #created: CreatedObjectTracker;
   /** The API clients, keyed by the JSON of their principal, because several actors may share one principal. */
   readonly #clients = new Map<string, KubeClient>();
 
-  constructor(session: Session) {
+  constructor(session: TestClusterConnection) {
     this.#session = session;
-    this.#created = new CreatedObjects(session.admin);
+    this.#created = new CreatedObjectTracker(session.admin);
   }
 
   /** Creates the actors of the test, and waits until the API server authenticates and authorizes them. */
   async create(test: Test, roleName: string): Promise<void> {
     const { admin, signal } = this.#session;
     const { namespace, kind, name } = test.lock;
-    const { group, resource } = kindTraits[kind];
-    const principals = principalsOf(test);
+    const { group, resource } = lockKindApiInfo[kind];
+    const principals = usersAndAccountsOfTest(test);
     for (const account of principals.filter((as) => as.kind === 'account')) {
       const path = objectPath({ ...serviceAccounts, namespace: account.namespace, name: account.name });
-      await this.#created.createIfAbsent(path, () => createAccount(admin, account));
+      await this.#created.createIfAbsent(path, () => createServiceAccount(admin, account));
     }
 
     const role = { namespace, name: roleName };
@@ -57,7 +57,7 @@ export class LiveActors {
       principals.map(async (as) => {
         const client = await this.#connect(as);
         this.#clients.set(JSON.stringify(as), client);
-        await untilAllowed(client, access, describe(as), signal);
+        await waitUntilRbacAllows(client, access, describe(as), signal);
       }),
     );
   }
@@ -74,7 +74,7 @@ export class LiveActors {
     return this.#created.removeAll();
   }
 
-  async #connect(as: Principal): Promise<KubeClient> {
+  async #connect(as: UserOrServiceAccount): Promise<KubeClient> {
     const { admin, config } = this.#session;
     if (as.kind === 'user')
       return createKubeClient(config, { impersonate: { user: as.name, groups: as.groups } });
@@ -82,26 +82,26 @@ export class LiveActors {
     let pod = null;
     if (name !== null) {
       const path = objectPath({ ...pods, namespace, name });
-      pod = await this.#created.create(path, () => createPod(admin, { namespace, name }, as.name));
+      pod = await this.#created.create(path, () => createUnscheduledPod(admin, { namespace, name }, as.name));
     }
     const token = await requestToken(admin, as, { pod, expirationSeconds: tokenSeconds });
-    return createKubeClient(withToken(config, token));
+    return createKubeClient(kubeConfigWithToken(config, token));
   }
 }
 
 /** The distinct users and ServiceAccounts that write in a test. */
-export function principalsOf({ start, steps }: Test): readonly Principal[] {
+export function usersAndAccountsOfTest({ start, steps }: Test): readonly UserOrServiceAccount[] {
   const all = [start, ...steps].flatMap((each) => each?.actor.as ?? []);
   return [...new Map(all.map((as) => [JSON.stringify(as), as])).values()];
 }
 
-function subjectOf(as: Principal): RbacSubject {
+function subjectOf(as: UserOrServiceAccount): RbacSubject {
   return as.kind === 'user'
     ? { kind: 'User', apiGroup: 'rbac.authorization.k8s.io', name: as.name }
     : { kind: 'ServiceAccount', namespace: as.namespace, name: as.name };
 }
 
-function describe(as: Principal): string {
+function describe(as: UserOrServiceAccount): string {
   if (as.kind === 'user') return `the user \`${as.name}\``;
   return as.pod === null ? `the ServiceAccount \`${as.name}\`` : `the pod \`${as.pod}\``;
 }

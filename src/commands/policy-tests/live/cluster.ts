@@ -2,18 +2,18 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient, KubeRequest } from '../../../api-server/client.ts';
 import { KubeError } from '../../../api-server/errors.ts';
-import { lockPlace, type LockObject } from '../../../api-server/lock-resources.ts';
-import { collectionPath, objectPath, type ObjectPlace } from '../../../api-server/paths.ts';
+import { lockApiLocation, type LockObject } from '../../../api-server/lock-resources.ts';
+import { collectionPath, objectPath, type ObjectApiLocation } from '../../../api-server/paths.ts';
 import { patch } from '../../../api-server/requests.ts';
 import { pods } from '../../../api-server/resources.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { isObject } from '../../../core/locks/json.ts';
 import {
-  changedLock,
+  lockObjectWithRecord,
   newLock,
   releasedLock,
   storedRecordOf,
-  type ClientRecord,
+  type ClientElectionRecord,
 } from '../../../core/locks/lock-object.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import type { SimulatedLockRequest } from '../model/api-server.ts';
@@ -21,7 +21,7 @@ import type { WriteResponse } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Actor } from '../test-case.ts';
 import type { LiveActors } from './actors.ts';
-import { setupError, type Session } from './session.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
 
 const mergePatchType = 'application/merge-patch+json';
 
@@ -32,21 +32,26 @@ export class LiveCluster implements TestCluster {
   /** Whether somebody other than the test has created the lock. */
   isForeign = false;
   readonly #lock: LockRef;
-  readonly #session: Session;
+  readonly #session: TestClusterConnection;
   readonly #actors: Pick<LiveActors, 'clientOf'>;
   readonly #container: string;
-  readonly #place: ObjectPlace<LockObject>;
+  readonly #place: ObjectApiLocation<LockObject>;
   #dueMs = Infinity;
   /** The actor that took the lock last, unless it has released it. */
-  #holder: { readonly actor: Actor; readonly record: ClientRecord } | null = null;
+  #holder: { readonly actor: Actor; readonly record: ClientElectionRecord } | null = null;
 
   /** @param container the container that runs the elector */
-  constructor(lock: LockRef, session: Session, actors: Pick<LiveActors, 'clientOf'>, container = 'main') {
+  constructor(
+    lock: LockRef,
+    session: TestClusterConnection,
+    actors: Pick<LiveActors, 'clientOf'>,
+    container = 'main',
+  ) {
     this.#lock = lock;
     this.#session = session;
     this.#actors = actors;
     this.#container = container;
-    this.#place = lockPlace(lock);
+    this.#place = lockApiLocation(lock);
   }
 
   nowMs(): number {
@@ -63,7 +68,7 @@ export class LiveCluster implements TestCluster {
     const object = await this.#session.get(this.#place);
     if (object === null || this.#isOwn(object)) return object;
     this.isForeign = true;
-    throw setupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
+    throw testSetupError(`${describeLock(this.#lock)} is in the cluster already, and may be in use`);
   }
 
   async write(actor: Actor, request: SimulatedLockRequest): Promise<WriteResponse> {
@@ -124,8 +129,9 @@ export class LiveCluster implements TestCluster {
       object = (await this.#send(actor, { method: 'POST', body: newLock(this.#lock, record, nowMs) })).body;
     else if (!this.#isOwn(stored)) return;
     else if (storedRecordOf(kind, stored)?.holder !== record.holder)
-      object = (await this.#send(actor, { method: 'PUT', body: changedLock(kind, stored, record, nowMs) }))
-        .body;
+      object = (
+        await this.#send(actor, { method: 'PUT', body: lockObjectWithRecord(kind, stored, record, nowMs) })
+      ).body;
     if (isObject(object)) await this.#send(actor, { method: 'PUT', body: releasedLock(kind, object, nowMs) });
   }
 

@@ -8,9 +8,9 @@ import { isExcludedNamespace } from '../../../policy/built-in.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
 import { parsePolicy, type Policy } from '../../../policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../policy/resolve.ts';
-import { nameLabel, type Labels } from '../../../policy/selector.ts';
+import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
 
-export interface SuiteSurroundings {
+export interface TestLocksAndClusterState {
   /** The locks of the tests. */
   readonly locks: readonly LockRef[];
   /** The namespaces that the cluster has before the suite starts. */
@@ -21,12 +21,12 @@ export interface SuiteSurroundings {
 }
 
 type Match = NonNullable<ClusterLockPolicySpec['match']>;
-type Narrowing = (policy: Policy, surroundings: SuiteSurroundings) => Match;
+type Narrowing = (policy: Policy, surroundings: TestLocksAndClusterState) => Match;
 
 /** Narrows the policies to the tests' locks. They may still cover other locks, so the caller must look for those. */
-export function confinedPolicies(
+export function narrowPoliciesToTestLocks(
   policies: readonly Policy[],
-  surroundings: SuiteSurroundings,
+  surroundings: TestLocksAndClusterState,
 ): readonly Policy[] {
   const inNamespaces =
     narrowed(policies, toTestedNamespaces, surroundings) ??
@@ -40,7 +40,11 @@ export function confinedPolicies(
  * `inspectRenewals` also affect locks that the policy does not cover. So does a floor that turns these settings on
  * again.
  */
-export function affectsLock(policy: Policy, lock: LockRef, surroundings: SuiteSurroundings): boolean {
+export function policyAffectsLock(
+  policy: Policy,
+  lock: LockRef,
+  surroundings: TestLocksAndClusterState,
+): boolean {
   const { spec, scope } = policy;
   const { namespace } = lock;
   const turnsOff = ({ ref, spec: own }: Policy): boolean =>
@@ -54,15 +58,15 @@ export function affectsLock(policy: Policy, lock: LockRef, surroundings: SuiteSu
     : covers(policy, lock, surroundings);
 }
 
-function covers(policy: Policy, lock: LockRef, { labelsOf }: SuiteSurroundings): boolean {
+function covers(policy: Policy, lock: LockRef, { labelsOf }: TestLocksAndClusterState): boolean {
   const request = { lock, namespaceLabels: labelsOf(lock.namespace), policies: [policy], ownNamespace: '' };
   return resolveEffectivePolicy(request)?.policies.length === 1;
 }
 
 /** The existing namespaces in which a policy may cover locks. */
-export function namespacesInReachOf(
+export function namespacesMatchedByPolicy(
   { scope }: Policy,
-  { existing, labelsOf }: SuiteSurroundings,
+  { existing, labelsOf }: TestLocksAndClusterState,
 ): readonly string[] {
   return existing.filter((name) => scope.namespaceRank(name, labelsOf(name)) !== null);
 }
@@ -71,7 +75,7 @@ export function namespacesInReachOf(
 function narrowed(
   policies: readonly Policy[],
   narrowing: Narrowing,
-  surroundings: SuiteSurroundings,
+  surroundings: TestLocksAndClusterState,
 ): readonly Policy[] | null {
   const result: Policy[] = [];
   for (const policy of policies) {
@@ -86,7 +90,7 @@ function narrowed(
 }
 
 /** The precedence of the policies that cover a lock, as text to compare: each name with the number of less specific policies. */
-function orderOf(policies: readonly Policy[], lock: LockRef, surroundings: SuiteSurroundings): string {
+function orderOf(policies: readonly Policy[], lock: LockRef, surroundings: TestLocksAndClusterState): string {
   const labels = surroundings.labelsOf(lock.namespace);
   const ranked = [...policies, ...surroundings.installed]
     .filter((policy) => covers(policy, lock, surroundings))
@@ -94,11 +98,11 @@ function orderOf(policies: readonly Policy[], lock: LockRef, surroundings: Suite
   return ranked.map(({ name, rank }) => `${name} ${ranked.filter((each) => each.rank < rank).length}`).join();
 }
 
-function toTestedNamespaces({ ref, spec }: Policy, { locks }: SuiteSurroundings): Match {
+function toTestedNamespaces({ ref, spec }: Policy, { locks }: TestLocksAndClusterState): Match {
   if (ref.kind === 'LockPolicy') return {};
   const selector = spec.match?.namespaceSelector;
   const values = [...new Set(locks.map(({ namespace }) => namespace))];
-  const tested = { key: nameLabel, operator: 'In' as const, values };
+  const tested = { key: namespaceNameLabel, operator: 'In' as const, values };
   return {
     namespaceSelector: { ...selector, matchExpressions: [...(selector?.matchExpressions ?? []), tested] },
   };
@@ -108,9 +112,9 @@ function toTestedNamespaces({ ref, spec }: Policy, { locks }: SuiteSurroundings)
  * Excludes the namespaces that the tests do not use, which never changes the order of policies.
  * Short prefixes keep the list within its limit in a cluster with thousands of namespaces.
  */
-function withoutOtherNamespaces(policy: Policy, surroundings: SuiteSurroundings): Match {
+function withoutOtherNamespaces(policy: Policy, surroundings: TestLocksAndClusterState): Match {
   const tested = surroundings.locks.map(({ namespace }) => namespace);
-  const others = namespacesInReachOf(policy, surroundings).filter((name) => !tested.includes(name));
+  const others = namespacesMatchedByPolicy(policy, surroundings).filter((name) => !tested.includes(name));
   if (policy.ref.kind === 'LockPolicy' || others.length === 0) return {};
   const patterns = others.map((name) => widestPattern(name, tested));
   return { excludeNamespaces: [...new Set([...(policy.spec.match?.excludeNamespaces ?? []), ...patterns])] };
@@ -125,8 +129,8 @@ function widestPattern(name: string, spared: readonly string[]): string {
   return name;
 }
 
-function toTestedNames(policy: Policy, surroundings: SuiteSurroundings): Match {
-  if (namespacesInReachOf(policy, surroundings).length === 0) return {};
+function toTestedNames(policy: Policy, surroundings: TestLocksAndClusterState): Match {
+  if (namespacesMatchedByPolicy(policy, surroundings).length === 0) return {};
   const names = surroundings.locks
     .filter((lock) => covers(policy, lock, surroundings))
     .map(({ name }) => name);

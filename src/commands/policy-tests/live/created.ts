@@ -1,8 +1,8 @@
 /** Tracks the objects that tests create on a cluster, to delete them afterwards. */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../../../api-server/errors.ts';
 
-export class CreatedObjects {
+export class CreatedObjectTracker {
   readonly #admin: KubeClient;
   readonly #paths: string[] = [];
 
@@ -38,7 +38,7 @@ export class CreatedObjects {
       await this.create(path, send);
       return true;
     } catch (error) {
-      if (isKind(error, 'already-exists')) return false;
+      if (isKubeErrorOfKind(error, 'already-exists')) return false;
       throw error;
     }
   }
@@ -51,7 +51,7 @@ export class CreatedObjects {
       try {
         await this.#admin.request({ method: 'DELETE', path, body });
       } catch (error) {
-        if (!isKind(error, 'not-found')) leftovers.push(path);
+        if (!isKubeErrorOfKind(error, 'not-found')) leftovers.push(path);
       }
     }
     return leftovers;

@@ -1,14 +1,18 @@
 /** Marks the locks of running tests, so that replicas do not report their writes. */
-import { isKind } from '../../../api-server/errors.ts';
-import { lockPlace } from '../../../api-server/lock-resources.ts';
+import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
+import { lockApiLocation } from '../../../api-server/lock-resources.ts';
 import type { Namespace } from '../../../api-server/objects.ts';
-import { objectPath, type ObjectPlace } from '../../../api-server/paths.ts';
+import { objectPath, type ObjectApiLocation } from '../../../api-server/paths.ts';
 import { patch } from '../../../api-server/requests.ts';
 import { labelsOf } from '../../../api-server/resource.ts';
 import { namespaces } from '../../../api-server/resources.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { testMarkLabelOf, testMarksIn, testMarkValueOf } from '../../../stored/test-marks.ts';
-import type { Session } from './session.ts';
+import {
+  lockUnderTestLabelKey,
+  lockUnderTestExpiriesByLabel,
+  lockUnderTestLabelValue,
+} from '../../../stored/test-marks.ts';
+import type { TestClusterConnection } from './session.ts';
 
 /**
  * LIMIT: a mark outlasts the steps by this margin, because a suite also waits for its policies and actors, and cleans
@@ -16,12 +20,12 @@ import type { Session } from './session.ts';
  */
 const marginMs = 120_000;
 
-export class TestMarks {
-  readonly #session: Session;
-  readonly #namespace: ObjectPlace<Namespace>;
+export class TestLockMarkerLabels {
+  readonly #session: TestClusterConnection;
+  readonly #namespace: ObjectApiLocation<Namespace>;
   readonly #labels = new Set<string>();
 
-  constructor(session: Session, ownNamespace: string) {
+  constructor(session: TestClusterConnection, ownNamespace: string) {
     this.#session = session;
     this.#namespace = { ...namespaces, name: ownNamespace };
   }
@@ -33,16 +37,16 @@ export class TestMarks {
   async add(locks: readonly LockRef[], durationMs: number): Promise<boolean> {
     const session = this.#session;
     for (const lock of locks)
-      if ((await session.get(lockPlace(lock))) === null) this.#labels.add(testMarkLabelOf(lock));
+      if ((await session.get(lockApiLocation(lock))) === null) this.#labels.add(lockUnderTestLabelKey(lock));
     const nowMs = session.nowMs();
     try {
-      const marks = [...testMarksIn(labelsOf((await session.get(this.#namespace)) ?? {}))];
+      const marks = [...lockUnderTestExpiriesByLabel(labelsOf((await session.get(this.#namespace)) ?? {}))];
       const expired = marks.filter(([, untilMs]) => untilMs <= nowMs).map(([label]) => label);
-      const value = testMarkValueOf(nowMs + durationMs + marginMs);
+      const value = lockUnderTestLabelValue(nowMs + durationMs + marginMs);
       await this.#patch({ ...labelled(expired, null), ...labelled(this.#labels, value) });
       return true;
     } catch (error) {
-      if (!isKind(error, 'forbidden')) throw error;
+      if (!isKubeErrorOfKind(error, 'forbidden')) throw error;
       this.#labels.clear();
       return false;
     }
@@ -50,7 +54,9 @@ export class TestMarks {
 
   /** Removes the mark of one lock, or all marks. Also works after the run was aborted. Returns what could not be removed. */
   async remove(lock?: LockRef): Promise<readonly string[]> {
-    const labels = [...this.#labels].filter((label) => lock === undefined || label === testMarkLabelOf(lock));
+    const labels = [...this.#labels].filter(
+      (label) => lock === undefined || label === lockUnderTestLabelKey(lock),
+    );
     if (labels.length === 0) return [];
     for (const label of labels) this.#labels.delete(label);
     return this.#patch(labelled(labels, null)).then(

@@ -3,7 +3,7 @@
  * Namespaces that the run did not create are neither changed nor deleted.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { isKind, KubeError } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind, KubeError } from '../../../api-server/errors.ts';
 import type { Namespace } from '../../../api-server/objects.ts';
 import { objectPath } from '../../../api-server/paths.ts';
 import { create, patch, update } from '../../../api-server/requests.ts';
@@ -12,9 +12,9 @@ import { namespaces, serviceAccounts } from '../../../api-server/resources.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { describeLock } from '../../../core/lock.ts';
 import type { Labels } from '../../../policy/selector.ts';
-import { listed } from '../../../text/print/words.ts';
-import { CreatedObjects } from './created.ts';
-import { setupError, type Session } from './session.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
+import { CreatedObjectTracker } from './created.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
 
 /** This annotation lets a later run recognise the namespaces that tests have created. */
 const ownAnnotation = 'lockwarden.dev/test';
@@ -30,14 +30,14 @@ const terminationMs = 120_000;
 const unattendedMs = 10_000;
 
 export class TestNamespaces {
-  readonly #session: Session;
-  readonly #created: CreatedObjects;
+  readonly #session: TestClusterConnection;
+  readonly #created: CreatedObjectTracker;
   /** The present labels of the namespaces that this run has created. */
   readonly #own = new Map<string, Labels>();
 
-  constructor(session: Session) {
+  constructor(session: TestClusterConnection) {
     this.#session = session;
-    this.#created = new CreatedObjects(session.admin);
+    this.#created = new CreatedObjectTracker(session.admin);
   }
 
   /** The labels that a namespace will have after `provide`. @throws LockwardenError if it cannot get the wanted ones */
@@ -45,14 +45,16 @@ export class TestNamespaces {
     if (this.#own.has(name)) {
       const others = isDeepStrictEqual(this.#own.get(name), wanted) ? '' : await this.#otherLocksIn(name);
       if (others === '') return wanted;
-      throw setupError(`other labels on the namespace \`${name}\` could change the policies of ${others}`);
+      throw testSetupError(
+        `other labels on the namespace \`${name}\` could change the policies of ${others}`,
+      );
     }
     const object = await this.#session.get({ ...namespaces, name });
     if (object === null || isTerminating(object)) return wanted;
     const labels = labelsOf(object);
     for (const [key, value] of Object.entries(wanted))
       if (labels[key] !== value)
-        throw setupError(
+        throw testSetupError(
           `the namespace \`${name}\` already exists, without the suite’s label ${key}=${value}`,
         );
     return labels;
@@ -102,7 +104,7 @@ export class TestNamespaces {
   }
 
   async #otherLocksIn(name: string): Promise<string> {
-    return listed((await this.#session.otherLocksIn(name)).map(describeLock));
+    return joinAsEnglishList((await this.#session.otherLocksIn(name)).map(describeLock));
   }
 
   async #untilGone(name: string): Promise<void> {
@@ -136,7 +138,7 @@ export class TestNamespaces {
     try {
       await update(this.#session.admin, { ...namespaces, name, subresource: 'finalize' }, body);
     } catch (error) {
-      if (!isKind(error, 'conflict') && !isKind(error, 'not-found')) throw error;
+      if (!isKubeErrorOfKind(error, 'conflict') && !isKubeErrorOfKind(error, 'not-found')) throw error;
     }
   }
 }

@@ -4,18 +4,23 @@ import { namespaces } from '../../../api-server/resources.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { policyResources } from '../../../policy/api.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import { parsePolicy, type Policy, type PolicyObject } from '../../../policy/policy.ts';
-import { nameLabel, type Labels } from '../../../policy/selector.ts';
-import { policyObjectOf } from '../../../policy/stored-object.ts';
-import { listed } from '../../../text/print/words.ts';
+import { parsePolicy, type Policy, type UnvalidatedPolicy } from '../../../policy/policy.ts';
+import { namespaceNameLabel, type Labels } from '../../../policy/selector.ts';
+import { unvalidatedPolicyFromApiObject } from '../../../policy/stored-object.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
 import type { SuitePolicy } from '../suite.ts';
-import { affectsLock, confinedPolicies, namespacesInReachOf, type SuiteSurroundings } from './confine.ts';
+import {
+  policyAffectsLock,
+  narrowPoliciesToTestLocks,
+  namespacesMatchedByPolicy,
+  type TestLocksAndClusterState,
+} from './confine.ts';
 import { isTerminating, type TestNamespaces } from './namespaces.ts';
-import { setupError, type Session } from './session.ts';
-import { checkSameSpec } from './setup.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
+import { requireSamePolicySpec } from './setup.ts';
 
 /** The objects of a suite, with their names on the cluster. */
-export interface Needs {
+export interface ObjectsNeededBySuite {
   readonly namespaces: ReadonlyMap<string, Labels>;
   readonly policies: readonly SuitePolicy[];
   readonly locks: readonly LockRef[];
@@ -29,9 +34,9 @@ const namedMax = 10;
  *
  * @throws LockwardenError if they would cover a lock of somebody else, or if a namespace or a policy exists in another form
  */
-export async function planPolicies(
-  needs: Needs,
-  session: Session,
+export async function planPoliciesToCreate(
+  needs: ObjectsNeededBySuite,
+  session: TestClusterConnection,
   testNamespaces: TestNamespaces,
 ): Promise<readonly Policy[]> {
   const used = new Map<string, Labels>();
@@ -48,29 +53,29 @@ export async function planPolicies(
     session,
     existing.filter((name) => used.has(name)),
   );
-  const missing: PolicyObject[] = [];
+  const missing: UnvalidatedPolicy[] = [];
   for (const policy of needs.policies) {
     const stored = installed.find(({ ref }) => describePolicy(ref) === describePolicy(policy.ref));
     if (stored === undefined) missing.push({ ...policy, generation: 1 });
-    else await checkSameSpec(policy, stored.spec, session);
+    else await requireSamePolicySpec(policy, stored.spec, session);
   }
 
-  const surroundings: SuiteSurroundings = {
+  const surroundings: TestLocksAndClusterState = {
     locks: needs.locks,
     existing,
-    labelsOf: (name) => ({ ...(used.get(name) ?? labels.get(name)), [nameLabel]: name }),
+    labelsOf: (name) => ({ ...(used.get(name) ?? labels.get(name)), [namespaceNameLabel]: name }),
     installed: valid(installed),
   };
-  const policies = confinedPolicies(valid(missing), surroundings);
+  const policies = narrowPoliciesToTestLocks(valid(missing), surroundings);
   await checkOtherLocks(policies, surroundings, session);
   return policies;
 }
 
 /** The policies of the cluster that cover a lock, apart from those of the suite. */
-export async function otherPoliciesOf(
+export async function nonSuitePoliciesCoveringLock(
   lock: LockRef,
-  needs: Needs,
-  session: Session,
+  needs: ObjectsNeededBySuite,
+  session: TestClusterConnection,
 ): Promise<readonly string[]> {
   const labels = labelsOf((await session.get({ ...namespaces, name: lock.namespace })) ?? {});
   const own = needs.policies.map(({ ref }) => describePolicy(ref));
@@ -81,7 +86,10 @@ export async function otherPoliciesOf(
 }
 
 /** The ClusterLockPolicies, and the LockPolicies of these namespaces. */
-async function installedPolicies(session: Session, names: readonly string[]): Promise<PolicyObject[]> {
+async function installedPolicies(
+  session: TestClusterConnection,
+  names: readonly string[],
+): Promise<UnvalidatedPolicy[]> {
   const collections = [
     policyResources.ClusterLockPolicy,
     ...names.map((namespace) => ({ ...policyResources.LockPolicy, namespace })),
@@ -90,30 +98,32 @@ async function installedPolicies(session: Session, names: readonly string[]): Pr
   return lists
     .flat()
     .map(({ namespace, name, object }) =>
-      policyObjectOf(
+      unvalidatedPolicyFromApiObject(
         { kind: namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy', namespace, name },
         object,
       ),
     );
 }
 
-function valid(objects: readonly PolicyObject[]): readonly Policy[] {
+function valid(objects: readonly UnvalidatedPolicy[]): readonly Policy[] {
   return objects.map(parsePolicy).flatMap((parsed) => (parsed.ok ? parsed.policy : []));
 }
 
 async function checkOtherLocks(
   policies: readonly Policy[],
-  surroundings: SuiteSurroundings,
-  session: Session,
+  surroundings: TestLocksAndClusterState,
+  session: TestClusterConnection,
 ): Promise<void> {
   const covered: string[] = [];
-  for (const namespace of new Set(policies.flatMap((policy) => namespacesInReachOf(policy, surroundings))))
+  for (const namespace of new Set(
+    policies.flatMap((policy) => namespacesMatchedByPolicy(policy, surroundings)),
+  ))
     for (const lock of await session.otherLocksIn(namespace))
-      if (policies.some((policy) => affectsLock(policy, lock, surroundings)))
+      if (policies.some((policy) => policyAffectsLock(policy, lock, surroundings)))
         covered.push(describeLock(lock));
   if (covered.length === 0) return;
   const rest = covered.length > namedMax ? [`${covered.length - namedMax} more`] : [];
-  throw setupError(
-    `the suite’s policies would apply to locks that it did not create: ${listed([...covered.slice(0, namedMax), ...rest])}; use another namespace or cluster, or run it without --cluster`,
+  throw testSetupError(
+    `the suite’s policies would apply to locks that it did not create: ${joinAsEnglishList([...covered.slice(0, namedMax), ...rest])}; use another namespace or cluster, or run it without --cluster`,
   );
 }

@@ -1,13 +1,13 @@
 /** Retries tests that failed on a slow cluster, because such a failure says nothing about the policies. */
 import { KubeError } from '../../../api-server/errors.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { delayMaxMs } from '../offline/run.ts';
+import { toleratedRequestDelayMs } from '../offline/run.ts';
 import type { TestResult } from '../result.ts';
 
 /** A test to run, and its smallest time scale. */
 export type TestAttempt = Pick<TestResult, 'test' | 'scale'>;
 
-export interface LiveResult extends TestResult {
+export interface LiveTestResult extends TestResult {
   /** The longest delay from a write's scheduled time to its response. */
   readonly delayMs: number;
 }
@@ -25,11 +25,11 @@ const slowdown = 1.5;
  */
 export async function runWithRetries(
   attempts: readonly TestAttempt[],
-  run: (attempts: readonly TestAttempt[]) => Promise<readonly LiveResult[]>,
+  run: (attempts: readonly TestAttempt[]) => Promise<readonly LiveTestResult[]>,
   signal: AbortSignal,
 ): Promise<readonly TestResult[]> {
   const results = new Map((await run(attempts)).map((result) => [result.test, result]));
-  const latest = (): LiveResult[] => attempts.flatMap(({ test }) => results.get(test) ?? []);
+  const latest = (): LiveTestResult[] => attempts.flatMap(({ test }) => results.get(test) ?? []);
   let runs = 1;
   try {
     for (; runs < runsMax && latest().some(failedLate); runs += 1) {
@@ -54,6 +54,6 @@ export async function runWithRetries(
   });
 }
 
-function failedLate({ passed, delayMs }: LiveResult): boolean {
-  return !passed && delayMs > delayMaxMs;
+function failedLate({ passed, delayMs }: LiveTestResult): boolean {
+  return !passed && delayMs > toleratedRequestDelayMs;
 }

@@ -1,28 +1,31 @@
 /** Runs suites on a cluster that lockwarden protects, with real policies, identities and waiting. Cleans up afterwards. */
 import { randomBytes } from 'node:crypto';
 import { KubeError } from '../../../api-server/errors.ts';
-import { configurationName, configurationPlace } from '../../../enforcement/cel/webhook-configuration.ts';
+import {
+  configurationName,
+  webhookConfigurationPlace,
+} from '../../../enforcement/cel/webhook-configuration.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { apiVersion } from '../../../policy/api.ts';
-import type { ShownProgress } from '../../../text/print/progress.ts';
-import { fittingScale, runOffline } from '../offline/run.ts';
-import { Player, type Play } from '../play.ts';
-import { coverageError, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
+import type { ProgressPrinter } from '../../../text/print/progress.ts';
+import { smallestPassingTimeScale, runSuiteOffline } from '../offline/run.ts';
+import { TestStepRunner, type ExecutedTestSteps } from '../play.ts';
+import { policyCoverageError, testResultOf, type SuiteResult, type TestResult } from '../result.ts';
 import type { Suite } from '../suite.ts';
-import { defaultNamespace, type Actor, type Test } from '../test-case.ts';
-import { LiveActors, principalsOf } from './actors.ts';
-import { failureCauseOf, type TestedInstallation } from './cause.ts';
+import { defaultTestNamespace, type Actor, type Test } from '../test-case.ts';
+import { LiveActors, usersAndAccountsOfTest } from './actors.ts';
+import { clusterCauseOfTestFailure, type InstallationUnderTest } from './cause.ts';
 import { LiveCluster } from './cluster.ts';
-import { CreatedObjects } from './created.ts';
-import { TestMarks } from './marks.ts';
+import { CreatedObjectTracker } from './created.ts';
+import { TestLockMarkerLabels } from './marks.ts';
 import { TestNamespaces } from './namespaces.ts';
-import { otherPoliciesOf, planPolicies, type Needs } from './plan.ts';
-import { runWithRetries, type TestAttempt, type LiveResult } from './retry.ts';
-import { setupError, type Session } from './session.ts';
-import { createPolicy, untilInForce } from './setup.ts';
+import { nonSuitePoliciesCoveringLock, planPoliciesToCreate, type ObjectsNeededBySuite } from './plan.ts';
+import { runWithRetries, type TestAttempt, type LiveTestResult } from './retry.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
+import { createPolicy, waitUntilPolicyReady } from './setup.ts';
 
-type Output = Pick<ShownProgress, 'progress' | 'intervalMs'>;
+type Output = Pick<ProgressPrinter, 'progress' | 'intervalMs'>;
 
 interface Job extends TestAttempt {
   /** A unique name for the test's Role, and for the namespace that replaces the default one. */
@@ -39,12 +42,12 @@ const settleMs = 3_000;
  */
 const markSettleMs = 1_000;
 
-export class LiveRunner {
+export class LiveSuiteRunner {
   /** Sentences about the run as a whole, for the reader of its report. */
   readonly notes = new Set<string>();
-  readonly #session: Session;
+  readonly #session: TestClusterConnection;
   readonly #output: Output;
-  readonly #readInstallation: () => Promise<TestedInstallation>;
+  readonly #readInstallation: () => Promise<InstallationUnderTest>;
   readonly #runId = randomBytes(3).toString('hex');
   readonly #namespaces: TestNamespaces;
   /** The API paths of the objects that could not be deleted. */
@@ -52,7 +55,11 @@ export class LiveRunner {
   #policiesChangedMs = -Infinity;
   #jobs = 0;
 
-  constructor(session: Session, output: Output, readInstallation: () => Promise<TestedInstallation>) {
+  constructor(
+    session: TestClusterConnection,
+    output: Output,
+    readInstallation: () => Promise<InstallationUnderTest>,
+  ) {
     this.#readInstallation = readInstallation;
     this.#session = session;
     this.#output = output;
@@ -97,29 +104,34 @@ export class LiveRunner {
   }
 
   async #checkInstallation(suites: readonly Suite[]): Promise<void> {
-    if ((await this.#session.get(configurationPlace)) === null)
-      throw setupError(
+    if ((await this.#session.get(webhookConfigurationPlace)) === null)
+      throw testSetupError(
         `lockwarden does not protect the cluster at ${this.#session.admin.server}: there is no ValidatingWebhookConfiguration \`${configurationName}\`; install lockwarden, or start it with \`lockwarden serve\``,
       );
     const hasPolicies = suites.some(({ policies }) => policies.length > 0);
     if (hasPolicies && !(await this.#session.serves(apiVersion)))
-      throw setupError(
+      throw testSetupError(
         'the cluster has no LockPolicy and ClusterLockPolicy; install them: kubectl apply -k manifests/crds',
       );
   }
 
-  async #runOnce(suite: Suite, attempts: readonly TestAttempt[]): Promise<readonly LiveResult[]> {
+  async #runOnce(suite: Suite, attempts: readonly TestAttempt[]): Promise<readonly LiveTestResult[]> {
     const jobs: Job[] = [];
     for (const { test, scale } of attempts) {
       this.#jobs += 1;
-      const id = `${defaultNamespace}-${this.#runId}-${this.#jobs}`;
-      jobs.push({ test, scale: await fittingScale(test, suite, scale), id, moved: movedTo(id, test) });
+      const id = `${defaultTestNamespace}-${this.#runId}-${this.#jobs}`;
+      jobs.push({
+        test,
+        scale: await smallestPassingTimeScale(test, suite, scale),
+        id,
+        moved: movedTo(id, test),
+      });
     }
     const { namespace, obstacle, isStarting, isAuditOnly } = await this.#readInstallation();
-    if (obstacle !== null && !isStarting) throw setupError(obstacle);
+    if (obstacle !== null && !isStarting) throw testSetupError(obstacle);
     const needs = needsOf(suite, jobs);
-    const policies = new CreatedObjects(this.#session.admin);
-    const marks = new TestMarks(this.#session, namespace);
+    const policies = new CreatedObjectTracker(this.#session.admin);
+    const marks = new TestLockMarkerLabels(this.#session, namespace);
     try {
       await this.#setUp(needs, policies);
       const isMarked = await marks.add(needs.locks, Math.max(...queuesOf(jobs).map(durationOf)));
@@ -140,47 +152,51 @@ export class LiveRunner {
   }
 
   async #withCauses(
-    results: readonly LiveResult[],
+    results: readonly LiveTestResult[],
     suite: Suite,
     jobs: readonly Job[],
-    needs: Needs,
-  ): Promise<readonly LiveResult[]> {
+    needs: ObjectsNeededBySuite,
+  ): Promise<readonly LiveTestResult[]> {
     const session = this.#session;
-    const isOpen = ({ passed, cause }: LiveResult): boolean => !passed && cause === undefined;
+    const isOpen = ({ passed, cause }: LiveTestResult): boolean => !passed && cause === undefined;
     if (!results.some(isOpen)) return results;
     const installation = await this.#readInstallation();
-    const explained = async (result: LiveResult): Promise<LiveResult> => {
+    const explained = async (result: LiveTestResult): Promise<LiveTestResult> => {
       const { test } = result;
       const { lock } = jobs.find((job) => job.test === test)?.moved ?? test;
-      const offline = await runOffline({ ...suite, tests: [test] }, session.clock);
+      const offline = await runSuiteOffline({ ...suite, tests: [test] }, session.clock);
       const passesOffline = offline.tests.every(({ passed }) => passed);
-      const otherPolicies = await otherPoliciesOf(lock, needs, session);
-      const cause = failureCauseOf(result, { installation, passesOffline, otherPolicies });
+      const otherPolicies = await nonSuitePoliciesCoveringLock(lock, needs, session);
+      const cause = clusterCauseOfTestFailure(result, { installation, passesOffline, otherPolicies });
       return cause === null ? result : { ...result, cause };
     };
     return Promise.all(results.map(async (result) => (isOpen(result) ? explained(result) : result)));
   }
 
   /** Creates what a suite needs, and waits until lockwarden reports that its policies are in force. */
-  async #setUp(needs: Needs, created: CreatedObjects): Promise<void> {
+  async #setUp(needs: ObjectsNeededBySuite, created: CreatedObjectTracker): Promise<void> {
     const session = this.#session;
-    const policies = await planPolicies(needs, session, this.#namespaces);
+    const policies = await planPoliciesToCreate(needs, session, this.#namespaces);
     for (const [name, labels] of needs.namespaces)
       if (await this.#namespaces.provide(name, labels)) this.#policiesChangedMs = session.clock.monotonicMs();
     for (const policy of policies) {
       this.#policiesChangedMs = session.clock.monotonicMs();
       await createPolicy(policy, session, created);
     }
-    await Promise.all(needs.policies.map(({ ref }) => untilInForce(ref, session)));
+    await Promise.all(needs.policies.map(({ ref }) => waitUntilPolicyReady(ref, session)));
   }
 
   /** Runs tests concurrently. Those that use the same namespace run one after another, because they may share a lock or an actor. */
-  async #runJobs(suite: Suite, jobs: readonly Job[], marks: TestMarks): Promise<readonly LiveResult[]> {
+  async #runJobs(
+    suite: Suite,
+    jobs: readonly Job[],
+    marks: TestLockMarkerLabels,
+  ): Promise<readonly LiveTestResult[]> {
     const { clock } = this.#session;
     const { progress, intervalMs } = this.#output;
     const queues = queuesOf(jobs);
     const endMs = clock.monotonicMs() + Math.max(...queues.map(durationOf));
-    const results: LiveResult[] = [];
+    const results: LiveTestResult[] = [];
     const showProgress = (): void => {
       const seconds = Math.ceil(Math.max(0, endMs - clock.monotonicMs()) / 1_000);
       const left = results.length === jobs.length ? '' : `, up to ${seconds} s left`;
@@ -203,18 +219,22 @@ export class LiveRunner {
   }
 
   /** An API rejection or a LockwardenError fails only this test. Other errors, such as a lost connection or an abort, are rethrown. */
-  async #runJob(suite: Suite, { test, moved, scale, id }: Job, marks: TestMarks): Promise<LiveResult> {
+  async #runJob(
+    suite: Suite,
+    { test, moved, scale, id }: Job,
+    marks: TestLockMarkerLabels,
+  ): Promise<LiveTestResult> {
     const { clock, signal } = this.#session;
     const startedMs = clock.monotonicMs();
     const actors = new LiveActors(this.#session);
     const container = suite.store.effectiveFor(test.lock)?.deadHolder.container ?? undefined;
     const cluster = new LiveCluster(moved.lock, this.#session, actors, container);
-    let played: Play & Pick<TestResult, 'cause'>;
+    let played: ExecutedTestSteps & Pick<TestResult, 'cause'>;
     try {
       if ((await cluster.read()) !== null)
-        throw setupError(`${describeLock(moved.lock)} could not be removed after an earlier test`);
+        throw testSetupError(`${describeLock(moved.lock)} could not be removed after an earlier test`);
       await actors.create(moved, id);
-      played = await new Player(moved, cluster, scale).play();
+      played = await new TestStepRunner(moved, cluster, scale).play();
     } catch (error) {
       signal.throwIfAborted();
       const isRejection = error instanceof KubeError && error.status !== null;
@@ -235,13 +255,13 @@ export class LiveRunner {
     }
     const result = testResultOf({ ...played, test, scale, tookMs: clock.monotonicMs() - startedMs }, suite);
     // A test with wrong policy coverage fails at any speed, so do not retry it as late.
-    return { ...result, delayMs: coverageError(test, suite) === null ? cluster.delayMs : 0 };
+    return { ...result, delayMs: policyCoverageError(test, suite) === null ? cluster.delayMs : 0 };
   }
 }
 
 /** The namespaces of a test's lock and of its actors. */
 function namespacesOf({ moved }: Job): readonly string[] {
-  const accounts = principalsOf(moved).filter((as) => as.kind === 'account');
+  const accounts = usersAndAccountsOfTest(moved).filter((as) => as.kind === 'account');
   return [moved.lock, ...accounts].map(({ namespace }) => namespace);
 }
 
@@ -255,9 +275,9 @@ function queuesOf(jobs: readonly Job[]): readonly (readonly Job[])[] {
   return [...new Set(byNamespace.values())];
 }
 
-function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
+function needsOf(suite: Suite, jobs: readonly Job[]): ObjectsNeededBySuite {
   const locks = jobs.map(({ moved }) => moved.lock);
-  const generated = jobs.filter(({ test }) => test.lock.namespace === defaultNamespace);
+  const generated = jobs.filter(({ test }) => test.lock.namespace === defaultTestNamespace);
   const policies = suite.policies.flatMap((policy) => {
     if (policy.ref.kind === 'ClusterLockPolicy' || policy.hasNamespace) return policy;
     return generated.map(({ id }) => ({ ...policy, ref: { ...policy.ref, namespace: id } }));
@@ -266,7 +286,7 @@ function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
   const namespaces = [...jobs.flatMap(namespacesOf), ...local.map((ref) => ref.namespace)].map(
     (namespace) => {
       const isGenerated = jobs.some(({ id }) => id === namespace);
-      return [namespace, suite.namespaces.get(isGenerated ? defaultNamespace : namespace) ?? {}] as const;
+      return [namespace, suite.namespaces.get(isGenerated ? defaultTestNamespace : namespace) ?? {}] as const;
     },
   );
   return { namespaces: new Map(namespaces), policies, locks };
@@ -275,7 +295,7 @@ function needsOf(suite: Suite, jobs: readonly Job[]): Needs {
 /** A copy of the test in which `namespace` replaces the default namespace. */
 function movedTo(namespace: string, test: Test): Test {
   const move = <T extends object>(owner: T): T =>
-    'namespace' in owner && owner.namespace === defaultNamespace ? { ...owner, namespace } : owner;
+    'namespace' in owner && owner.namespace === defaultTestNamespace ? { ...owner, namespace } : owner;
   const moveActor = (actor: Actor): Actor => ({ ...actor, as: move(actor.as) });
   const start = test.start === null ? null : { ...test.start, actor: moveActor(test.start.actor) };
   const steps = test.steps.map((step) => ({ ...step, actor: moveActor(step.actor) }));

@@ -2,16 +2,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeConfig } from '@kubernetes/client-node';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
+import { nullOnErrorKind } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
 import { lockResources, type LockObject } from '../../../api-server/lock-resources.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { get, getApiResources } from '../../../api-server/requests.ts';
 import type { WatchedObject, WatchedResource } from '../../../api-server/resource.ts';
 import { sampleServerTime } from '../../../api-server/server-time.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { lockKinds, type LockRef } from '../../../core/lock.ts';
-import { sampleDate, serverTimeAt, unknownClock } from '../../../core/server-clock.ts';
+import { withDateHeaderSample, serverTimeAt, unknownApiServerClock } from '../../../core/server-clock.ts';
 import { serverMs } from '../../../core/time.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 
@@ -19,7 +19,7 @@ import { LockwardenError } from '../../../runtime/errors.ts';
 const samples = 8;
 const sampleIntervalMs = 130;
 
-export class Session {
+export class TestClusterConnection {
   readonly config: KubeConfig;
   /** A client of the user who runs the tests. The caller closes it. */
   readonly admin: KubeClient;
@@ -28,9 +28,9 @@ export class Session {
   readonly signal: AbortSignal;
   /** The uids of the locks that tests have created. */
   readonly ownLocks = new Set<string>();
-  #serverClock = unknownClock;
+  #serverClock = unknownApiServerClock;
 
-  constructor(config: KubeConfig, clock: Session['clock'], signal: AbortSignal) {
+  constructor(config: KubeConfig, clock: TestClusterConnection['clock'], signal: AbortSignal) {
     this.config = config;
     this.admin = createKubeClient(config);
     this.clock = clock;
@@ -43,7 +43,7 @@ export class Session {
       const sample = await sampleServerTime(this.admin, this.clock, { signal: this.signal });
       if (sample !== null) {
         const { sentAt, receivedAt, dateMs } = sample;
-        this.#serverClock = sampleDate(this.#serverClock, sentAt, receivedAt, serverMs(dateMs));
+        this.#serverClock = withDateHeaderSample(this.#serverClock, sentAt, receivedAt, serverMs(dateMs));
       }
       await this.sleep(sampleIntervalMs);
     }
@@ -62,13 +62,13 @@ export class Session {
   }
 
   /** Null if the object does not exist. */
-  get<T>(place: ObjectPlace<T>, signal = this.signal): Promise<T | null> {
+  get<T>(place: ObjectApiLocation<T>, signal = this.signal): Promise<T | null> {
     return get(this.admin, place, { signal });
   }
 
   async serves(apiVersion: string): Promise<boolean> {
     const resources = getApiResources(this.admin, apiVersion, { signal: this.signal });
-    return (await resources.catch(nullIf('not-found'))) !== null;
+    return (await resources.catch(nullOnErrorKind('not-found'))) !== null;
   }
 
   async list<T>(resource: WatchedResource<T>, signal = this.signal): Promise<readonly WatchedObject<T>[]> {
@@ -92,6 +92,6 @@ export class Session {
 }
 
 /** The error for a cluster that is not in a state in which the tests can run. */
-export function setupError(message: string): LockwardenError {
+export function testSetupError(message: string): LockwardenError {
   return new LockwardenError('ScenarioFailed', message);
 }

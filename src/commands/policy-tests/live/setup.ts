@@ -1,13 +1,13 @@
 /** Creates the policies of a suite on a cluster. Existing ones are neither changed nor deleted. */
 import { isDeepStrictEqual } from 'node:util';
-import { objectPath, type Collection } from '../../../api-server/paths.ts';
-import { create, getExisting } from '../../../api-server/requests.ts';
+import { objectPath, type ResourceCollection } from '../../../api-server/paths.ts';
+import { create, getOrThrow } from '../../../api-server/requests.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import { apiVersion, policyResources, type LockPolicyObject } from '../../../policy/api.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import type { SuitePolicy } from '../suite.ts';
-import type { CreatedObjects } from './created.ts';
-import { setupError, type Session } from './session.ts';
+import type { CreatedObjectTracker } from './created.ts';
+import { testSetupError, type TestClusterConnection } from './session.ts';
 
 /**
  * LIMIT: the longest wait for a policy's status.
@@ -19,8 +19,8 @@ type Wanted = Pick<SuitePolicy, 'ref' | 'spec'>;
 
 export async function createPolicy(
   { ref, spec }: Wanted,
-  { admin }: Session,
-  created: CreatedObjects,
+  { admin }: TestClusterConnection,
+  created: CreatedObjectTracker,
 ): Promise<void> {
   const collection = collectionOf(ref);
   const body = { apiVersion, kind: ref.kind, metadata: { name: ref.name }, spec };
@@ -28,25 +28,28 @@ export async function createPolicy(
 }
 
 /** @throws LockwardenError if the stored spec of a policy is not that of the suite */
-export async function checkSameSpec(
+export async function requireSamePolicySpec(
   { ref, spec }: Wanted,
   stored: unknown,
-  { admin }: Session,
+  { admin }: TestClusterConnection,
 ): Promise<void> {
   // The API server adds defaults, so compare with the result of a dry run. `generateName` avoids a name conflict.
   const body = { apiVersion, kind: ref.kind, metadata: { generateName: ref.name }, spec };
   const desired = await create(admin, collectionOf(ref), body, { query: { dryRun: 'All' } });
   if (isDeepStrictEqual(stored, desired.spec)) return;
-  throw setupError(
+  throw testSetupError(
     `${describePolicy(ref)} already exists with another spec; remove it, or use another cluster`,
   );
 }
 
 /** Resolves once lockwarden reports that the policy is in force. */
-export async function untilInForce(ref: PolicyRef, { admin, signal }: Session): Promise<void> {
+export async function waitUntilPolicyReady(
+  ref: PolicyRef,
+  { admin, signal }: TestClusterConnection,
+): Promise<void> {
   const policy = describePolicy(ref);
   const isReady = async (): Promise<true | null> => {
-    const { metadata, status } = await getExisting(
+    const { metadata, status } = await getOrThrow(
       admin,
       { ...collectionOf(ref), name: ref.name },
       { signal },
@@ -54,11 +57,11 @@ export async function untilInForce(ref: PolicyRef, { admin, signal }: Session): 
     const ready = status?.conditions?.find(({ type }) => type === 'Ready');
     if (ready?.observedGeneration !== metadata?.generation) return null;
     if (ready?.status === 'True') return true;
-    throw setupError(`lockwarden does not put ${policy} in force: ${ready?.message ?? ''}`);
+    throw testSetupError(`lockwarden does not put ${policy} in force: ${ready?.message ?? ''}`);
   };
   await pollUntil(isReady, { what: `lockwarden puts ${policy} in force`, timeoutMs: readyMs, signal });
 }
 
-function collectionOf({ kind, namespace }: PolicyRef): Collection<LockPolicyObject> {
+function collectionOf({ kind, namespace }: PolicyRef): ResourceCollection<LockPolicyObject> {
   return { ...policyResources[kind], namespace: kind === 'LockPolicy' ? namespace : null };
 }

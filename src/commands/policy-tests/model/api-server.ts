@@ -3,18 +3,18 @@
  * Time is virtual, so nothing waits. test/integration compares the model with a real API server.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { secondTime } from '../../../core/locks/recorded-time.ts';
-import { kindTraits, type LockRef } from '../../../core/lock.ts';
-import { at, isObject, listAt, type JsonObject } from '../../../core/locks/json.ts';
+import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
+import { lockKindApiInfo, type LockRef } from '../../../core/lock.ts';
+import { jsonValueAt, isObject, listAt, type JsonObject } from '../../../core/locks/json.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import type { AdmissionReviewResponse } from '../../../enforcement/judge/response.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import type { WriteResponse } from '../outcome.ts';
 import { withMetadata } from './json.ts';
-import { managedFieldsFor } from './managed-fields.ts';
+import { managedFieldsAfterWrite } from './managed-fields.ts';
 import { mergePatch } from '../../../core/locks/merge-patch.ts';
-import { ApiRejection, typedObject } from './typed.ts';
-import type { ModelRequest } from './webhooks.ts';
+import { ApiRejection, decodeLikeApiServer } from './typed.ts';
+import type { SimulatedAdmissionRequest } from './webhooks.ts';
 
 /** The body of a PATCH is a JSON merge patch. */
 export type SimulatedLockRequest =
@@ -25,12 +25,12 @@ export interface SimulatedCaller {
   readonly fieldManager: string;
 }
 
-export type Responses = readonly AdmissionReviewResponse['response'][];
+export type WebhookResponses = readonly AdmissionReviewResponse['response'][];
 
 interface Environment {
   readonly nowMs: () => number;
   /** Calls the webhooks that match the `request` of an AdmissionReview. */
-  readonly admit: (review: ModelRequest) => Promise<Responses>;
+  readonly admit: (review: SimulatedAdmissionRequest) => Promise<WebhookResponses>;
   /** Receives watch events. For a deletion, `object` is the last state. */
   readonly onEvent: (type: 'ADDED' | 'MODIFIED' | 'DELETED', object: JsonObject) => void;
 }
@@ -93,13 +93,16 @@ export class ApiServerModel {
     const { kind } = this.#lock;
     const nowMs = this.#environment.nowMs();
     const body = request.method === 'PATCH' ? mergePatch(this.#existing(), request.body) : request.body;
-    const typed = typedObject(kind, body);
+    const typed = decodeLikeApiServer(kind, body);
     if (old !== null) this.#checkPreconditions(typed, old);
 
-    const own = old?.['metadata'] ?? { uid: this.#newUid(), creationTimestamp: secondTime(nowMs) };
-    const object = withMetadata(typed, Object.fromEntries(serverFields.map((key) => [key, at(own, key)])));
+    const own = old?.['metadata'] ?? { uid: this.#newUid(), creationTimestamp: formatMetaV1Time(nowMs) };
+    const object = withMetadata(
+      typed,
+      Object.fromEntries(serverFields.map((key) => [key, jsonValueAt(own, key)])),
+    );
     const writer = { manager: fieldManager, apiVersion: apiVersionOf(kind), nowMs };
-    const stamps = managedFieldsFor(old, object, writer);
+    const stamps = managedFieldsAfterWrite(old, object, writer);
     // An object without field tracking has no `managedFields` at all, not an empty list.
     const stamped = withMetadata(object, { managedFields: stamps.length === 0 ? undefined : stamps });
     // A write that changes only the times in `managedFields` is a no-op.
@@ -108,7 +111,8 @@ export class ApiServerModel {
 
   #checkPreconditions(object: JsonObject, old: JsonObject): void {
     const differs = (key: string): boolean =>
-      at(object, 'metadata', key) !== undefined && at(object, 'metadata', key) !== at(old, 'metadata', key);
+      jsonValueAt(object, 'metadata', key) !== undefined &&
+      jsonValueAt(object, 'metadata', key) !== jsonValueAt(old, 'metadata', key);
     if (differs('name')) throw new ApiRejection(400, 'the name of the object is not that of the request');
     if (differs('uid') || differs('resourceVersion'))
       throw new ApiRejection(409, `${this.#name}: the object has been modified`);
@@ -118,9 +122,9 @@ export class ApiServerModel {
     object: JsonObject | null,
     oldObject: JsonObject | null,
     caller: SimulatedCaller,
-  ): Promise<Responses> {
+  ): Promise<WebhookResponses> {
     const { kind, namespace, name } = this.#lock;
-    const { group, version, resource } = kindTraits[kind];
+    const { group, version, resource } = lockKindApiInfo[kind];
     const verb = oldObject === null ? 'Create' : object === null ? 'Delete' : 'Update';
     const responses = await this.#environment.admit({
       uid: this.#newUid(),
@@ -149,7 +153,7 @@ export class ApiServerModel {
     if ((object === null || isTerminating) && !hasFinalizers) {
       this.#store('DELETED', next);
     } else if (object === null && !isTerminating) {
-      const deletionTimestamp = secondTime(this.#environment.nowMs());
+      const deletionTimestamp = formatMetaV1Time(this.#environment.nowMs());
       this.#store('MODIFIED', withMetadata(next, { deletionTimestamp, deletionGracePeriodSeconds: 0 }));
     } else if (next !== old) {
       this.#store(old === null ? 'ADDED' : 'MODIFIED', next);
@@ -174,7 +178,7 @@ export class ApiServerModel {
   }
 
   get #name(): string {
-    return `${kindTraits[this.#lock.kind].resource} "${this.#lock.name}"`;
+    return `${lockKindApiInfo[this.#lock.kind].resource} "${this.#lock.name}"`;
   }
 }
 

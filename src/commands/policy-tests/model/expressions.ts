@@ -42,33 +42,34 @@ export const celEnvironment = new Environment({
  * Matches the authorizer call in lockwarden's expressions, which asks whether it is suspended.
  * The model has no authorizer, so the variable `isSuspended` answers instead.
  */
-export const suspensionCheck = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
+export const celSuspensionCheckPattern = /\[authorizer\.[^\]]*\]\.exists\(d, .*?contains\('[^']*'\)\)/gu;
 
 const programs = new Map<string, (variables: JsonObject) => unknown>();
 
 /** Evaluates a CEL expression. Throws if that fails, which must never happen for lockwarden's expressions. */
 export function evaluateCel(expression: string, variables: JsonObject): unknown {
   const program =
-    programs.get(expression) ?? celEnvironment.parse(expression.replace(suspensionCheck, 'isSuspended'));
+    programs.get(expression) ??
+    celEnvironment.parse(expression.replace(celSuspensionCheckPattern, 'isSuspended'));
   programs.set(expression, program);
   return program({ isSuspended: false, ...variables });
 }
 
-export function conditionHolds(expression: string, variables: JsonObject): boolean {
+export function evaluateCelCondition(expression: string, variables: JsonObject): boolean {
   const value = evaluateCel(expression, variables);
   if (typeof value === 'boolean') return value;
   throw new Error(`the expression is not of type bool: ${expression}`);
 }
 
 /** Whether all `matchConditions` of a webhook, or of an admission policy's spec, hold. */
-export function meetsConditions(
+export function meetsMatchConditions(
   { matchConditions = [] }: Pick<Webhook, 'matchConditions'>,
   variables: JsonObject,
 ): boolean {
-  return matchConditions.every(({ expression = '' }) => conditionHolds(expression, variables));
+  return matchConditions.every(({ expression = '' }) => evaluateCelCondition(expression, variables));
 }
 
 /** Converts JSON for the CEL library: integers become bigints. */
-export function celVariables(json: JsonObject): JsonObject {
+export function jsonToCelVariables(json: JsonObject): JsonObject {
   return mapScalars(json, (value) => (Number.isInteger(value) ? BigInt(Number(value)) : value)) as JsonObject;
 }

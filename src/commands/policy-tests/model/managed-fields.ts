@@ -7,8 +7,8 @@
  * SOURCE: https://github.com/kubernetes/apimachinery/tree/v0.36.3/pkg/util/managedfields/internal
  */
 import { isDeepStrictEqual } from 'node:util';
-import { at, isObject, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
-import { instantOf, secondTime } from '../../../core/locks/recorded-time.ts';
+import { jsonValueAt, isObject, listAt, textAt, type JsonObject } from '../../../core/locks/json.ts';
+import { parseTimestampMs, formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 
 /** Identifies the entry that records a write. `apiVersion` is the one that the writer sent. */
 interface Writer {
@@ -39,7 +39,11 @@ const unowned = new RegExp(
 );
 
 /** The managed fields to store when `object` replaces `old` (null for a create). `object` may contain its own list. */
-export function managedFieldsFor(old: JsonObject | null, object: JsonObject, writer: Writer): JsonObject[] {
+export function managedFieldsAfterWrite(
+  old: JsonObject | null,
+  object: JsonObject,
+  writer: Writer,
+): JsonObject[] {
   const entries = entriesFor(old, object);
   // An update never turns tracking back on.
   if (entries.length === 0 && old !== null) return [];
@@ -48,7 +52,7 @@ export function managedFieldsFor(old: JsonObject | null, object: JsonObject, wri
 }
 
 function entriesFor(old: JsonObject | null, object: JsonObject): readonly ManagedFieldsEntry[] {
-  const given = at(object, 'metadata', 'managedFields');
+  const given = jsonValueAt(object, 'metadata', 'managedFields');
   // `[]` and `[{}]` turn tracking off.
   if (isDeepStrictEqual(given, []) || isDeepStrictEqual(given, [{}])) return [];
   const own = decoded(listAt(object, 'metadata', 'managedFields'));
@@ -71,7 +75,7 @@ function afterWrite(
   if (taken.length === 0) return kept;
 
   const { manager, apiVersion, nowMs } = writer;
-  const own = { manager, operation: 'Update', apiVersion, subresource: '', time: secondTime(nowMs) };
+  const own = { manager, operation: 'Update', apiVersion, subresource: '', time: formatMetaV1Time(nowMs) };
   const previous = kept.find((entry) => identityOf(entry) === identityOf(own));
   const fields = [...taken, ...(previous?.fields ?? [])];
   return [...kept.filter((entry) => entry !== previous), { ...own, fields }];
@@ -109,14 +113,14 @@ function capped(entries: readonly ManagedFieldsEntry[]): readonly ManagedFieldsE
  */
 function decoded(list: readonly unknown[]): readonly ManagedFieldsEntry[] {
   const entries = list.map((item): ManagedFieldsEntry => {
-    const instant = instantOf(textAt(item, 'time'));
+    const instant = parseTimestampMs(textAt(item, 'time'));
     return {
       manager: textAt(item, 'manager'),
       operation: textAt(item, 'operation'),
       apiVersion: textAt(item, 'apiVersion'),
       subresource: textAt(item, 'subresource'),
-      time: instant === null ? '' : secondTime(instant),
-      fields: pathsIn(at(item, 'fieldsV1'), []),
+      time: instant === null ? '' : formatMetaV1Time(instant),
+      fields: pathsIn(jsonValueAt(item, 'fieldsV1'), []),
     };
   });
   if (entries.some(({ operation }) => operation !== 'Apply' && operation !== 'Update')) return [];

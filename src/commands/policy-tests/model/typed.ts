@@ -42,7 +42,7 @@ const leaseSpec = z.object({
 const contents = { ConfigMap: ['data', 'binaryData', 'immutable'], Endpoints: ['subsets'] };
 
 /** The object as it would be stored. @throws ApiRejection if it is invalid */
-export function typedObject(kind: LockKind, object: JsonObject): JsonObject {
+export function decodeLikeApiServer(kind: LockKind, object: JsonObject): JsonObject {
   const { apiVersion, kind: ownKind, metadata, spec = {} } = object;
   if (ownKind !== kind)
     throw new ApiRejection(400, `the object is of the kind \`${textAt(object, 'kind')}\``);

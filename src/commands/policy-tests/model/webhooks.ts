@@ -3,25 +3,28 @@ import type { Webhook } from '../../../api-server/objects.ts';
 import { annotationLockKinds, specLockKinds } from '../../../core/lock.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { desiredConfiguration } from '../../../enforcement/cel/webhook-configuration.ts';
-import { webhookCallClasses, unnamedNonElectionLeases } from '../../../policy/classes.ts';
+import { groupNamespacesByWebhookSettings, nonElectionLeasesWithoutPolicy } from '../../../policy/classes.ts';
 import { selectorMatches, type Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { celVariables, meetsConditions } from './expressions.ts';
+import { jsonToCelVariables, meetsMatchConditions } from './expressions.ts';
 
 /** The webhooks that lockwarden would register for the policies of `store`. `ownNamespace` is lockwarden's. */
-export function webhooksFor(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
+export function webhooksForPolicies(store: PolicyStore, ownNamespace: string): readonly Webhook[] {
   return desiredConfiguration({
     address: { kind: 'service', namespace: ownNamespace, name: 'lockwarden', port: 443, path: '/validate' },
     caBundle: '',
     ownNamespace,
-    leases: { renewals: 'skip', ...webhookCallClasses(store, specLockKinds, ownNamespace) },
-    records: { renewals: 'skip', ...webhookCallClasses(store, annotationLockKinds, ownNamespace) },
-    notLocks: unnamedNonElectionLeases(store),
+    leases: { renewals: 'skip', ...groupNamespacesByWebhookSettings(store, specLockKinds, ownNamespace) },
+    records: {
+      renewals: 'skip',
+      ...groupNamespacesByWebhookSettings(store, annotationLockKinds, ownNamespace),
+    },
+    notLocks: nonElectionLeasesWithoutPolicy(store),
   }).webhooks;
 }
 
 /** The `request` of an AdmissionReview. Only match conditions read its other fields. */
-export type ModelRequest = JsonObject & {
+export type SimulatedAdmissionRequest = JsonObject & {
   readonly operation: string;
   readonly resource: JsonObject & { readonly group: string; readonly resource: string };
 };
@@ -29,11 +32,11 @@ export type ModelRequest = JsonObject & {
 /** The webhooks whose rules, selectors and match conditions fit a request. @param labels those of the request's namespace */
 export function matchingWebhooks(
   webhooks: readonly Webhook[],
-  review: ModelRequest,
+  review: SimulatedAdmissionRequest,
   labels: Labels,
 ): Webhook[] {
   const { object, oldObject, ...request } = review;
-  const variables = celVariables({ request, object, oldObject });
+  const variables = jsonToCelVariables({ request, object, oldObject });
   const { resource, operation } = request;
   return webhooks.filter(
     (webhook) =>
@@ -44,6 +47,6 @@ export function matchingWebhooks(
           rule.operations?.includes(operation),
       ) === true &&
       selectorMatches(webhook.namespaceSelector ?? {}, labels) &&
-      meetsConditions(webhook, variables),
+      meetsMatchConditions(webhook, variables),
   );
 }

@@ -2,32 +2,36 @@
  * The offline cluster of one test: a virtual clock, a model of the API server, and lockwarden replicas. The replicas run the real
  * webhook code, from parsing a review to building the response.
  */
-import { secondTime } from '../../../core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { isAdmissionPolicy } from '../../../enforcement/cel/admission-paths.ts';
-import { createHandler } from '../../../enforcement/judge/handler.ts';
-import { knownProcessAnswer, Judge } from '../../../enforcement/judge/judge.ts';
+import { createAdmissionRequestHandler } from '../../../enforcement/judge/handler.ts';
+import { resolvedProcessLookup, Judge } from '../../../enforcement/judge/judge.ts';
 import { LockMemories } from '../../../enforcement/judge/lock-memories.ts';
 import { parseReview } from '../../../enforcement/judge/review.ts';
 import type { LockRef } from '../../../core/lock.ts';
-import { processState, type PodReport } from '../../../core/process.ts';
+import { holderProcessStateOf, type PodProcessStatus } from '../../../core/process.ts';
 import { isSameRenewal } from '../../../core/stored.ts';
 import { monotonicMs, serverMs, type MonotonicMs } from '../../../core/time.ts';
-import { rhythmAfterRenewal, renewalOf, type RenewalRhythm } from '../../../enforcement/failover/rhythm.ts';
-import { fenceObjects } from '../../../enforcement/fence/objects.ts';
+import {
+  intervalsAfterRenewal,
+  watchedRenewalOf,
+  type RecentRenewalIntervals,
+} from '../../../enforcement/failover/rhythm.ts';
+import { fencePolicyAndBindings } from '../../../enforcement/fence/objects.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { mayBeLock, readLock } from '../../../core/locks/registry.ts';
-import { waitForExpiry } from '../../../policy/policy.ts';
-import { rejectionBy } from '../model/admission-policy.ts';
-import { ApiServerModel, type SimulatedLockRequest, type Responses } from '../model/api-server.ts';
-import { matchingWebhooks, type ModelRequest } from '../model/webhooks.ts';
+import { defaultDeadHolderSettings } from '../../../policy/policy.ts';
+import { admissionPolicyRejection } from '../model/admission-policy.ts';
+import { ApiServerModel, type SimulatedLockRequest, type WebhookResponses } from '../model/api-server.ts';
+import { matchingWebhooks, type SimulatedAdmissionRequest } from '../model/webhooks.ts';
 import type { WriteResponse } from '../outcome.ts';
 import type { TestCluster } from '../play.ts';
 import type { Suite } from '../suite.ts';
-import type { Actor, Principal } from '../test-case.ts';
-import { crashedPodReport, dueRelease, type DueRelease } from './early-release.ts';
+import type { Actor, UserOrServiceAccount } from '../test-case.ts';
+import { podStatusAfterCrash, earlyReleaseAfterCrash, type ScheduledEarlyRelease } from './early-release.ts';
 
 /** The timing and routing of one run of a test. The result must not depend on them. */
-export interface Variation {
+export interface TimingVariation {
   /** The offset of the start time from a whole second. */
   readonly phaseMs: number;
   /** The latencies of successive requests. The list repeats. */
@@ -41,7 +45,7 @@ export interface Variation {
 
 interface Replica {
   readonly memories: LockMemories;
-  readonly review: ReturnType<typeof createHandler>;
+  readonly review: ReturnType<typeof createAdmissionRequestHandler>;
 }
 
 /** LIMIT: an arbitrary whole second, fixed so that times in messages and objects are reproducible. */
@@ -54,7 +58,7 @@ export class OfflineCluster implements TestCluster {
   readonly seesAudit = true;
   readonly #lock: LockRef;
   readonly #suite: Suite;
-  readonly #variation: Variation;
+  readonly #variation: TimingVariation;
   readonly #replicas: readonly [Replica, ...Replica[]];
   #lastAllowedBy: Replica | null = null;
   readonly #apiServer: ApiServerModel;
@@ -64,12 +68,12 @@ export class OfflineCluster implements TestCluster {
   /** Whether the watch currently tracks the object as a lock. */
   #isWatched = false;
   /** The pending early release after a leader's crash. */
-  #release: DueRelease | null = null;
+  #release: ScheduledEarlyRelease | null = null;
   /** The pods of the leaders that have crashed, by uid. */
-  readonly #crashed = new Map<string, PodReport>();
-  #rhythm: RenewalRhythm | null = null;
+  readonly #crashed = new Map<string, PodProcessStatus>();
+  #rhythm: RecentRenewalIntervals | null = null;
 
-  constructor(lock: LockRef, suite: Suite, variation: Variation) {
+  constructor(lock: LockRef, suite: Suite, variation: TimingVariation) {
     this.#lock = lock;
     this.#suite = suite;
     this.#variation = variation;
@@ -80,7 +84,8 @@ export class OfflineCluster implements TestCluster {
     this.#replicas[0].memories.onShown((_, before, after) => {
       if (before !== null && after !== null && isSameRenewal(before, after)) return;
       const earlier = before?.holder === after?.holder ? this.#rhythm : null;
-      this.#rhythm = after && rhythmAfterRenewal(earlier, { ...renewalOf(after), shownAt: this.#nowMs });
+      this.#rhythm =
+        after && intervalsAfterRenewal(earlier, { ...watchedRenewalOf(after), shownAt: this.#nowMs });
     });
     this.#apiServer = new ApiServerModel(lock, {
       nowMs: () => this.#nowMs,
@@ -111,14 +116,21 @@ export class OfflineCluster implements TestCluster {
   crash({ as, clockMs }: Actor): void {
     const { memories } = this.#replicas[0];
     const state = memories.shown(this.#lock, this.#monotonicMs())?.state ?? null;
-    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? waitForExpiry;
+    const deadHolder = this.#suite.store.effectiveFor(this.#lock)?.deadHolder ?? defaultDeadHolderSettings;
     const pod = memories.holderPod(this.#lock);
     const { kind } = this.#lock;
     const rhythm = this.#rhythm;
     if (pod?.uid === podUidOf(as))
-      this.#crashed.set(pod.uid, crashedPodReport(pod, 'main', this.#nowMs + clockMs));
+      this.#crashed.set(pod.uid, podStatusAfterCrash(pod, 'main', this.#nowMs + clockMs));
     if (state === null || rhythm === null || pod?.uid !== podUidOf(as)) return;
-    this.#release = dueRelease(state, { kind, pod, deadHolder, rhythm, nowMs: this.#nowMs, clockMs });
+    this.#release = earlyReleaseAfterCrash(state, {
+      kind,
+      pod,
+      deadHolder,
+      rhythm,
+      nowMs: this.#nowMs,
+      clockMs,
+    });
   }
 
   read(): Promise<JsonObject | null> {
@@ -135,9 +147,9 @@ export class OfflineCluster implements TestCluster {
     const fence = this.#suite.fences.find((each) => each.lock === name && each.namespace === namespace);
     if (fence === undefined || this.#lock.kind !== 'Lease') return null;
     const writtenAt = (ms: number): JsonObject => ({
-      metadata: { managedFields: [{ manager: actor.fieldManager, time: secondTime(ms) }] },
+      metadata: { managedFields: [{ manager: actor.fieldManager, time: formatMetaV1Time(ms) }] },
     });
-    const rejection = rejectionBy(fenceObjects(fence).find(isAdmissionPolicy) ?? {}, {
+    const rejection = admissionPolicyRejection(fencePolicyAndBindings(fence).find(isAdmissionPolicy) ?? {}, {
       request: { userInfo: userInfoOf(actor.as) },
       object: writtenAt(this.#nowMs),
       oldObject: writtenAt(0),
@@ -174,14 +186,16 @@ export class OfflineCluster implements TestCluster {
       // The pods of a test exist for its whole duration.
       processOf: ({ pod, tenancy }) => {
         const report = this.#crashed.get(pod.uid);
-        return knownProcessAnswer(report === undefined ? 'running' : processState(report, tenancy));
+        return resolvedProcessLookup(
+          report === undefined ? 'running' : holderProcessStateOf(report, tenancy),
+        );
       },
       isReleaser: ({ requester }) => requester.username === releaser.username,
     });
-    return { memories, review: createHandler(judge) };
+    return { memories, review: createAdmissionRequestHandler(judge) };
   }
 
-  async #admit(review: ModelRequest): Promise<Responses> {
+  async #admit(review: SimulatedAdmissionRequest): Promise<WebhookResponses> {
     const { store, webhooks } = this.#suite;
     const matching = matchingWebhooks(webhooks, review, store.labelsOf(this.#lock.namespace));
     if (matching.length === 0) return [];
@@ -215,12 +229,12 @@ export class OfflineCluster implements TestCluster {
   }
 }
 
-function podUidOf(as: Principal): string {
+function podUidOf(as: UserOrServiceAccount): string {
   return as.kind === 'account' && as.pod !== null ? `${as.namespace}/${as.pod}` : '';
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/access-authn-authz/service-accounts-admin/#bound-service-account-tokens */
-function userInfoOf(as: Principal): JsonObject {
+function userInfoOf(as: UserOrServiceAccount): JsonObject {
   const username = as.kind === 'user' ? as.name : `system:serviceaccount:${as.namespace}:${as.name}`;
   const groups = new Set(as.kind === 'user' ? as.groups : []);
   // The API server also adds a ServiceAccount's groups if a client impersonates one without naming groups.

@@ -1,16 +1,16 @@
 /** Results as JSON for programs. Times are in milliseconds; line numbers refer to the suite's file. */
 import { apiVersion } from '../../../policy/api.ts';
-import { printData } from '../../../text/print/data.ts';
+import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
-import { countTests, type SuiteResult, type TestResult } from '../result.ts';
+import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
 import type { TestStep } from '../test-case.ts';
 
 export function jsonReportOf(results: readonly SuiteResult[], tookMs: number): string {
   const suites = results.map(({ name, path, tests }) => ({ name, path, tests: tests.map(testReport) }));
-  const { passed, failed } = countTests(results);
+  const { passed, failed } = countPassedAndFailedTests(results);
   const report = { apiVersion, kind: 'LockTestReport', passed, failed, tookMs: Math.round(tookMs), suites };
-  return printData(report, 'json');
+  return formatAsJsonOrYaml(report, 'json');
 }
 
 function testReport(result: TestResult): object {

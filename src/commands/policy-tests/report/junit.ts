@@ -3,8 +3,8 @@
  * SOURCE: https://github.com/testmoapp/junitxml
  */
 import { describeVerdict } from '../outcome.ts';
-import { countTests, type SuiteResult, type TestResult } from '../result.ts';
-import { describeMs } from './tree.ts';
+import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
+import { formatStepTime } from './tree.ts';
 
 export function junitReportOf(suites: readonly SuiteResult[], tookMs: number): string {
   return [
@@ -39,7 +39,7 @@ function* failureOf({ why, cause, steps, test }: TestResult, file: string): Gene
   const step = steps.find(({ passed }) => !passed);
   if (step !== undefined) {
     const { at, actor, action, expect, outcome } = step;
-    yield `${describeMs(at)} ${actor.name} ${action}: expected ${describeVerdict(expect)}, got ${describeVerdict(outcome)}`;
+    yield `${formatStepTime(at)} ${actor.name} ${action}: expected ${describeVerdict(expect)}, got ${describeVerdict(outcome)}`;
     if (outcome.message !== undefined) yield outcome.message;
   }
   if (why !== null) yield why;
@@ -47,7 +47,7 @@ function* failureOf({ why, cause, steps, test }: TestResult, file: string): Gene
 }
 
 function totals(suites: readonly SuiteResult[], tookMs: number): string {
-  const { passed, failed } = countTests(suites);
+  const { passed, failed } = countPassedAndFailedTests(suites);
   return attributes({ tests: passed + failed, failures: failed, time: secondsOf(tookMs) });
 }
 

@@ -1,17 +1,17 @@
 /** Results as a tree for people. */
-import type { Paint } from '../../../text/print/terminal.ts';
+import type { TextStyler } from '../../../text/print/terminal.ts';
 import { printable, withoutCiCommands } from '../../../text/print/text.ts';
 import { describeVerdict } from '../outcome.ts';
 import type { StepResult } from '../play.ts';
-import { countTests, type SuiteResult, type TestResult } from '../result.ts';
+import { countPassedAndFailedTests, type SuiteResult, type TestResult } from '../result.ts';
 
 const indent = ' '.repeat(11);
 /** LIMIT: lockwarden's messages have at most 1,024 characters. */
 const textMax = 1_100;
 
-export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: Paint): string {
+export function treeReportOf(suites: readonly SuiteResult[], tookMs: number, paint: TextStyler): string {
   const lines = suites.flatMap((suite) => [...suiteLines(suite, paint), '']);
-  const { passed, failed } = countTests(suites);
+  const { passed, failed } = countPassedAndFailedTests(suites);
   const counts =
     failed === 0
       ? paint('green', `${passed} passed`)
@@ -36,7 +36,7 @@ function nextStep(tests: readonly TestResult[]): string {
   return `Some FAILED. Next: correct the policy or the expectation${which}; --run NAME repeats one test.`;
 }
 
-function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generator<string> {
+function* suiteLines({ name, path, tests }: SuiteResult, paint: TextStyler): Generator<string> {
   yield `${paint('bold', withoutCiCommands(printable(name, textMax)))} ${paint('dim', printable(path, textMax))}`;
   for (const test of tests) {
     const isLast = test === tests.at(-1);
@@ -46,14 +46,14 @@ function* suiteLines({ name, path, tests }: SuiteResult, paint: Paint): Generato
   }
 }
 
-function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: Paint): string {
+function titleOf({ test, passed, coveredBy, scale }: TestResult, paint: TextStyler): string {
   const title = `${passed ? paint('green', 'ok') : paint('red', 'FAILED')} ${printable(test.name, textMax)}`;
   const notes = (coveredBy ?? ['excluded']).map((note) => printable(note, textMax));
   if (scale !== 1) notes.push(`in ${scale.toFixed(2)} of its time`);
   return notes.length === 0 ? title : `${title}${paint('dim', ` (${notes.join(', ')})`)}`;
 }
 
-function* testLines({ test, why, steps }: TestResult, path: string, paint: Paint): Generator<string> {
+function* testLines({ test, why, steps }: TestResult, path: string, paint: TextStyler): Generator<string> {
   const width = Math.max(...steps.map((step) => labelOf(step).length));
   const skipped = test.steps.length - steps.length;
   for (const step of steps) {
@@ -81,11 +81,11 @@ function noteOn({ expect, outcome }: StepResult): string {
 }
 
 function labelOf({ at, actor, action }: StepResult): string {
-  return `${describeMs(at).padStart(6)}  ${printable(`${actor.name} ${action}`, textMax)}`;
+  return `${formatStepTime(at).padStart(6)}  ${printable(`${actor.name} ${action}`, textMax)}`;
 }
 
 /** Formats a duration: `5s`, `1m30s`, `250ms`. */
-export function describeMs(ms: number): string {
+export function formatStepTime(ms: number): string {
   if (ms > 0 && ms < 1_000) return `${ms}ms`;
   const minutes = Math.floor(ms / 60_000);
   const seconds = (ms % 60_000) / 1_000;

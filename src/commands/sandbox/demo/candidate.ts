@@ -7,15 +7,15 @@ import { parseArgs } from 'node:util';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
-import { getExisting, patch } from '../../../api-server/requests.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
+import { getOrThrow, patch } from '../../../api-server/requests.ts';
 import { configMaps } from '../../../api-server/resources.ts';
 import { Elector, leaseLock, type ElectorOptions } from '../../../election/elector.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { textAt } from '../../../core/locks/json.ts';
-import type { ElectorEvent } from './elector.ts';
+import type { CandidateOutputEvent } from './elector.ts';
 
-type Report = (event: ElectorEvent['event'], details?: Partial<ElectorEvent>) => void;
+type Report = (event: CandidateOutputEvent['event'], details?: Partial<CandidateOutputEvent>) => void;
 
 /** LIMIT: the leader writes a number this often, which looks busy and is cheap for a small machine. */
 const numberPeriodMs = 250;
@@ -66,7 +66,7 @@ export async function runCandidate(args: readonly string[]): Promise<number> {
 interface Work {
   readonly client: KubeClient;
   /** The ConfigMap that keeps the last number. */
-  readonly numbers: ObjectPlace<ConfigMap>;
+  readonly numbers: ObjectApiLocation<ConfigMap>;
   readonly identity: string;
   readonly signal: AbortSignal;
   readonly report: Report;
@@ -80,7 +80,7 @@ async function handOutNumbers({ client, numbers, identity, signal, report }: Wor
   let last: number | undefined;
   const handOut = async (): Promise<void> => {
     try {
-      last ??= Number((await getExisting(client, numbers)).data?.['last'] ?? 0);
+      last ??= Number((await getOrThrow(client, numbers)).data?.['last'] ?? 0);
       // The writer's identity makes each write a change.
       // The API server accepts a write that changes nothing from anybody, despite a fence.
       const body = { data: { last: String(last + 1), by: identity } };

@@ -7,15 +7,15 @@ import { dirname, join } from 'node:path';
 import { createKubeClient, type KubeClient } from '../../../api-server/client.ts';
 import * as identity from '../../../api-server/login/identity.ts';
 import type { ContainerState, KubeObject } from '../../../api-server/objects.ts';
-import { create, getExisting, patch } from '../../../api-server/requests.ts';
+import { create, getOrThrow, patch } from '../../../api-server/requests.ts';
 import { configMaps, namespaces, pods } from '../../../api-server/resources.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import type { JsonObject } from '../../../core/locks/json.ts';
 import { pollUntil } from '../../../runtime/until.ts';
-import { fenceObjects } from '../../../enforcement/fence/objects.ts';
-import { apiVersion, lockPolicy, policyResources } from '../../../policy/api.ts';
+import { fencePolicyAndBindings } from '../../../enforcement/fence/objects.ts';
+import { apiVersion, lockPolicyKindDefinition, policyResources } from '../../../policy/api.ts';
 import type { ControlPlane } from '../control-plane.ts';
-import { validitySeconds } from '../credentials.ts';
+import { credentialValiditySeconds } from '../credentials.ts';
 import { formatKubeconfig } from '../kubeconfig.ts';
 
 export const lockwardenNamespace = 'lockwarden-system';
@@ -23,20 +23,20 @@ export const namespace = 'demo';
 /** The name of the candidates' Lease, ServiceAccount and fence. */
 export const lockName = 'orders';
 /** The name of the rogue client's pod and ServiceAccount. */
-export const rogueName = 'rogue';
+export const rogueClientName = 'rogue';
 /** The ConfigMap that the leader writes. */
-export const numbersConfigMapName = 'numbers';
+export const leaderCounterConfigMapName = 'numbers';
 
 /** LIMIT: the longest wait for a policy. It is in force after a second or two, but a busy machine takes longer. */
 const policyTimeoutMs = 30_000;
 
 /** Creates the demo's namespace, the accounts, and the leader's ConfigMap with a fence against the other candidates. */
-export async function createObjects(admin: KubeClient): Promise<void> {
+export async function createDemoObjects(admin: KubeClient): Promise<void> {
   await create(admin, namespaces, { metadata: { name: namespace } });
 
   // Like many real controllers, both accounts may write all Leases of their namespace.
   const leases = { apiGroups: ['coordination.k8s.io'], resources: ['leases'] };
-  await createAccount(admin, rogueName, [
+  await createAccount(admin, rogueClientName, [
     { ...leases, verbs: ['get', 'create', 'update', 'patch', 'delete'] },
   ]);
   await createAccount(admin, lockName, [
@@ -44,7 +44,7 @@ export async function createObjects(admin: KubeClient): Promise<void> {
     { apiGroups: [''], resources: ['configmaps'], verbs: ['get', 'patch'] },
   ]);
 
-  const counter = { metadata: { name: numbersConfigMapName }, data: { last: '0' } };
+  const counter = { metadata: { name: leaderCounterConfigMapName }, data: { last: '0' } };
   await create(admin, { ...configMaps, namespace }, counter);
   const writes = [{ resources: ['configmaps'], namespaces: [namespace] }];
   const fence = {
@@ -54,11 +54,14 @@ export async function createObjects(admin: KubeClient): Promise<void> {
     candidates: { serviceAccount: lockName },
     writes,
   };
-  for (const object of fenceObjects(fence)) await createManifest(admin, object);
+  for (const object of fencePolicyAndBindings(fence)) await createObjectFromManifest(admin, object);
 }
 
 /** Creates an object of any kind. The name of its resource is derived from the kind, which holds for all kinds of the demo. */
-export async function createManifest(admin: KubeClient, object: KubeObject & JsonObject): Promise<void> {
+export async function createObjectFromManifest(
+  admin: KubeClient,
+  object: KubeObject & JsonObject,
+): Promise<void> {
   const { kind = '', metadata } = object;
   const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`;
   await create<KubeObject>(
@@ -70,41 +73,41 @@ export async function createManifest(admin: KubeClient, object: KubeObject & Jso
 
 async function createAccount(admin: KubeClient, name: string, rules: identity.PolicyRule[]): Promise<void> {
   const account = { namespace, name };
-  await identity.createAccount(admin, account);
+  await identity.createServiceAccount(admin, account);
   await identity.grantRole(admin, account, { rules, subjects: [{ kind: 'ServiceAccount', ...account }] });
 }
 
 /** Creates a pod in the demo's namespace, and a kubeconfig with its token. */
-export async function createPod(
+export async function createPodWithKubeconfig(
   plane: ControlPlane,
   admin: KubeClient,
   { name, account, signal }: { name: string; account: string; signal: AbortSignal },
 ): Promise<{ readonly identity: string; readonly kubeconfig: string }> {
-  const pod = await identity.createPod(admin, { namespace, name }, account);
-  return { identity: name, kubeconfig: await kubeconfigOfPod(plane, admin, { pod, account, signal }) };
+  const pod = await identity.createUnscheduledPod(admin, { namespace, name }, account);
+  return { identity: name, kubeconfig: await writePodKubeconfig(plane, admin, { pod, account, signal }) };
 }
 
 /** Writes a kubeconfig with the pod's token into the control plane's folder. Resolves to its path once the API server accepts the token. */
-export async function kubeconfigOfPod(
+export async function writePodKubeconfig(
   { kubeconfig: adminKubeconfig, server, authority }: ControlPlane,
   admin: KubeClient,
-  { pod, account, signal }: { pod: identity.BoundPod; account: string; signal: AbortSignal },
+  { pod, account, signal }: { pod: identity.TokenBoundPod; account: string; signal: AbortSignal },
 ): Promise<string> {
   const { name } = pod;
   const token = await identity.requestToken(
     admin,
     { ...pod, name: account },
-    { pod, expirationSeconds: validitySeconds },
+    { pod, expirationSeconds: credentialValiditySeconds },
   );
   const kubeconfig = join(dirname(adminKubeconfig), `${name}.kubeconfig`);
   const content = formatKubeconfig({ name, server, authority, user: { token } });
   await writeFile(kubeconfig, content, { mode: 0o600 });
-  const client = connect(kubeconfig);
+  const client = clientFromKubeconfig(kubeconfig);
   await identity.untilAuthenticated(client, `the pod \`${name}\``, signal).finally(() => client.close());
   return kubeconfig;
 }
 
-export function connect(kubeconfig: string): KubeClient {
+export function clientFromKubeconfig(kubeconfig: string): KubeClient {
   return createKubeClient(loadKubeconfig({ file: kubeconfig }));
 }
 
@@ -138,13 +141,13 @@ async function reportStatus(
 
 /** Creates a policy that releases locks as soon as their leader is known to be dead. Resolves once it is in force. */
 export async function applyFailoverPolicy(admin: KubeClient, signal: AbortSignal): Promise<void> {
-  const { kind } = lockPolicy;
+  const { kind } = lockPolicyKindDefinition;
   const policies = { ...policyResources[kind], namespace };
   const metadata = { name: 'fast-failover' };
   const body = { apiVersion, kind, metadata, spec: { deadHolder: { action: 'Release' } } };
   await create(admin, policies, body);
   const isReady = async (): Promise<true | null> => {
-    const { status } = await getExisting(admin, { ...policies, ...metadata });
+    const { status } = await getOrThrow(admin, { ...policies, ...metadata });
     return status?.conditions?.some(({ type }) => type === 'Ready') === true ? true : null;
   };
   await pollUntil(isReady, {

@@ -3,8 +3,12 @@ import { closeSync, openSync } from 'node:fs';
 import { textAt } from '../../../core/locks/json.ts';
 import { printable } from '../../../text/print/text.ts';
 import { logLevels, type LogLevel } from '../../../reports/records/log-level.ts';
-import { createLogging, type Log, type Logging } from '../../../reports/records/logger.ts';
-import { rejectionMessage } from '../../../reports/records/record.ts';
+import {
+  createLoggerWithFlushAndClose,
+  type Log,
+  type LoggerWithFlushAndClose,
+} from '../../../reports/records/logger.ts';
+import { writeRejectedLogMessage } from '../../../reports/records/record.ts';
 
 /** Writes the JSON lines of a replica to `file`, and prints warnings and errors as one sentence each. */
 export class DemoLog {
@@ -13,7 +17,7 @@ export class DemoLog {
     logLevels.map((level) => [level, (fields: object, msg: string) => this.#write(level, fields, msg)]),
   ) as Log;
   readonly #fd: number;
-  readonly #logging: Logging;
+  readonly #logging: LoggerWithFlushAndClose;
   readonly #print: (line: string) => void;
   #showsRejections = false;
   #hasLackedPermission = false;
@@ -21,7 +25,7 @@ export class DemoLog {
   constructor(file: string, print: (line: string) => void) {
     this.file = file;
     this.#fd = openSync(file, 'a', 0o600);
-    this.#logging = createLogging({ level: 'info', fd: this.#fd, pretty: false });
+    this.#logging = createLoggerWithFlushAndClose({ level: 'info', fd: this.#fd, pretty: false });
     this.#print = print;
   }
 
@@ -38,7 +42,7 @@ export class DemoLog {
   #write(level: LogLevel, fields: object, msg: string): void {
     this.#logging.log[level](fields, msg);
     if (level !== 'warn' && level !== 'error') return;
-    if (msg === rejectionMessage && !this.#showsRejections) return;
+    if (msg === writeRejectedLogMessage && !this.#showsRejections) return;
     const detail = ['detail', 'error', 'reason'].map((key) => textAt(fields, key)).find(Boolean);
     const sentence = `${msg}${detail === undefined ? '' : `: ${detail}`}`;
     if (sentence.includes('grant it the verb')) this.#printLackOfPermission();

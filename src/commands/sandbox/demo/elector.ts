@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { Subprocess } from '../subprocess.ts';
 
 /** One line of the candidate's output. `at` is RFC 3339 with nanoseconds, by the candidate's clock. */
-export interface ElectorEvent {
+export interface CandidateOutputEvent {
   readonly event: 'started' | 'started-leading' | 'stopped-leading' | 'new-leader' | 'number' | 'error';
   readonly at: string;
   readonly identity: string;
@@ -14,7 +14,7 @@ export interface ElectorEvent {
 }
 
 /** Durations are in milliseconds, but client-go records only whole seconds. */
-export interface DemoElectorOptions {
+export interface CandidateProcessOptions {
   /** Path of the program. */
   readonly binary: string;
   /** The program's arguments before the flags. */
@@ -43,24 +43,24 @@ const eventTimeoutMs = 30_000;
  * A candidate of a leader election: the demo's (candidate.ts), or client-go's (test/programs/client-go/elector). It exits with 0 if it is
  * stopped, and with 1 if it loses the lock.
  */
-export class DemoElector extends Subprocess {
+export class CandidateProcess extends Subprocess {
   readonly identity: string;
   /** All events so far. */
-  readonly events: ElectorEvent[] = [];
+  readonly events: CandidateOutputEvent[] = [];
   readonly #lines = createInterface({ input: this.child.stdout });
 
-  constructor(options: DemoElectorOptions) {
+  constructor(options: CandidateProcessOptions) {
     super(options.binary, [...(options.command ?? []), ...flagsOf(options)]);
     this.identity = options.identity;
-    this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as ElectorEvent));
+    this.#lines.on('line', (line) => this.events.push(JSON.parse(line) as CandidateOutputEvent));
   }
 
   /** Resolves to the first past or future event of this kind that matches. Rejects after 30 s, or if the process ends. */
   until(
-    kind: ElectorEvent['event'],
-    matches: (event: ElectorEvent) => boolean = () => true,
-  ): Promise<ElectorEvent> {
-    const { promise, resolve, reject } = Promise.withResolvers<ElectorEvent>();
+    kind: CandidateOutputEvent['event'],
+    matches: (event: CandidateOutputEvent) => boolean = () => true,
+  ): Promise<CandidateOutputEvent> {
+    const { promise, resolve, reject } = Promise.withResolvers<CandidateOutputEvent>();
     const check = (): void => {
       const found = this.events.find((each) => each.event === kind && matches(each));
       if (found !== undefined) resolve(found);
@@ -82,19 +82,19 @@ export class DemoElector extends Subprocess {
   }
 
   /** Resolves once the candidate reports `leader` as the leader. */
-  untilFollowing(leader: string): Promise<ElectorEvent> {
+  untilFollowing(leader: string): Promise<CandidateOutputEvent> {
     return this.until('new-leader', (event) => event.leader === leader);
   }
 
   /** Resolves to the API server's error once a fence rejects one of the candidate's writes. The first `skipped` events do not count. */
   async untilRejected(skipped = 0): Promise<string> {
-    const isRejection = (event: ElectorEvent): boolean =>
+    const isRejection = (event: CandidateOutputEvent): boolean =>
       event.error?.includes('NotTheHolder') === true && this.events.indexOf(event) >= skipped;
     return (await this.until('error', isRejection)).error ?? '';
   }
 }
 
-function flagsOf(options: DemoElectorOptions): string[] {
+function flagsOf(options: CandidateProcessOptions): string[] {
   const { impatienceMs, numbers } = options;
   return [
     `--kubeconfig=${options.kubeconfig}`,

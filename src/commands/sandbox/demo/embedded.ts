@@ -8,24 +8,24 @@ import { get } from '../../../api-server/requests.ts';
 import { pods } from '../../../api-server/resources.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { shippedPath } from '../../../runtime/version.ts';
-import { ensureControlPlane, type ControlPlaneBinaries } from '../control-plane-binaries.ts';
+import { packageFilePath } from '../../../runtime/version.ts';
+import { ensureControlPlaneBinaries, type ControlPlaneBinaries } from '../control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../control-plane.ts';
 import { runNamespaceController } from '../namespace-controller.ts';
-import { moduleFolder } from '../pins.ts';
-import type { ShownProgress } from '../../../text/print/progress.ts';
+import { goModuleFolder } from '../pins.ts';
+import type { ProgressPrinter } from '../../../text/print/progress.ts';
 import * as cluster from './cluster.ts';
 import { DemoLog } from './demo-log.ts';
-import { DemoElector, type DemoElectorOptions } from './elector.ts';
+import { CandidateProcess, type CandidateProcessOptions } from './elector.ts';
 import { installLockwarden } from './installation.ts';
-import { runReplicas } from './replica.ts';
-import { demoDurations, Scenario } from './scenario.ts';
+import { runLockwardenReplica } from './replica.ts';
+import { demoElectionDurations, Scenario } from './scenario.ts';
 
 export interface DemoOptions {
   /** Prints one line of the demo's narration. */
   readonly print: (line: string) => void;
   /** Shows the progress of downloads, builds and startup. */
-  readonly progress: ShownProgress;
+  readonly progress: ProgressPrinter;
   /** Prints one warning or error of lockwarden's own log. */
   readonly warn: (line: string) => void;
   readonly clock: Clock;
@@ -49,9 +49,9 @@ export async function runDemo(options: DemoOptions): Promise<void> {
   // Without it, watches of resources that never change get no bookmarks, and are reported as silent.
   const etcdEnv = { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: '5s' };
   const plane = await startControlPlane({ binaries, etcdEnv });
-  const admin = cluster.connect(plane.kubeconfig);
+  const admin = cluster.clientFromKubeconfig(plane.kubeconfig);
   try {
-    await cluster.createObjects(admin);
+    await cluster.createDemoObjects(admin);
     options.signal.throwIfAborted();
     await runScenario(plane, admin, options);
   } finally {
@@ -62,23 +62,23 @@ export async function runDemo(options: DemoOptions): Promise<void> {
 
 async function ensureBinaries({ progress, signal }: DemoOptions): Promise<ControlPlaneBinaries> {
   // The container image lacks the demo's files: it has only what is needed to protect a cluster.
-  if (!existsSync(moduleFolder('kube-apiserver'))) {
+  if (!existsSync(goModuleFolder('kube-apiserver'))) {
     const advice = 'install the npm package or use a checkout, or name a cluster with --kubeconfig';
     throw new LockwardenError('ToolMissing', `the embedded control plane is not part of an image: ${advice}`);
   }
-  const binaries = await ensureControlPlane({ ...progress, signal });
+  const binaries = await ensureControlPlaneBinaries({ ...progress, signal });
   progress.progress(`starting kube-apiserver ${binaries.version} and etcd`);
   return binaries;
 }
 
 /** The command that runs this program. A single executable has its script built in. */
-export function ownCommand(): readonly [string, ...string[]] {
-  return isSea() ? [process.execPath] : [process.execPath, shippedPath('bin/lockwarden.js')];
+export function lockwardenCommandLine(): readonly [string, ...string[]] {
+  return isSea() ? [process.execPath] : [process.execPath, packageFilePath('bin/lockwarden.js')];
 }
 
 /** The command that runs lockwarden itself as a candidate of the demo (see main.ts). */
-function candidateProgram(): Pick<DemoElectorOptions, 'binary' | 'command'> {
-  const [binary, ...script] = ownCommand();
+function candidateProgram(): Pick<CandidateProcessOptions, 'binary' | 'command'> {
+  const [binary, ...script] = lockwardenCommandLine();
   return { binary, command: [...script, 'demo-candidate'] };
 }
 
@@ -104,8 +104,8 @@ async function beside(
  * `candidates`. A pod that has ended or is deleted is not restarted.
  */
 async function restartLosers(
-  electors: DemoElector[],
-  candidates: readonly DemoElectorOptions[],
+  electors: CandidateProcess[],
+  candidates: readonly CandidateProcessOptions[],
   admin: KubeClient,
   signal: AbortSignal,
 ): Promise<void> {
@@ -114,7 +114,7 @@ async function restartLosers(
       if (electors[index]?.hasEnded !== true) continue;
       const pod = await get(admin, { ...pods, namespace: candidate.namespace, name: candidate.identity });
       if (pod?.status?.phase === 'Running' && pod.metadata?.deletionTimestamp == null)
-        electors[index] = new DemoElector(candidate);
+        electors[index] = new CandidateProcess(candidate);
     }
     await sleep(restartPauseMs);
   }
@@ -124,23 +124,29 @@ async function runScenario(plane: ControlPlane, admin: KubeClient, options: Demo
   const { print, clock } = options;
   const stopping = new AbortController();
   const signal = AbortSignal.any([options.signal, stopping.signal]);
-  const { namespace, lockName: lock, numbersConfigMapName: numbers, rogueName } = cluster;
-  const podOf = (name: string, account: string) => cluster.createPod(plane, admin, { name, account, signal });
+  const {
+    namespace,
+    lockName: lock,
+    leaderCounterConfigMapName: numbers,
+    rogueClientName: rogueName,
+  } = cluster;
+  const podOf = (name: string, account: string) =>
+    cluster.createPodWithKubeconfig(plane, admin, { name, account, signal });
   const pods = await Promise.all(candidateNames.map((name) => podOf(name, lock)));
-  const rogue = cluster.connect((await podOf(rogueName, rogueName)).kubeconfig);
+  const rogue = cluster.clientFromKubeconfig((await podOf(rogueName, rogueName)).kubeconfig);
   const scenario = new Scenario({ admin, rogue, clock, signal, print });
   const demoLog = new DemoLog(join(dirname(plane.kubeconfig), 'lockwarden.log'), options.warn);
-  const electors: DemoElector[] = [];
+  const electors: CandidateProcess[] = [];
   try {
     print(`The demo runs on an embedded kube-apiserver ${plane.version}. No other cluster is touched.\n`);
-    const common = { ...demoDurations, ...candidateProgram(), namespace, name: lock, numbers };
+    const common = { ...demoElectionDurations, ...candidateProgram(), namespace, name: lock, numbers };
     const candidates = pods.map((pod) => ({ ...pod, ...common }));
-    electors.push(...candidates.map((each) => new DemoElector(each)));
+    electors.push(...candidates.map((each) => new CandidateProcess(each)));
     for (const name of candidateNames) await cluster.reportPodRunning(admin, name);
     const leader = await scenario.elect(electors);
     await installLockwarden(admin);
     const tasks = [
-      (until: AbortSignal) => runReplicas({ plane, admin, demoLog, clock, signal: until }),
+      (until: AbortSignal) => runLockwardenReplica({ plane, admin, demoLog, clock, signal: until }),
       (until: AbortSignal) => runNamespaceController(admin, plane.kubeconfig, until),
     ];
     await beside(tasks, stopping, async () => {

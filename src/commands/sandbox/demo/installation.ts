@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises';
 import { parseAllDocuments } from 'yaml';
 import type { KubeClient } from '../../../api-server/client.ts';
 import type { KubeObject } from '../../../api-server/objects.ts';
-import { shippedPath } from '../../../runtime/version.ts';
-import { createManifest, lockwardenNamespace, namespace } from './cluster.ts';
+import { packageFilePath } from '../../../runtime/version.ts';
+import { createObjectFromManifest, lockwardenNamespace, namespace } from './cluster.ts';
 
 const manifests = [
   'install.yaml',
@@ -13,21 +13,21 @@ const manifests = [
   'components/failover/release-only.yaml',
 ];
 /** The name of the Deployment, its container and its ServiceAccount. */
-export const ownName = 'lockwarden';
+export const lockwardenDeploymentName = 'lockwarden';
 
 /** Creates the objects of the manifests, and permits early releases in the demo's namespace. */
 export async function installLockwarden(admin: KubeClient): Promise<void> {
   const texts = await Promise.all(
-    manifests.map((file) => readFile(shippedPath(`manifests/${file}`), 'utf8')),
+    manifests.map((file) => readFile(packageFilePath(`manifests/${file}`), 'utf8')),
   );
   const objects = texts.flatMap((text) => parseAllDocuments(text).map((each) => each.toJS() as KubeObject));
-  for (const object of objects) await createManifest(admin, asApplied(object));
-  await createManifest(admin, {
+  for (const object of objects) await createObjectFromManifest(admin, asApplied(object));
+  await createObjectFromManifest(admin, {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'RoleBinding',
     metadata: { name: 'lockwarden-failover', namespace },
     roleRef: { kind: 'ClusterRole', name: 'lockwarden-failover' },
-    subjects: [{ kind: 'ServiceAccount', namespace: lockwardenNamespace, name: ownName }],
+    subjects: [{ kind: 'ServiceAccount', namespace: lockwardenNamespace, name: lockwardenDeploymentName }],
   });
 }
 

@@ -6,26 +6,26 @@ import { statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../../api-server/client.ts';
-import { nullIf } from '../../../api-server/errors.ts';
-import type { BoundPod } from '../../../api-server/login/identity.ts';
+import { nullOnErrorKind } from '../../../api-server/errors.ts';
+import type { TokenBoundPod } from '../../../api-server/login/identity.ts';
 import type { KubeObject } from '../../../api-server/objects.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { create, get, remove } from '../../../api-server/requests.ts';
 import { deployments, pods } from '../../../api-server/resources.ts';
-import { serveConfigOf, type ServeConfig } from '../../../replica/config.ts';
+import { parseServeConfig, type ServeConfig } from '../../../replica/config.ts';
 import { Server } from '../../../replica/serve/server.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ControlPlane } from '../control-plane.ts';
 import { loopback } from '../free-port.ts';
-import { startKubelet } from '../kubelet.ts';
+import { startLogServingKubelet } from '../kubelet.ts';
 import {
-  createManifest,
-  kubeconfigOfPod,
+  createObjectFromManifest,
+  writePodKubeconfig,
   lockwardenNamespace as namespace,
   reportPodRunning,
 } from './cluster.ts';
 import type { DemoLog } from './demo-log.ts';
-import { ownName } from './installation.ts';
+import { lockwardenDeploymentName } from './installation.ts';
 
 interface ReplicaOptions {
   readonly plane: ControlPlane;
@@ -36,7 +36,7 @@ interface ReplicaOptions {
 }
 
 const nodeName = 'sandbox';
-const ownDeployment = { ...deployments, namespace, name: ownName };
+const ownDeployment = { ...deployments, namespace, name: lockwardenDeploymentName };
 /** LIMIT: the Deployment and the pod are polled this often, a delay that users do not notice. */
 const pollMs = 500;
 
@@ -44,15 +44,15 @@ const pollMs = 500;
  * Runs the replica, and replaces its pod if that is deleted, also after a new installation.
  * Resolves after `signal` has aborted and the replica has stopped.
  */
-export async function runReplicas(options: ReplicaOptions): Promise<void> {
+export async function runLockwardenReplica(options: ReplicaOptions): Promise<void> {
   const { plane, admin, demoLog, signal } = options;
   const log = { file: demoLog.file, start: 0 };
-  const kubelet = await startKubelet(dirname(plane.kubeconfig), () => log);
+  const kubelet = await startLogServingKubelet(dirname(plane.kubeconfig), () => log);
   try {
     await createNode(admin, kubelet.port);
     let count = 0;
     while (!signal.aborted) {
-      const pod = await createPod(admin, `${ownName}-${count}`);
+      const pod = await createPod(admin, `${lockwardenDeploymentName}-${count}`);
       if (pod === null) {
         await sleep(pollMs);
         continue;
@@ -66,11 +66,15 @@ export async function runReplicas(options: ReplicaOptions): Promise<void> {
   }
 }
 
-async function runReplica(pod: BoundPod, options: ReplicaOptions): Promise<void> {
+async function runReplica(pod: TokenBoundPod, options: ReplicaOptions): Promise<void> {
   const { plane, admin, demoLog, clock, signal } = options;
   const place = { ...pods, namespace, name: pod.name };
-  const kubeconfig = await kubeconfigOfPod(plane, admin, { pod, account: ownName, signal });
-  await reportPodRunning(admin, pod.name, { namespace, container: ownName });
+  const kubeconfig = await writePodKubeconfig(plane, admin, {
+    pod,
+    account: lockwardenDeploymentName,
+    signal,
+  });
+  await reportPodRunning(admin, pod.name, { namespace, container: lockwardenDeploymentName });
   const server = new Server(configOf(pod, kubeconfig), { log: demoLog.log, clock });
   const untilUnwanted = async (): Promise<void> => {
     while (
@@ -82,17 +86,17 @@ async function runReplica(pod: BoundPod, options: ReplicaOptions): Promise<void>
   };
   const unwanted = untilUnwanted();
   await Promise.race([server.start().then(() => unwanted), unwanted]).finally(() => server.stop());
-  await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullIf('not-found'));
+  await remove(admin, place, { body: { gracePeriodSeconds: 0 } }).catch(nullOnErrorKind('not-found'));
 }
 
 /** Reads an object; null if it does not exist or is being deleted. */
-async function find<T extends KubeObject>(admin: KubeClient, place: ObjectPlace<T>): Promise<T | null> {
+async function find<T extends KubeObject>(admin: KubeClient, place: ObjectApiLocation<T>): Promise<T | null> {
   const found = await get(admin, place);
   return found?.metadata?.deletionTimestamp == null ? found : null;
 }
 
-function configOf({ name }: BoundPod, kubeconfig: string): ServeConfig {
-  return serveConfigOf({
+function configOf({ name }: TokenBoundPod, kubeconfig: string): ServeConfig {
+  return parseServeConfig({
     kubeconfig,
     namespace,
     replicaName: name,
@@ -113,11 +117,16 @@ async function createNode(admin: KubeClient, port: number): Promise<void> {
     addresses: [{ type: 'InternalIP', address: loopback }],
     daemonEndpoints: { kubeletEndpoint: { Port: port } },
   };
-  await createManifest(admin, { apiVersion: 'v1', kind: 'Node', metadata: { name: nodeName }, status });
+  await createObjectFromManifest(admin, {
+    apiVersion: 'v1',
+    kind: 'Node',
+    metadata: { name: nodeName },
+    status,
+  });
 }
 
 /** Creates the replica's pod; null if lockwarden is not installed, or its namespace is being deleted. */
-async function createPod(admin: KubeClient, name: string): Promise<BoundPod | null> {
+async function createPod(admin: KubeClient, name: string): Promise<TokenBoundPod | null> {
   const deployment = await find(admin, ownDeployment);
   if (deployment === null) return null;
   const template = deployment.spec?.template;
@@ -125,6 +134,8 @@ async function createPod(admin: KubeClient, name: string): Promise<BoundPod | nu
   // status.
   const spec = { ...template?.spec, nodeName, priorityClassName: '' };
   const metadata = { ...template?.metadata, namespace, name };
-  const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(nullIf('forbidden'));
+  const pod = await create(admin, { ...pods, namespace }, { metadata, spec }).catch(
+    nullOnErrorKind('forbidden'),
+  );
   return pod === null ? null : { namespace, name, uid: pod.metadata?.uid ?? '' };
 }

@@ -3,18 +3,18 @@
  * Each result is printed only after it was observed, so a demo that finishes has verified its own claims.
  */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { KubeError, nullIf } from '../../../api-server/errors.ts';
+import { KubeError, nullOnErrorKind } from '../../../api-server/errors.ts';
 import type { Lease as LeaseObject } from '../../../api-server/objects.ts';
 import { create, get, patch, remove, type RequestOptions } from '../../../api-server/requests.ts';
 import { leases } from '../../../api-server/resources.ts';
-import { microTime } from '../../../core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../core/locks/recorded-time.ts';
 import { pollUntil } from '../../../runtime/until.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import { seconds } from '../../../core/message.ts';
-import type { Reason } from '../../../core/reasons.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import type { ViolationReason } from '../../../core/reasons.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
-import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueName } from './cluster.ts';
-import type { DemoElector } from './elector.ts';
+import { applyFailoverPolicy, lockName, namespace, reportPodEnded, rogueClientName } from './cluster.ts';
+import type { CandidateProcess } from './elector.ts';
 
 interface ScenarioOptions {
   readonly admin: KubeClient;
@@ -30,11 +30,11 @@ type Lease = Readonly<Record<'holder' | 'acquireTime' | 'renewTime', string>>;
  * LIMIT: the demo's lease is long enough to see what happens, and short enough to wait for.
  * client-go's defaults are 15, 10 and 2 s.
  */
-export const demoDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
+export const demoElectionDurations = { leaseDurationMs: 6_000, renewDeadlineMs: 4_000, retryPeriodMs: 1_000 };
 /** LIMIT: with lockwarden's default tolerance, a takeover may be one second early. */
-const earliestTakeoverMs = demoDurations.leaseDurationMs - 1_000;
+const earliestTakeoverMs = demoElectionDurations.leaseDurationMs - 1_000;
 /** LIMIT: a takeover and the first renewal after it need little more than one lease. */
-const renewalTimeoutMs = 5 * demoDurations.leaseDurationMs;
+const renewalTimeoutMs = 5 * demoElectionDurations.leaseDurationMs;
 /** LIMIT: lockwarden starts and is called within seconds; a busy machine takes longer. */
 const guardedTimeoutMs = 60_000;
 
@@ -53,7 +53,7 @@ export class Scenario {
   }
 
   /** Waits for the first election, which happens before lockwarden runs. Resolves to the leader. */
-  async elect(candidates: readonly DemoElector[]): Promise<DemoElector> {
+  async elect(candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const leader = candidateHolding(await this.#nextRenewal('a candidate is elected and renews'), candidates);
     for (const each of candidates) if (each !== leader) await each.untilFollowing(leader.identity);
     this.#print(
@@ -62,7 +62,7 @@ export class Scenario {
     return leader;
   }
 
-  async run(first: DemoElector, candidates: readonly DemoElector[]): Promise<void> {
+  async run(first: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<void> {
     await this.#untilProtected(first);
     await this.#earlyTakeover(first);
     const second = await this.#crash(first, candidates);
@@ -72,10 +72,10 @@ export class Scenario {
   }
 
   /** Waits until the API server calls lockwarden, and lockwarden has found the leader's pod. Only then is a foreign release rejected. */
-  async #untilProtected({ identity }: DemoElector): Promise<void> {
+  async #untilProtected({ identity }: CandidateProcess): Promise<void> {
     const { rogue, signal } = this.#options;
     const isRejected = async (): Promise<true | null> => {
-      const answer = await emptying(rogue, { query: { dryRun: 'All' } }).catch(nullIf('forbidden'));
+      const answer = await emptying(rogue, { query: { dryRun: 'All' } }).catch(nullOnErrorKind('forbidden'));
       return answer === null || null;
     };
     await pollUntil(isRejected, {
@@ -86,10 +86,16 @@ export class Scenario {
     this.#print(`1. lockwarden starts. It protects ${identity}, which was there first and is not restarted.`);
   }
 
-  async #earlyTakeover(leader: DemoElector): Promise<void> {
+  async #earlyTakeover(leader: CandidateProcess): Promise<void> {
     const { rogue, clock } = this.#options;
-    const rejection = await requireRejection('PrematureTakeover', rogue, theft(rogueName, clock.wallMs()));
-    this.#print(`2. ${rogueName}, a pod that may update leases, tries to make itself the holder. Rejected:`);
+    const rejection = await requireRejection(
+      'PrematureTakeover',
+      rogue,
+      theft(rogueClientName, clock.wallMs()),
+    );
+    this.#print(
+      `2. ${rogueClientName}, a pod that may update leases, tries to make itself the holder. Rejected:`,
+    );
     this.#print(`   ${rejection}`);
     await requireRejection('ForeignRelease', rogue, emptying);
     await this.#stillLeads(leader, 'after the rejections');
@@ -99,19 +105,22 @@ export class Scenario {
     );
   }
 
-  async #crash(leader: DemoElector, candidates: readonly DemoElector[]): Promise<DemoElector> {
+  async #crash(leader: CandidateProcess, candidates: readonly CandidateProcess[]): Promise<CandidateProcess> {
     const last = await this.#kill(leader);
     await reportPodEnded(this.#options.admin, leader.identity);
-    const duration = seconds(demoDurations.leaseDurationMs);
+    const duration = formatDurationInSeconds(demoElectionDurations.leaseDurationMs);
     this.#print(`3. ${leader.identity} is killed. The others wait until its lease of ${duration} expires.`);
     const { successor, gapMs } = await this.#takeover(last, candidates);
-    const when = `${seconds(gapMs)} after the last renewal`;
+    const when = `${formatDurationInSeconds(gapMs)} after the last renewal`;
     if (gapMs < earliestTakeoverMs) throw failure(`\`${successor.identity}\` took over ${when}`);
     this.#print(`4. ${successor.identity} leads, ${when}. No candidate was rejected.`);
     return successor;
   }
 
-  async #fastFailover(leader: DemoElector, candidates: readonly DemoElector[]): Promise<DemoElector> {
+  async #fastFailover(
+    leader: CandidateProcess,
+    candidates: readonly CandidateProcess[],
+  ): Promise<CandidateProcess> {
     const { admin, signal } = this.#options;
     await applyFailoverPolicy(admin, signal);
     await this.#stillLeads(leader, 'under the policy');
@@ -124,24 +133,24 @@ export class Scenario {
       `5. With the policy \`deadHolder: {action: Release}\`, ${leader.identity} is killed, and its pod ends.`,
     );
     this.#print(
-      `   lockwarden releases the lock, and ${successor.identity} leads ${seconds(gapMs)} after the last renewal.`,
+      `   lockwarden releases the lock, and ${successor.identity} leads ${formatDurationInSeconds(gapMs)} after the last renewal.`,
     );
     return successor;
   }
 
-  async #deleteAndRecreate(leader: DemoElector): Promise<void> {
+  async #deleteAndRecreate(leader: CandidateProcess): Promise<void> {
     const { rogue, clock } = this.#options;
     await remove(rogue, place);
-    const recreation = creation(rogueName, clock.wallMs());
+    const recreation = creation(rogueClientName, clock.wallMs());
     await requireRejection('PrematureRecreation', rogue, recreation);
     this.#print(
-      `6. ${rogueName} deletes the lock, and tries to recreate it as its own. Rejected (PrematureRecreation).`,
+      `6. ${rogueClientName} deletes the lock, and tries to recreate it as its own. Rejected (PrematureRecreation).`,
     );
     await this.#stillLeads(leader, 'after the deletion');
     this.#print(`   ${leader.identity} has recreated its lock, and still leads.`);
   }
 
-  async #freeze(leader: DemoElector): Promise<void> {
+  async #freeze(leader: CandidateProcess): Promise<void> {
     const { identity } = leader;
     // The leader renews twice more first, because lockwarden can tell that a renewal is late only once it knows how
     // often they come.
@@ -159,7 +168,7 @@ export class Scenario {
   }
 
   /** Kills the leader, and resolves to the Lease as the leader left it. */
-  async #kill(leader: DemoElector): Promise<Lease> {
+  async #kill(leader: CandidateProcess): Promise<Lease> {
     await leader.kill();
     const last = await readLease(this.#options.admin);
     if (last?.holder === leader.identity) return last;
@@ -168,15 +177,15 @@ export class Scenario {
 
   async #takeover(
     last: Lease,
-    candidates: readonly DemoElector[],
-  ): Promise<{ successor: DemoElector; gapMs: number }> {
+    candidates: readonly CandidateProcess[],
+  ): Promise<{ successor: CandidateProcess; gapMs: number }> {
     const next = await this.#nextRenewal('another candidate takes over', (holder) => holder !== last.holder);
     const successor = candidateHolding(next, candidates);
     requireNoRejections(candidates.filter(({ identity }) => identity !== last.holder));
     return { successor, gapMs: Date.parse(next.acquireTime) - Date.parse(last.renewTime) };
   }
 
-  async #stillLeads({ identity }: DemoElector, when: string): Promise<void> {
+  async #stillLeads({ identity }: CandidateProcess, when: string): Promise<void> {
     await this.#nextRenewal(`${identity} renews ${when}`, (holder) => {
       if (holder === identity) return true;
       throw failure(`\`${holder}\` holds the lock, not \`${identity}\``);
@@ -214,7 +223,10 @@ async function readLease(client: KubeClient): Promise<Lease | null> {
 }
 
 function creation(holder: string, nowMs: number): Write {
-  const spec = { ...acquiredBy(holder, nowMs), leaseDurationSeconds: demoDurations.leaseDurationMs / 1_000 };
+  const spec = {
+    ...acquiredBy(holder, nowMs),
+    leaseDurationSeconds: demoElectionDurations.leaseDurationMs / 1_000,
+  };
   return (client) => create(client, { ...leases, namespace }, { metadata: { name: lockName }, spec });
 }
 
@@ -224,17 +236,17 @@ function theft(holder: string, nowMs: number): Write {
 }
 
 function acquiredBy(holderIdentity: string, nowMs: number): NonNullable<LeaseObject['spec']> {
-  return { holderIdentity, acquireTime: microTime(nowMs), renewTime: microTime(nowMs) };
+  return { holderIdentity, acquireTime: formatMicroTime(nowMs), renewTime: formatMicroTime(nowMs) };
 }
 
-function candidateHolding({ holder }: Lease, candidates: readonly DemoElector[]): DemoElector {
+function candidateHolding({ holder }: Lease, candidates: readonly CandidateProcess[]): CandidateProcess {
   const found = candidates.find(({ identity }) => identity === holder);
   if (found === undefined) throw failure(`\`${holder}\` has taken the lock, but is not a candidate`);
   return found;
 }
 
 /** Requires that lockwarden rejects `write` for `reason`, and returns the message. */
-async function requireRejection(reason: Reason, client: KubeClient, write: Write): Promise<string> {
+async function requireRejection(reason: ViolationReason, client: KubeClient, write: Write): Promise<string> {
   try {
     await write(client);
   } catch (error) {
@@ -249,7 +261,7 @@ async function requireRejection(reason: Reason, client: KubeClient, write: Write
  * Requires that lockwarden has rejected no candidate.
  * Candidates report every failed write, and a rejection contains `denied the request`.
  */
-function requireNoRejections(candidates: readonly DemoElector[]): void {
+function requireNoRejections(candidates: readonly CandidateProcess[]): void {
   for (const { identity, events } of candidates) {
     const denied = events.find(({ error = '' }) => error.includes('denied the request'));
     if (denied !== undefined) throw failure(`\`${identity}\` was rejected: ${denied.error ?? ''}`);

@@ -3,36 +3,36 @@ import { createHash } from 'node:crypto';
 import { parseLockRef } from '../../../core/lock.ts';
 import { apiVersionOf } from '../../../core/locks/lock-object.ts';
 import {
-  bypassAnnotation,
-  bypassMessage,
-  bypassReason,
-  bypassRemedy,
-  describeBypass,
+  webhookBypassEventAnnotation,
+  webhookBypassLogMessage,
+  webhookBypassEventReason,
+  webhookBypassAdvice,
+  describeWebhookBypass,
 } from '../../../reports/records/bypass.ts';
-import type { Events, ContextParts } from '../context.ts';
-import type { SummaryWriter } from '../summary/writer.ts';
-import type { ReportBypass } from './bypass-check.ts';
+import type { KubernetesEventSink, PickDependencies } from '../context.ts';
+import type { SummaryConfigMapWriter } from '../summary/writer.ts';
+import type { WebhookBypassCallback } from './bypass-check.ts';
 
-export function bypassReporter(
-  { logger, metrics }: ContextParts<'logger' | 'metrics'>,
-  events: Events,
-  summary: Pick<SummaryWriter, 'bypassed'>,
-): ReportBypass {
+export function createWebhookBypassReporter(
+  { logger, metrics }: PickDependencies<'logger' | 'metrics'>,
+  events: KubernetesEventSink,
+  summary: Pick<SummaryConfigMapWriter, 'bypassed'>,
+): WebhookBypassCallback {
   return (bypass, { uid, id }) => {
     const lock = parseLockRef(bypass.lock);
     metrics.protection.bypasses.inc({ kind: lock.kind });
     // The keys are spelled out, so that the test of public interfaces sees them.
     const { change, holder, newHolder, atMs, unconfirmedBy } = bypass;
     const fields = { lock: bypass.lock, change, holder, newHolder, atMs, unconfirmedBy };
-    logger.warn({ ...fields, remedy: bypassRemedy }, bypassMessage);
+    logger.warn({ ...fields, remedy: webhookBypassAdvice }, webhookBypassLogMessage);
     summary.bypassed(bypass.atMs);
     events.record({
       regarding: { apiVersion: apiVersionOf(lock.kind), ...lock, uid },
       type: 'Warning',
-      reason: bypassReason,
+      reason: webhookBypassEventReason,
       action: 'Update',
-      note: describeBypass(bypass),
-      annotations: { [bypassAnnotation]: JSON.stringify(bypass) },
+      note: describeWebhookBypass(bypass),
+      annotations: { [webhookBypassEventAnnotation]: JSON.stringify(bypass) },
       id: createHash('sha256').update(`${id} bypass`).digest('hex').slice(0, 16),
     });
   };

@@ -1,27 +1,37 @@
 /** Reports the replica's view of its API servers in the log, the metrics and `/readyz`. */
 import { monotonicMs } from '../../../core/time.ts';
 import {
-  isConclusiveFailure,
-  canaryRemedies,
-  canaryRemedyFor,
-  type CanaryFailure,
+  provesWebhookIsNotWorking,
+  canaryFailureAdviceByCause,
+  canaryFailureAdviceFor,
+  type CanaryCheckFailure,
 } from '../../../stored/canary-outcome.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { ContextParts } from '../context.ts';
-import { isWatchBehindStore, serverLabelOf, proofValidMs, apiServerReportOf } from './findings.ts';
-import { emptyView, type ProbeAnswer, type ProbedApiServer, type View } from './view.ts';
+import type { PickDependencies } from '../context.ts';
+import {
+  isLeaseWatchBehindEtcd,
+  apiServerAddressOrName,
+  successfulProbeValidityMs,
+  summarizeApiServerProbes,
+} from './findings.ts';
+import {
+  initialApiServerProbeState,
+  type ApiServerProbeResponse,
+  type ProbedApiServer,
+  type ApiServerProbeState,
+} from './view.ts';
 
 /** LIMIT: an API server loads a new registration within a second, so early failures are normal. Well below the promised ten seconds. */
 const settleMs = 4_000;
 /** LIMIT: if the cause keeps changing, it is logged every half minute, not for every probe. */
 const otherCauseMs = 30_000;
 
-type Options = ContextParts<'logger' | 'metrics' | 'readiness'>;
+type Options = PickDependencies<'logger' | 'metrics' | 'readiness'>;
 
-export class CanaryAnnouncer {
+export class ProbeResultReporter {
   readonly #options: Options;
-  #view = emptyView;
-  #report = apiServerReportOf(emptyView);
+  #view = initialApiServerProbeState;
+  #report = summarizeApiServerProbes(initialApiServerProbeState);
   #firstProbeAt = Infinity;
   /** The last canary failure that was logged since an attempt last succeeded. */
   #logged: { readonly cause: string; readonly at: number } | null = null;
@@ -36,7 +46,7 @@ export class CanaryAnnouncer {
     for (const state of ['proven', 'uncalled', 'unknown'] as const)
       apiServers.count.follow(() => this.#view.latest && this.#counts[state], { state });
     apiServers.clockSkewSeconds.follow(() => (this.#report.clockSkewMs?.min ?? 0) / 1000);
-    watch.stale.follow(() => Number(isWatchBehindStore(this.#view)), { kind: 'Lease' });
+    watch.stale.follow(() => Number(isLeaseWatchBehindEtcd(this.#view)), { kind: 'Lease' });
   }
 
   /**
@@ -44,7 +54,7 @@ export class CanaryAnnouncer {
    *
    * @param answer the sample that has led to `view`, if that was an answer
    */
-  show(view: View, answer?: ProbeAnswer): void {
+  show(view: ApiServerProbeState, answer?: ApiServerProbeResponse): void {
     const { attempts } = this.#options.metrics.canary;
     if (answer !== undefined && answer.outcome !== 'met') {
       const { outcome, sentAt, at } = answer;
@@ -62,7 +72,7 @@ export class CanaryAnnouncer {
     return { proven, uncalled: uncalled.length, unknown: Math.max(0, count - proven - uncalled.length) };
   }
 
-  #proven({ sentAt, at }: ProbeAnswer): void {
+  #proven({ sentAt, at }: ApiServerProbeResponse): void {
     const { metrics, readiness, logger } = this.#options;
     const unprovenForMs = Math.round(at - this.#view.provenAt);
     metrics.canary.proven.set(1);
@@ -73,10 +83,10 @@ export class CanaryAnnouncer {
     this.#logged = null;
   }
 
-  #failed({ cause, detail }: CanaryFailure, at: number): void {
+  #failed({ cause, detail }: CanaryCheckFailure, at: number): void {
     const { metrics, readiness, logger } = this.#options;
     metrics.canary.proven.set(0);
-    const remedy = canaryRemedies[cause];
+    const remedy = canaryFailureAdviceByCause[cause];
     readiness.setDetail('canary', false, `not proven: ${cause}: ${remedy} (${printable(detail, 600)})`);
     // Failures are normal until API servers have loaded the registration, except `notPossible`, which does not depend on that.
     const isEarly =
@@ -84,31 +94,33 @@ export class CanaryAnnouncer {
     if (isEarly || !this.#isNews(cause, at)) return;
     this.#logged = { cause, at };
     // Only a warning if no probe was possible, because the webhook may still work.
-    const level = isConclusiveFailure({ cause, detail }) ? 'error' : 'warn';
+    const level = provesWebhookIsNotWorking({ cause, detail }) ? 'error' : 'warn';
     logger[level]({ cause, remedy, detail }, 'canary not proven');
   }
 
-  #isNews(cause: CanaryFailure['cause'], at: number): boolean {
+  #isNews(cause: CanaryCheckFailure['cause'], at: number): boolean {
     const last = this.#logged;
     if (last === null) return true;
     // A fault often begins by cutting off a call, and only the next call shows what is wrong.
     return last.cause !== cause && (last.cause === 'callFailed' || at - last.at >= otherCauseMs);
   }
 
-  #logServers(view: View): void {
+  #logServers(view: ApiServerProbeState): void {
     const { logger } = this.#options;
     const before = this.#report;
-    this.#report = apiServerReportOf(view);
+    this.#report = summarizeApiServerProbes(view);
     const { uncalled, clockSkewMs, count, proven } = this.#report;
     const known = before.uncalled.map(({ name }) => name);
     for (const { name: server, cause } of uncalled.filter(({ name }) => !known.includes(name)))
       logger.error(
-        { server, cause, remedy: canaryRemedyFor(cause) },
+        { server, cause, remedy: canaryFailureAdviceFor(cause) },
         'an API server does not call lockwarden',
       );
     if (known.length > 0 && uncalled.length === 0)
       logger.info({ servers: count }, 'no API server fails to call lockwarden');
-    const unproven = labelsOf(view.servers.filter(({ provenAt }) => view.at - provenAt >= proofValidMs));
+    const unproven = labelsOf(
+      view.servers.filter(({ provenAt }) => view.at - provenAt >= successfulProbeValidityMs),
+    );
     if (proven > 0 && proven < before.proven && proven + uncalled.length < count)
       logger.warn({ unproven }, 'an API server is not proven');
     if ((before.clockSkewMs === null) === (clockSkewMs === null)) return;
@@ -119,5 +131,5 @@ export class CanaryAnnouncer {
 }
 
 const labelsOf = (servers: readonly ProbedApiServer[]): readonly string[] => [
-  ...new Set(servers.map(serverLabelOf)),
+  ...new Set(servers.map(apiServerAddressOrName)),
 ];

@@ -2,27 +2,27 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LeaderTask } from '../../../election/leader-task.ts';
 import type { Term } from '../../../election/term.ts';
-import type { SeenHeartbeat } from '../../../enforcement/stand-in/frozen-view.ts';
+import type { CachedHeartbeatRenewTime } from '../../../enforcement/stand-in/frozen-view.ts';
 import { isHeartbeatLive } from '../../../enforcement/stand-in/guard.ts';
-import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
-import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
+import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
+import type { StandInReconciler } from '../../../enforcement/stand-in/keeper.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import { askForHeartbeats } from '../../probe/canary-path.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
-import type { CanaryProber } from './prober.ts';
+import { fetchHeartbeatsSeenByApiServers } from '../../probe/canary-path.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
+import type { ApiServerProber } from './prober.ts';
 import {
-  sightingsAfterRound,
-  frozenViews,
-  inheritedSightings,
-  areSightingsSettled,
-  type HeartbeatSightings,
+  updateStaleLeaseCacheEvidence,
+  heartbeatsInFrozenLeaseViews,
+  cacheEvidenceFromPreviousLeader,
+  isLeaseCacheEvidenceStable,
+  type StaleLeaseCacheEvidence,
 } from './sightings.ts';
 
-interface Options extends ContextParts<BasicParts | 'metrics' | 'nowMs', 'namespace'> {
-  readonly heartbeat: Pick<Heartbeat, 'record' | 'frozenViews' | 'foundFrozen'>;
-  readonly standInKeeper: Pick<StandInKeeper, 'answersQuestion' | 'wake'>;
-  readonly canary: Pick<CanaryProber, 'addresses'>;
+interface Options extends PickDependencies<CommonDependencyKeys | 'metrics' | 'nowMs', 'namespace'> {
+  readonly heartbeat: Pick<HeartbeatLeaseRenewer, 'record' | 'frozenViews' | 'foundFrozen'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'answersQuestion' | 'wake'>;
+  readonly canary: Pick<ApiServerProber, 'addresses'>;
 }
 
 /** LIMIT: each question is a rejected dry run, which API servers count. So they are asked often only while the finding may change. */
@@ -35,18 +35,18 @@ const connections = { usual: 4, quiet: 2 };
 const remedy =
   'restart the API servers; until then, the stand-in protects nothing at such a server, and fences there go by outdated Leases';
 
-export class FrozenViewCheck implements LeaderTask {
+export class FrozenLeaseViewDetector implements LeaderTask {
   readonly #options: Options;
   /** The heartbeats that API servers were seen to have. Null unless this replica leads, and the stand-in can be asked. */
-  #sightings: HeartbeatSightings | null = null;
+  #sightings: StaleLeaseCacheEvidence | null = null;
   #dueAt = -Infinity;
   /** The frozen views that the heartbeat listed when the stand-in's keeper was last woken. */
-  #noted: readonly SeenHeartbeat[] = [];
+  #noted: readonly CachedHeartbeatRenewTime[] = [];
 
   constructor(options: Options) {
     this.#options = options;
     options.metrics.apiServers.frozenView.follow(
-      () => this.#sightings && Number(frozenViews(this.#sightings).length > 0),
+      () => this.#sightings && Number(heartbeatsInFrozenLeaseViews(this.#sightings).length > 0),
     );
   }
 
@@ -71,17 +71,17 @@ export class FrozenViewCheck implements LeaderTask {
       this.#forget();
       return tickMs;
     }
-    const before = (this.#sightings ??= inheritedSightings(this.#noted));
+    const before = (this.#sightings ??= cacheEvidenceFromPreviousLeader(this.#noted));
     const at = clock.monotonicMs();
     // While the heartbeat is not renewed, an API server with a frozen view of Leases looks like any other.
     if (at < this.#dueAt || !isHeartbeatLive(record, nowMs())) return tickMs;
-    const isQuiet = areSightingsSettled(before) && before.suspects.length === 0;
+    const isQuiet = isLeaseCacheEvidenceStable(before) && before.suspects.length === 0;
     const seen = await this.#ask(isQuiet ? connections.quiet : connections.usual, signal);
-    const after = sightingsAfterRound(before, { at, stored: record.renewTime, seen });
+    const after = updateStaleLeaseCacheEvidence(before, { at, stored: record.renewTime, seen });
     this.#sightings = after;
-    this.#log(frozenViews(before), frozenViews(after));
-    heartbeat.foundFrozen(frozenViews(after));
-    this.#dueAt = at + (areSightingsSettled(after) ? gapMs.settled : gapMs.inDoubt);
+    this.#log(heartbeatsInFrozenLeaseViews(before), heartbeatsInFrozenLeaseViews(after));
+    heartbeat.foundFrozen(heartbeatsInFrozenLeaseViews(after));
+    this.#dueAt = at + (isLeaseCacheEvidenceStable(after) ? gapMs.settled : gapMs.inDoubt);
     return tickMs;
   }
 
@@ -90,13 +90,13 @@ export class FrozenViewCheck implements LeaderTask {
     this.#options.heartbeat.foundFrozen(null);
   }
 
-  #ask(balanced: number, signal: AbortSignal): Promise<readonly SeenHeartbeat[]> {
+  #ask(balanced: number, signal: AbortSignal): Promise<readonly CachedHeartbeatRenewTime[]> {
     const { client, clock, config, canary } = this.#options;
     const addresses = [...canary.addresses, ...Array.from({ length: balanced }, () => null)];
-    return askForHeartbeats(client, addresses, { clock, namespace: config.namespace, signal });
+    return fetchHeartbeatsSeenByApiServers(client, addresses, { clock, namespace: config.namespace, signal });
   }
 
-  #log(before: readonly SeenHeartbeat[], after: readonly SeenHeartbeat[]): void {
+  #log(before: readonly CachedHeartbeatRenewTime[], after: readonly CachedHeartbeatRenewTime[]): void {
     const { logger } = this.#options;
     if (after.some((each) => !before.includes(each)))
       logger.warn({ seenHeartbeats: after, remedy }, 'an API server has a frozen view of Leases');

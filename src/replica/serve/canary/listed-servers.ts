@@ -1,26 +1,32 @@
 /** The single addresses of the API servers: the endpoints of the Service `kubernetes`. Many managed clusters list only a load balancer. */
 import { isIP } from 'node:net';
 import type { Endpoints } from '../../../api-server/objects.ts';
-import { ObservedObject } from '../../../api-server/observed-object.ts';
+import { SingleObjectWatch } from '../../../api-server/observed-object.ts';
 import { endpoints } from '../../../api-server/resources.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
 /** LIMIT: the largest control planes have five or seven. */
-export const serversMax = 16;
+export const trackedApiServersMax = 16;
 
-export function watchListedServers(options: ContextParts<BasicParts>): ObservedObject<Endpoints> {
+export function watchApiServerEndpoints(
+  options: PickDependencies<CommonDependencyKeys>,
+): SingleObjectWatch<Endpoints> {
   const place = { ...endpoints, namespace: 'default', name: 'kubernetes' };
-  return new ObservedObject(place, { ...options, what: 'endpoints/kubernetes', onChange: () => undefined });
+  return new SingleObjectWatch(place, {
+    ...options,
+    what: 'endpoints/kubernetes',
+    onChange: () => undefined,
+  });
 }
 
 /** The addresses of the API servers, each as `IP:PORT`. A single address is omitted, because it leads where the Service does. */
-export function addressesIn(listed: Endpoints | null): readonly string[] {
+export function apiServerAddressesInEndpoints(listed: Endpoints | null): readonly string[] {
   const addresses = (listed?.subsets ?? []).flatMap((subset) => {
     const port = subset.ports?.[0]?.port;
     if (port === undefined) return [];
     const ips = (subset.addresses ?? []).map(({ ip }) => ip ?? '');
     return ips.filter((ip) => isIP(ip) !== 0).map((ip) => `${isIP(ip) === 6 ? `[${ip}]` : ip}:${port}`);
   });
-  const distinct = [...new Set(addresses)].slice(0, serversMax);
+  const distinct = [...new Set(addresses)].slice(0, trackedApiServersMax);
   return distinct.length > 1 ? distinct : [];
 }

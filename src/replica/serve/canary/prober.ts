@@ -5,50 +5,63 @@
 import { KubeError } from '../../../api-server/errors.ts';
 import type { Endpoints } from '../../../api-server/objects.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import type { ObservedObject } from '../../../api-server/observed-object.ts';
-import { reconnectReason } from '../../../api-server/watch.ts';
-import { revealsSuspension } from '../../../enforcement/cel/webhook-configuration.ts';
-import type { Heartbeat } from '../../../enforcement/stand-in/heartbeat.ts';
+import type { SingleObjectWatch } from '../../../api-server/observed-object.ts';
+import { deliberateReconnectReason } from '../../../api-server/watch.ts';
+import { skipsCanaryWhileSuspended } from '../../../enforcement/cel/webhook-configuration.ts';
+import type { HeartbeatLeaseRenewer } from '../../../enforcement/stand-in/heartbeat.ts';
 import { heartbeatLeaseName } from '../../../enforcement/stand-in/policies.ts';
-import { worseReportOf, type ApiServerReport } from '../../../enforcement/stand-in/server-report.ts';
-import { isConclusiveFailure } from '../../../stored/canary-outcome.ts';
 import {
-  CanaryConnection,
-  isFailedCall,
-  proofsToBlame,
+  worseApiServerReportOf,
+  type ApiServerHealthReport,
+} from '../../../enforcement/stand-in/server-report.ts';
+import { provesWebhookIsNotWorking } from '../../../stored/canary-outcome.ts';
+import {
+  ApiServerProbeConnection,
+  isFailedWebhookCall,
+  passedProbesToRuleOutReplica,
   type CanaryProbeResult,
 } from '../../probe/canary-path.ts';
-import { CachedCanary } from '../../probe/canary-kept.ts';
-import { electionName } from '../../../stored/names.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
-import type { WebhookWriter } from '../webhook-writer.ts';
-import { CanaryAnnouncer } from './announcer.ts';
+import { CachedCanaryLease } from '../../probe/canary-kept.ts';
+import { ownElectionLeaseName } from '../../../stored/names.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
+import type { WebhookConfigurationWriter } from '../webhook-writer.ts';
+import { ProbeResultReporter } from './announcer.ts';
 import {
-  commonServerName,
-  isWatchBehindStore,
-  isBlameInDoubt,
-  isTimeInDoubt,
-  serverLabelOf,
-  proofValidMs,
-  apiServerReportOf,
+  nameSharedByAllApiServers,
+  isLeaseWatchBehindEtcd,
+  hasUnconfirmedApiServerFailure,
+  hasUnconfirmedClockSkew,
+  apiServerAddressOrName,
+  successfulProbeValidityMs,
+  summarizeApiServerProbes,
 } from './findings.ts';
-import { addressesIn, watchListedServers } from './listed-servers.ts';
+import { apiServerAddressesInEndpoints, watchApiServerEndpoints } from './listed-servers.ts';
 import {
-  emptyView,
-  next,
-  probeRoundMs,
-  probeTickMs,
-  workingServers,
-  type ProbeAnswer,
-  type CanarySample,
+  initialApiServerProbeState,
+  nextApiServerProbeState,
+  probeRoundIntervalMs,
+  probeLoopIntervalMs,
+  apiServersReachingWebhook,
+  type ApiServerProbeResponse,
+  type ProbeStateEvent,
 } from './view.ts';
 
-interface Options extends ContextParts<
-  BasicParts | 'controls' | 'failures' | 'memories' | 'metrics' | 'readiness' | 'serverTime' | 'sync',
+interface Options extends PickDependencies<
+  | CommonDependencyKeys
+  | 'controls'
+  | 'failures'
+  | 'memories'
+  | 'metrics'
+  | 'readiness'
+  | 'serverTime'
+  | 'sync',
   'canaryFailsOpen' | 'election' | 'namespace' | 'standIn'
 > {
-  readonly webhookWriter: Pick<WebhookWriter, 'recheck' | 'registered' | 'configuration'>;
-  readonly heartbeat: Pick<Heartbeat, 'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'> | null;
+  readonly webhookWriter: Pick<WebhookConfigurationWriter, 'recheck' | 'registered' | 'configuration'>;
+  readonly heartbeat: Pick<
+    HeartbeatLeaseRenewer,
+    'proven' | 'failed' | 'surveyed' | 'isInDoubt' | 'report'
+  > | null;
 }
 
 /** LIMIT: the search for servers opens this many connections in each of the first rounds, and while a server is missing. */
@@ -59,7 +72,7 @@ const fullSearch = { connections: 4, firstRounds: 3 };
  */
 const regularSearch = { connections: 2, everyRounds: 5, everyRoundsWithOneName: 10 };
 /** LIMIT: the heartbeat is renewed in each round, so after this time a renewal is two seconds overdue. */
-const quietMs = probeRoundMs + 2 * probeTickMs;
+const quietMs = probeRoundIntervalMs + 2 * probeLoopIntervalMs;
 /**
  * LIMIT: moving the watches to new connections costs two requests for each. If it does not help, all API servers may be in trouble, so the
  * gap doubles.
@@ -68,16 +81,16 @@ const moveGapMs = { first: 10_000, max: 80_000 };
 /** LIMIT: the watches are moved in every round at first, because a load balancer may lead back to the one server that lags. */
 const quickMoves = 6;
 
-export class CanaryProber {
+export class ApiServerProber {
   readonly #options: Options;
-  readonly #canary: CachedCanary;
-  readonly #announcer: CanaryAnnouncer;
-  readonly #listed: ObservedObject<Endpoints>;
+  readonly #canary: CachedCanaryLease;
+  readonly #announcer: ProbeResultReporter;
+  readonly #listed: SingleObjectWatch<Endpoints>;
   readonly #loop: Loop;
   readonly #stopping = new AbortController();
-  readonly #connections = new Map<number, CanaryConnection>();
-  readonly #busy = new Map<CanaryConnection, Promise<void>>();
-  #view = emptyView;
+  readonly #connections = new Map<number, ApiServerProbeConnection>();
+  readonly #busy = new Map<ApiServerProbeConnection, Promise<void>>();
+  #view = initialApiServerProbeState;
   #opened = 0;
   #ticks = 0;
   #isRegistered = false;
@@ -89,17 +102,17 @@ export class CanaryProber {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#canary = new CachedCanary(options);
-    this.#announcer = new CanaryAnnouncer(options);
-    this.#listed = watchListedServers(options);
+    this.#canary = new CachedCanaryLease(options);
+    this.#announcer = new ProbeResultReporter(options);
+    this.#listed = watchApiServerEndpoints(options);
     const check = () => Promise.resolve(this.#tick());
     const onError = (error: unknown) => options.logger.error({ err: error }, 'API servers not surveyed');
     this.#loop = new Loop({ check, onError, sleep: options.sleep });
   }
 
   /** The findings of this replica about the API servers, or those of another if they are worse. */
-  get servers(): ApiServerReport | null {
-    return worseReportOf(this.#report, this.#options.heartbeat?.report ?? null);
+  get servers(): ApiServerHealthReport | null {
+    return worseApiServerReportOf(this.#report, this.#options.heartbeat?.report ?? null);
   }
 
   /** The addresses at which single API servers have answered. */
@@ -110,10 +123,10 @@ export class CanaryProber {
   /** Whether the last canary attempt succeeded, and no API server is known to fail; null if no attempt could be made. */
   get isProven(): boolean | null {
     const outcome = this.#view.latest?.outcome;
-    if (this.servers?.uncalled.length || (typeof outcome === 'object' && isConclusiveFailure(outcome)))
+    if (this.servers?.uncalled.length || (typeof outcome === 'object' && provesWebhookIsNotWorking(outcome)))
       return false;
     // The last probe of a replica that has stood still may be very old.
-    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < proofValidMs;
+    const isRecent = this.#options.clock.monotonicMs() - this.#view.provenAt < successfulProbeValidityMs;
     return (outcome === 'proven' && isRecent) || null;
   }
 
@@ -136,35 +149,42 @@ export class CanaryProber {
   }
 
   /** This replica's report about the API servers. Null while none is proven to call the webhook; the heartbeat then expires by itself. */
-  get #report(): ApiServerReport | null {
+  get #report(): ApiServerHealthReport | null {
     const { at, provenAt, servers } = this.#view;
-    return at - provenAt < proofValidMs && servers.length > 0 ? apiServerReportOf(this.#view) : null;
+    return at - provenAt < successfulProbeValidityMs && servers.length > 0
+      ? summarizeApiServerProbes(this.#view)
+      : null;
   }
 
   #tick(): number {
     const { config, memories, clock, heartbeat } = this.#options;
     const at = clock.monotonicMs();
-    const name = config.standIn ? heartbeatLeaseName : electionName;
+    const name = config.standIn ? heartbeatLeaseName : ownElectionLeaseName;
     const shown =
       memories.shown({ kind: 'Lease', namespace: config.namespace, name }, at)?.state.version ?? 0;
     const listedBefore = this.#view.listed;
-    this.#apply({ kind: 'tick', at, listed: addressesIn(this.#listed.object), shown });
+    this.#apply({ kind: 'tick', at, listed: apiServerAddressesInEndpoints(this.#listed.object), shown });
     for (const [id, connection] of this.#connections)
       if (!this.#busy.has(connection) && !this.#isKept(id) && this.#connections.delete(id))
         connection.close();
     const { outcome, at: answeredAt = 0 } = this.#view.latest ?? {};
     const failure = typeof outcome === 'object' ? outcome : null;
-    if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return probeTickMs;
-    const round = (this.#ticks++ * probeTickMs) / probeRoundMs;
+    if (at < answeredAt + (failure?.retryAfterMs ?? 0)) return probeLoopIntervalMs;
+    const round = (this.#ticks++ * probeLoopIntervalMs) / probeRoundIntervalMs;
     // An API server that is in trouble gets no more probes than a healthy one.
     const isInDoubt = failure === null ? heartbeat?.isInDoubt : failure.retryAfterMs === undefined;
-    if (Number.isInteger(round) || isBlameInDoubt(this.#view) || isTimeInDoubt(this.#view)) this.#probeAll();
-    else if (isInDoubt === true && apiServerReportOf(this.#view).uncalled.length === 0)
+    if (
+      Number.isInteger(round) ||
+      hasUnconfirmedApiServerFailure(this.#view) ||
+      hasUnconfirmedClockSkew(this.#view)
+    )
+      this.#probeAll();
+    else if (isInDoubt === true && summarizeApiServerProbes(this.#view).uncalled.length === 0)
       this.#probe(this.#open());
-    if (!this.#isRegistered) return probeTickMs;
+    if (!this.#isRegistered) return probeLoopIntervalMs;
     this.#lookForServers(round, listedBefore);
     if (this.#isSynced && (config.standIn || config.election !== null)) this.#checkWatch(name);
-    return probeTickMs;
+    return probeLoopIntervalMs;
   }
 
   /**
@@ -173,8 +193,8 @@ export class CanaryProber {
    */
   #probeAll(): void {
     const { servers } = this.#view;
-    const hasOneName = commonServerName(this.#view) !== null;
-    if (hasOneName || workingServers(this.#view).length === 0) this.#probe(this.#open());
+    const hasOneName = nameSharedByAllApiServers(this.#view) !== null;
+    if (hasOneName || apiServersReachingWebhook(this.#view).length === 0) this.#probe(this.#open());
     if (hasOneName && servers.length === 1) return;
     for (const { connection } of servers) if (connection !== null) this.#probe(connection);
   }
@@ -182,15 +202,16 @@ export class CanaryProber {
   #lookForServers(round: number, listedBefore: readonly string[]): void {
     const view = this.#view;
     const { everyRounds, everyRoundsWithOneName } = regularSearch;
-    const isDue = round % (commonServerName(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
+    const isDue =
+      round % (nameSharedByAllApiServers(view) === null ? everyRounds : everyRoundsWithOneName) === 0;
     for (const address of view.listed.filter((each) => isDue || !listedBefore.includes(each)))
       if (!view.servers.some((each) => each.address === address)) this.#meet(this.#open(address));
     // While no API server works, more connections would only add to their load.
-    if (!Number.isInteger(round) || (round > 0 && workingServers(view).length === 0)) return;
+    if (!Number.isInteger(round) || (round > 0 && apiServersReachingWebhook(view).length === 0)) return;
     const { count = 0, clockSkewMs = null } = this.#options.heartbeat?.report ?? {};
     const isMissing =
       view.servers.some(({ connection }) => connection === null) ||
-      count > apiServerReportOf(view).count ||
+      count > summarizeApiServerProbes(view).count ||
       (clockSkewMs !== null && view.spread === null);
     const { connections } =
       isMissing || round < fullSearch.firstRounds ? fullSearch : isDue ? regularSearch : { connections: 0 };
@@ -203,8 +224,8 @@ export class CanaryProber {
    */
   #checkWatch(name: string): void {
     const { at, shown } = this.#view;
-    if (isWatchBehindStore(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
-    if (at - Math.max(shown.since, this.#readAt - probeTickMs / 2) < quietMs - 1) return;
+    if (isLeaseWatchBehindEtcd(this.#view)) this.#moveWatches('the watch of Leases is behind what is stored');
+    if (at - Math.max(shown.since, this.#readAt - probeLoopIntervalMs / 2) < quietMs - 1) return;
     this.#readAt = at;
     this.#use(this.#open(), async (connection) => {
       const stored = await connection.versionOf(name).catch((error: unknown) => {
@@ -228,17 +249,23 @@ export class CanaryProber {
   }
 
   /** While one server fails, the first working server is probed again at once, to show that the others can call the webhook. */
-  async #probeOn(id: number, connection: CanaryConnection): Promise<void> {
+  async #probeOn(id: number, connection: ApiServerProbeConnection): Promise<void> {
     const { controls, webhookWriter } = this.#options;
-    for (let probes = 0; probes < proofsToBlame; probes += 1) {
-      const asksSuspension = controls.suspension === null && revealsSuspension(webhookWriter.configuration);
+    for (let probes = 0; probes < passedProbesToRuleOutReplica; probes += 1) {
+      const asksSuspension =
+        controls.suspension === null && skipsCanaryWhileSuspended(webhookWriter.configuration);
       const attempt = this.#canary.attempt({
         asksSuspension,
         mayRenew: this.#view.spread === null || this.isProven !== true,
       });
-      this.#take(id, await connection.probe(attempt, commonServerName(this.#view)));
-      const [first] = workingServers(this.#view);
-      if (!isBlameInDoubt(this.#view) || first?.connection !== id || first.proofs >= proofsToBlame) return;
+      this.#take(id, await connection.probe(attempt, nameSharedByAllApiServers(this.#view)));
+      const [first] = apiServersReachingWebhook(this.#view);
+      if (
+        !hasUnconfirmedApiServerFailure(this.#view) ||
+        first?.connection !== id ||
+        first.proofs >= passedProbesToRuleOutReplica
+      )
+        return;
     }
   }
 
@@ -247,14 +274,14 @@ export class CanaryProber {
     const { serverTime, controls, failures, heartbeat, webhookWriter } = this.#options;
     const { outcome, offsetMs, date, sentAt, at } = probed;
     const before = this.#view.servers.find((each) => each.connection === connection)?.outcome;
-    const answer: ProbeAnswer = { ...probed, kind: 'answer', connection };
+    const answer: ApiServerProbeResponse = { ...probed, kind: 'answer', connection };
     this.#apply(answer);
-    const isTimeKnown = !isTimeInDoubt(this.#view);
+    const isTimeKnown = !hasUnconfirmedClockSkew(this.#view);
     if (date !== null && isTimeKnown) serverTime.sampled(date);
     if (outcome === 'met') return;
     // A watch whose connection hangs looks healthy for minutes. Probes show sooner that nothing gets through.
     if (date !== null) failures.worked('PolicyWatch');
-    else if (at - this.#view.provenAt > proofValidMs)
+    else if (at - this.#view.provenAt > successfulProbeValidityMs)
       failures.failed('PolicyWatch', 'no API server answers it');
     failures.overhear(probed.failures ?? []);
     heartbeat?.surveyed(this.#report);
@@ -265,17 +292,17 @@ export class CanaryProber {
       return;
     }
     if (this.#view.latest === answer) this.#provenSince = Infinity;
-    if (isFailedCall(outcome)) heartbeat?.failed(sentAt);
+    if (isFailedWebhookCall(outcome)) heartbeat?.failed(sentAt);
     if (this.#view.latest === answer && ['allowed', 'untrusted'].includes(outcome.cause))
       webhookWriter.recheck();
     // Each watch has its own connection, so any watch may be connected to the stalled server.
     const othersWork = this.#provenSince < sentAt && this.#view.provenAt > sentAt;
     if (outcome.isStalled === true && othersWork && !(typeof before === 'object' && before.isStalled))
-      this.#moveWatches(`the API server ${serverLabelOf(answer)} does not answer`);
+      this.#moveWatches(`the API server ${apiServerAddressOrName(answer)} does not answer`);
   }
 
-  #apply(sample: CanarySample): void {
-    this.#view = next(this.#view, sample);
+  #apply(sample: ProbeStateEvent): void {
+    this.#view = nextApiServerProbeState(this.#view, sample);
     this.#options.memories.setClockSpread(this.#view.spread?.offsetMs ?? null);
     this.#announcer.show(this.#view, sample.kind === 'answer' ? sample : undefined);
   }
@@ -285,15 +312,15 @@ export class CanaryProber {
     const [{ at, servers }, last] = [this.#view, this.#lastMove];
     if (at - last.at < last.gapMs) return;
     const count = at - last.at < 2 * last.gapMs + moveGapMs.first ? last.count + 1 : 1;
-    const isQuick = isWatchBehindStore(this.#view) && servers.length > 1 && count <= quickMoves;
+    const isQuick = isLeaseWatchBehindEtcd(this.#view) && servers.length > 1 && count <= quickMoves;
     const gapMs = Math.min(Math.max(count > 1 ? 2 * last.gapMs : 0, moveGapMs.first), moveGapMs.max);
-    this.#lastMove = { at, gapMs: isQuick ? probeRoundMs - 1 : gapMs, count };
+    this.#lastMove = { at, gapMs: isQuick ? probeRoundIntervalMs - 1 : gapMs, count };
     metrics.watch.moves.inc();
     logger.warn({ reason }, 'watches moved to new connections');
     // A timeout turns off the memory of locks until the watch is back. So it is reported only if the watch is known to be behind.
     client.reconnect?.(
-      new KubeError(isWatchBehindStore(this.#view) ? 'timeout' : 'unreachable', reason, {
-        reason: reconnectReason,
+      new KubeError(isLeaseWatchBehindEtcd(this.#view) ? 'timeout' : 'unreachable', reason, {
+        reason: deliberateReconnectReason,
       }),
     );
   }
@@ -301,7 +328,7 @@ export class CanaryProber {
   #open(address: string | null = null): number {
     const { client, clock, config } = this.#options;
     const options = { clock, namespace: config.namespace, address, signal: this.#stopping.signal };
-    this.#connections.set(this.#opened, new CanaryConnection(client, options));
+    this.#connections.set(this.#opened, new ApiServerProbeConnection(client, options));
     return this.#opened++;
   }
 
@@ -310,7 +337,7 @@ export class CanaryProber {
   }
 
   /** Runs `work` on a connection. It does nothing if the connection is busy, because a second request would open another. */
-  #use(id: number, work: (connection: CanaryConnection) => Promise<void>): void {
+  #use(id: number, work: (connection: ApiServerProbeConnection) => Promise<void>): void {
     const connection = this.#connections.get(id);
     if (connection === undefined || this.#busy.has(connection)) return;
     const done = work(connection).catch((error: unknown) => this.#logDefect(error));

@@ -6,18 +6,21 @@
  */
 import type { ResourceVersion } from '../../../core/resource-version.ts';
 import { enclosingInterval, intersect, type Interval } from '../../../core/time.ts';
-import type { CanaryFailure } from '../../../stored/canary-outcome.ts';
+import type { CanaryCheckFailure } from '../../../stored/canary-outcome.ts';
 import {
-  failuresToBlame,
-  isFailedCall,
-  proofsToBlame,
+  failedProbesToBlameApiServer,
+  isFailedWebhookCall,
+  passedProbesToRuleOutReplica,
   clockSkewOf,
   type CanaryProbeResult,
 } from '../../probe/canary-path.ts';
-import { serversMax } from './listed-servers.ts';
+import { trackedApiServersMax } from './listed-servers.ts';
 
 /** An API server's answer to a canary attempt, or to a request for its name and time. All times are on the monotonic clock. */
-export interface ProbeAnswer extends Pick<CanaryProbeResult, 'address' | 'name' | 'offsetMs' | 'outcome'> {
+export interface ApiServerProbeResponse extends Pick<
+  CanaryProbeResult,
+  'address' | 'name' | 'offsetMs' | 'outcome'
+> {
   readonly kind: 'answer';
   readonly connection: number;
   readonly sentAt: number;
@@ -25,8 +28,8 @@ export interface ProbeAnswer extends Pick<CanaryProbeResult, 'address' | 'name' 
 }
 
 /** An input that changes the view. `shown` and `stored` are versions of a Lease that lockwarden renews: in the watch, and in etcd. */
-export type CanarySample =
-  | ProbeAnswer
+export type ProbeStateEvent =
+  | ApiServerProbeResponse
   | {
       readonly kind: 'tick';
       readonly at: number;
@@ -35,7 +38,7 @@ export type CanarySample =
     }
   | { readonly kind: 'read'; readonly at: number; readonly stored: ResourceVersion };
 
-export interface ProbedApiServer extends Pick<ProbeAnswer, 'address' | 'name' | 'outcome'> {
+export interface ProbedApiServer extends Pick<ApiServerProbeResponse, 'address' | 'name' | 'outcome'> {
   /** The connection to this API server. Null if that now leads to another server. */
   readonly connection: number | null;
   readonly offsetMs: Interval;
@@ -52,35 +55,35 @@ export interface ProbedApiServer extends Pick<ProbeAnswer, 'address' | 'name' | 
   /** How often the server has failed to call the webhook since it last succeeded. */
   readonly failures: number;
   /** Why the server does not call the webhook, once that is confirmed. */
-  readonly blamed: CanaryFailure['cause'] | null;
+  readonly blamed: CanaryCheckFailure['cause'] | null;
 }
 
-export interface View {
+export interface ApiServerProbeState {
   readonly at: number;
   readonly listed: readonly string[];
   readonly servers: readonly ProbedApiServer[];
   /** The latest probe, apart from failures that concern only one API server. */
-  readonly latest: ProbeAnswer | null;
+  readonly latest: ApiServerProbeResponse | null;
   readonly provenAt: number;
   /** The offsets of all clocks and their difference, while that exceeds the tolerance. */
   readonly spread: { readonly offsetMs: Interval; readonly skewMs: Interval } | null;
   readonly shown: { readonly version: ResourceVersion; readonly since: number };
   /** A stored version that the watch has not shown yet. */
-  readonly awaited: View['shown'] | null;
+  readonly awaited: ApiServerProbeState['shown'] | null;
 }
 
 /**
  * LIMIT: a suspension must take effect within three seconds, so a round of three ticks is shorter. `Date` headers have whole seconds, so
  * probes at changing fractions of a second narrow the estimate of a server's clock.
  */
-export const probeTickMs = 937;
-export const probeRoundMs = 3 * probeTickMs;
+export const probeLoopIntervalMs = 937;
+export const probeRoundIntervalMs = 3 * probeLoopIntervalMs;
 /** LIMIT: 48 new connections look for a lost server. A load balancer that chooses at random among five misses it once in 45,000 times. */
-const forgetMs = 12 * probeRoundMs;
+const forgetMs = 12 * probeRoundIntervalMs;
 /** LIMIT: NTP slews a clock by 500 ppm at most. */
 const driftMax = 0.0005;
 
-export const emptyView: View = {
+export const initialApiServerProbeState: ApiServerProbeState = {
   at: 0,
   listed: [],
   servers: [],
@@ -91,7 +94,10 @@ export const emptyView: View = {
   awaited: null,
 };
 
-export function next(before: View, sample: CanarySample): View {
+export function nextApiServerProbeState(
+  before: ApiServerProbeState,
+  sample: ProbeStateEvent,
+): ApiServerProbeState {
   const { at } = sample;
   const view = { ...before, at };
   if (sample.kind === 'answer') return withSpread(afterAnswer(view, sample));
@@ -114,24 +120,25 @@ export function next(before: View, sample: CanarySample): View {
   });
 }
 
-export const isSuspectServer = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
+export const isApiServerSuspectedOfFailing = ({ failures, blamed, connection }: ProbedApiServer): boolean =>
   failures > 0 && blamed === null && connection !== null;
 
 /** The servers that have called the webhook in the last round. */
-export function workingServers({ servers, at }: View): readonly ProbedApiServer[] {
+export function apiServersReachingWebhook({ servers, at }: ApiServerProbeState): readonly ProbedApiServer[] {
   return servers.filter(
-    ({ outcome, provenAt }) => outcome === 'proven' && at - provenAt < probeRoundMs + probeTickMs,
+    ({ outcome, provenAt }) =>
+      outcome === 'proven' && at - provenAt < probeRoundIntervalMs + probeLoopIntervalMs,
   );
 }
 
-function afterAnswer(view: View, answer: ProbeAnswer): View {
+function afterAnswer(view: ApiServerProbeState, answer: ApiServerProbeResponse): ApiServerProbeState {
   const { connection, address, name, outcome, sentAt } = answer;
-  const others = workingServers(view).filter((each) => each.connection !== connection);
+  const others = apiServersReachingWebhook(view).filter((each) => each.connection !== connection);
   const known = view.servers.find(
     (each) => each.connection === connection && (name === null || address !== null || each.name === name),
   );
   const server = afterOutcome(afterClock(known, answer), answer, others);
-  const raisesSuspicion = server?.failures === 1 && !view.servers.some(isSuspectServer);
+  const raisesSuspicion = server?.failures === 1 && !view.servers.some(isApiServerSuspectedOfFailing);
   const servers = view.servers
     .map((each) =>
       each.connection === connection
@@ -147,13 +154,16 @@ function afterAnswer(view: View, answer: ProbeAnswer): View {
     outcome === 'proven' || (outcome !== 'met' && sentAt > view.provenAt && !concernsOneServer);
   return {
     ...view,
-    servers: merged(servers).slice(0, serversMax),
+    servers: merged(servers).slice(0, trackedApiServersMax),
     latest: isLatest ? answer : view.latest,
     provenAt: outcome === 'proven' ? Math.max(view.provenAt, sentAt) : view.provenAt,
   };
 }
 
-function afterClock(known: ProbedApiServer | undefined, answer: ProbeAnswer): ProbedApiServer | undefined {
+function afterClock(
+  known: ProbedApiServer | undefined,
+  answer: ApiServerProbeResponse,
+): ProbedApiServer | undefined {
   const { connection, address, name, offsetMs, outcome, at } = answer;
   if (offsetMs === null || name === null) return known;
   const untried = { provenAt: -Infinity, proofs: 0, workingSince: Infinity, failures: 0, blamed: null };
@@ -173,7 +183,7 @@ function narrowed(server: ProbedApiServer, sample: Interval, at: number): Probed
 
 function afterOutcome(
   server: ProbedApiServer | undefined,
-  { outcome, sentAt, at }: ProbeAnswer,
+  { outcome, sentAt, at }: ApiServerProbeResponse,
   others: readonly ProbedApiServer[],
 ): ProbedApiServer | undefined {
   if (server === undefined || outcome === 'met') return server;
@@ -181,11 +191,14 @@ function afterOutcome(
     const run = { proofs: server.proofs + 1, workingSince: Math.min(server.workingSince, at) };
     return { ...server, ...run, outcome, provenAt: sentAt, failures: 0, blamed: null };
   }
-  if (!isFailedCall(outcome)) return { ...server, outcome };
+  if (!isFailedWebhookCall(outcome)) return { ...server, outcome };
   const failures = server.failures + 1;
   // Successful probes that began after this one was sent may show only that an outage has ended.
-  const othersWork = others.some((each) => each.proofs >= proofsToBlame && each.workingSince < sentAt);
-  const blamed = server.blamed !== null || (failures >= failuresToBlame && othersWork) ? outcome.cause : null;
+  const othersWork = others.some(
+    (each) => each.proofs >= passedProbesToRuleOutReplica && each.workingSince < sentAt,
+  );
+  const blamed =
+    server.blamed !== null || (failures >= failedProbesToBlameApiServer && othersWork) ? outcome.cause : null;
   return { ...server, outcome, proofs: 0, workingSince: Infinity, failures, blamed };
 }
 
@@ -217,10 +230,10 @@ function isTwin(kept: ProbedApiServer, other: ProbedApiServer): boolean {
   return clockSkewOf([kept.offsetMs, other.offsetMs]) === null && kept.failures > 0 === other.failures > 0;
 }
 
-function withSpread(view: View): View {
+function withSpread(view: ApiServerProbeState): ApiServerProbeState {
   // All clocks may have stepped since an older answer. So such an answer can confirm a known difference, but cannot show a new one.
   const lastStepAt = Math.max(...view.servers.map(({ offsetSince }) => offsetSince));
-  const validFrom = view.spread === null ? lastStepAt + probeTickMs / 2 : -Infinity;
+  const validFrom = view.spread === null ? lastStepAt + probeLoopIntervalMs / 2 : -Infinity;
   const offsets = view.servers.filter((each) => each.answeredAt > validFrom).map((each) => each.offsetMs);
   const skewMs = clockSkewOf(offsets);
   return { ...view, spread: skewMs && { offsetMs: offsets.reduce(enclosingInterval), skewMs } };

@@ -3,15 +3,25 @@
  * these checks a missing permission or a full quota would first be noticed by a thief. They store nothing, and do not call the webhook.
  */
 import type { KubeClient } from '../../../api-server/client.ts';
-import { isKind, isMissing, KubeError, nullIf, sentenceOfMissing } from '../../../api-server/errors.ts';
+import {
+  isKubeErrorOfKind,
+  isObjectNotFoundError,
+  KubeError,
+  nullOnErrorKind,
+  describeMissingPermission,
+} from '../../../api-server/errors.ts';
 import { collectionPath } from '../../../api-server/paths.ts';
-import { exchange, getExisting } from '../../../api-server/requests.ts';
+import { sendObjectRequest, getOrThrow } from '../../../api-server/requests.ts';
 import { configMaps, pods } from '../../../api-server/resources.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { ReplicaTask } from '../../../enforcement/claims/failures.ts';
-import { shardNames, shardObject, type LabelsAndAnnotations } from '../../../stored/fact-shard.ts';
-import type { ContextParts } from '../context.ts';
+import {
+  factsConfigMapNames,
+  buildFactsConfigMap,
+  type LabelsAndAnnotations,
+} from '../../../stored/fact-shard.ts';
+import type { PickDependencies } from '../context.ts';
 
 /** LIMIT: with one retry and two timeouts, a failure is known within 30 s. */
 const intervalMs = 20_000;
@@ -25,11 +35,11 @@ const missingName = 'lockwarden-access-check';
 const missingPod = { ...pods, namespace: missingName, name: missingName };
 
 /** The name under which an access check reports, so that its success does not hide a failure of the task's real requests. */
-export const accessCheckPart = 'check';
+export const accessCheckFailureKey = 'check';
 
 /** A loop that repeats `attempt`, and reports its outcome as that of `task`. */
-export function accessCheck(
-  { failures, sleep }: ContextParts<'failures' | 'sleep'>,
+export function createAccessCheckLoop(
+  { failures, sleep }: PickDependencies<'failures' | 'sleep'>,
   task: ReplicaTask,
   attempt: (signal: AbortSignal) => Promise<void>,
   log: (error: unknown) => void,
@@ -37,11 +47,11 @@ export function accessCheck(
   return new Loop({
     check: async (signal) => {
       await attempt(signal);
-      failures.worked(task, accessCheckPart);
+      failures.worked(task, accessCheckFailureKey);
       return intervalMs;
     },
     onError: (error) => {
-      failures.failed(task, error, accessCheckPart);
+      failures.failed(task, error, accessCheckFailureKey);
       log(error);
     },
     retryMs: accessCheckRetryMs,
@@ -49,13 +59,15 @@ export function accessCheck(
   });
 }
 
-export function podAccessCheck(options: ContextParts<'client' | 'failures' | 'logger' | 'sleep'>): Loop {
+export function createPodAccessCheckLoop(
+  options: PickDependencies<'client' | 'failures' | 'logger' | 'sleep'>,
+): Loop {
   const { client, failures, logger } = options;
   let successes = 0;
   let isLogged = false;
   const attempt = async (signal: AbortSignal): Promise<void> => {
-    await getExisting(client, missingPod, { timeoutMs, signal }).catch((error: unknown) => {
-      if (!isMissing(error)) throw error;
+    await getOrThrow(client, missingPod, { timeoutMs, signal }).catch((error: unknown) => {
+      if (!isObjectNotFoundError(error)) throw error;
     });
     if (successes % watchEvery === 0) {
       // Without a version, the API server may wait for seconds until its cache of pods is known to be fresh.
@@ -67,7 +79,7 @@ export function podAccessCheck(options: ContextParts<'client' | 'failures' | 'lo
     successes += 1;
     isLogged = false;
   };
-  return accessCheck(
+  return createAccessCheckLoop(
     options,
     'PodLookups',
     (signal) => attempt(signal).catch(rethrowForCluster),
@@ -81,29 +93,33 @@ export function podAccessCheck(options: ContextParts<'client' | 'failures' | 'lo
 
 /** Removes the made-up namespace from the error, so that nobody grants the permission only there. Real lookups would still fail. */
 function rethrowForCluster(error: unknown): never {
-  if (!isKind(error, 'forbidden') || error.missing === null) throw error;
-  throw new KubeError('forbidden', sentenceOfMissing({ ...error.missing, namespace: null }), {
+  if (!isKubeErrorOfKind(error, 'forbidden') || error.missing === null) throw error;
+  throw new KubeError('forbidden', describeMissingPermission({ ...error.missing, namespace: null }), {
     cause: error,
   });
 }
 
 /** Creates one ConfigMap of facts and updates another, in dry runs. A quota or a role may allow only one of the two. @throws KubeError */
-export async function tryFactWrites(
+export async function dryRunSharedLockFactsWrites(
   client: KubeClient,
   namespace: string,
   shards: ReadonlyMap<string, { readonly marks?: LabelsAndAnnotations }>,
   signal: AbortSignal,
 ): Promise<void> {
   const query = { fieldManager: 'lockwarden', dryRun: 'All' };
-  const bodyOf = (name: string) => shardObject(name, namespace, new Map(), '', shards.get(name)?.marks);
+  const bodyOf = (name: string) =>
+    buildFactsConfigMap(name, namespace, new Map(), '', shards.get(name)?.marks);
   const exists = (name: string) => shards.has(name);
   const send = (method: 'POST' | 'PUT', name: string) =>
-    exchange(
+    sendObjectRequest(
       client,
       { ...configMaps, namespace, name },
       { method, query, body: bodyOf(name), timeoutMs, signal },
     );
-  const [missing, existing] = [shardNames.find((name) => !exists(name)), shardNames.find(exists)];
-  if (missing !== undefined) await send('POST', missing).catch(nullIf('already-exists'));
-  if (existing !== undefined) await send('PUT', existing).catch(nullIf('not-found'));
+  const [missing, existing] = [
+    factsConfigMapNames.find((name) => !exists(name)),
+    factsConfigMapNames.find(exists),
+  ];
+  if (missing !== undefined) await send('POST', missing).catch(nullOnErrorKind('already-exists'));
+  if (existing !== undefined) await send('PUT', existing).catch(nullOnErrorKind('not-found'));
 }

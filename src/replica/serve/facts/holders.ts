@@ -3,24 +3,28 @@
  * other holders' pods in the background. A pod that no replica knew becomes a shared fact. The user is kept for the checks of policies.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
-import { isKind } from '../../../api-server/errors.ts';
-import { requesterIn } from '../../../api-server/holder-requester.ts';
+import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
+import { serviceAccountUserOfPod } from '../../../api-server/holder-requester.ts';
 import { Loop, retryAfterOf } from '../../../runtime/loop.ts';
-import { podReportOf, readPodNamed } from '../../../api-server/pod-reports.ts';
+import { summarizePodProcesses, readPodByName } from '../../../api-server/pod-reports.ts';
 import { TokenBucket } from '../../../runtime/token-bucket.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { expiryOf } from '../../../core/expiry.ts';
 import { matchPodToHolder } from '../../../core/found-pod.ts';
-import { holderLengthMax, podNamesIn, resolvePod } from '../../../core/holder-pod.ts';
+import {
+  holderIdentityLengthMax,
+  possiblePodNamesInIdentity,
+  resolveHolderPod,
+} from '../../../core/holder-pod.ts';
 import { describeLock, type LockRef, type LockWrite, type Requester } from '../../../core/lock.ts';
-import { holderTimesOf } from '../../../core/process.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import type { StoredLock } from '../../../core/stored.ts';
+import { holderAcquireAndRenewTimesOf } from '../../../core/process.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import type { ObservedStoredLock } from '../../../core/stored.ts';
 import { messageOf } from '../../../runtime/errors.ts';
-import type { HolderRecord } from '../../../policy/lint/lock-out.ts';
+import type { LockRecordWithHolderUser } from '../../../policy/lint/lock-out.ts';
 import { isNodeLease } from '../../../policy/built-in.ts';
-import { setNewest } from '../../../reports/records/lru.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import { setInLruMap } from '../../../reports/records/lru.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
 interface Known {
   readonly holder: string;
@@ -45,9 +49,9 @@ const scanMax = 500;
 const settleMs = 1_000;
 const taking: readonly Decision['transition'][] = ['create-held', 'acquire', 'takeover'];
 
-type Options = ContextParts<BasicParts | 'memories' | 'ownNamespace' | 'sync'>;
+type Options = PickDependencies<CommonDependencyKeys | 'memories' | 'ownNamespace' | 'sync'>;
 
-export class HolderLookups extends Loop {
+export class HolderPodResolver extends Loop {
   readonly #options: Options;
   readonly #known = new Map<string, Known>();
   /** The locks to look up, the earliest first. A lock is queued when its holder `isNew`, or when a policy or a fence needs its user. */
@@ -76,20 +80,20 @@ export class HolderLookups extends Loop {
 
   decided({ lock, after, requester, dryRun }: LockWrite, { outcome, transition }: Decision): void {
     if (outcome === 'Deny' || dryRun || !taking.includes(transition)) return;
-    const holder = recordOf(after)?.holder ?? null;
+    const holder = lockRecordOf(after)?.holder ?? null;
     if (holder !== null) this.#remember(lock, { holder, requester, podUid: requester.pod?.uid ?? '' });
   }
 
   /** A lock's record and the user that holds it. Null if nobody does. If the user is not known, it is looked up for a later call. */
-  holdingOf(lock: LockRef): HolderRecord | null {
-    const record = recordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
+  holdingOf(lock: LockRef): LockRecordWithHolderUser | null {
+    const record = lockRecordOf(this.#options.memories.memoryOf(lock).stored?.state ?? null);
     if (record?.holder == null) return null;
     const known = this.#knownOf(lock, record.holder);
     if (known === null && !this.#queue.has(describeLock(lock))) this.#enqueue(lock, false);
     return { record, requester: known?.requester ?? null };
   }
 
-  #shown(lock: LockRef, before: StoredLock | null, after: StoredLock | null): void {
+  #shown(lock: LockRef, before: ObservedStoredLock | null, after: ObservedStoredLock | null): void {
     const isSameTerm = after?.term === before?.term;
     if (isSameTerm && this.#dormant.size === 0) return;
     const key = describeLock(lock);
@@ -107,7 +111,8 @@ export class HolderLookups extends Loop {
   }
 
   #remember(lock: LockRef, known: Known): void {
-    if (known.holder.length <= holderLengthMax) setNewest(this.#known, describeLock(lock), known, knownMax);
+    if (known.holder.length <= holderIdentityLengthMax)
+      setInLruMap(this.#known, describeLock(lock), known, knownMax);
   }
 
   #enqueue(lock: LockRef, isNew: boolean): void {
@@ -141,8 +146,8 @@ export class HolderLookups extends Loop {
   #lookUp(lock: LockRef, isNew: boolean, signal: AbortSignal): Promise<void> | null {
     const { client, memories, clock } = this.#options;
     const [at, holder] = [clock.monotonicMs(), memories.memoryOf(lock).stored?.holder ?? null];
-    if (holder === null || holder.length > holderLengthMax) return null;
-    const pod = resolvePod(lock, holder, memories.holderPod(lock));
+    if (holder === null || holder.length > holderIdentityLengthMax) return null;
+    const pod = resolveHolderPod(lock, holder, memories.holderPod(lock));
     if (pod === null) return null;
     const unknown = isNew ? memories.withUnknownAuthor(lock) : null;
     if (unknown !== null) {
@@ -153,29 +158,29 @@ export class HolderLookups extends Loop {
     }
     const isWanted = !isNew || (this.#known.size < inAdvanceMax && (pod.uid !== '' || unknown !== null));
     if (!isWanted || this.#knownOf(lock, holder) !== null || !this.#userLookups.take(at)) return null;
-    return readPodNamed(client, pod, signal).then((object) =>
-      this.#remember(lock, { holder, requester: requesterIn(object, pod), podUid: pod.uid }),
+    return readPodByName(client, pod, signal).then((object) =>
+      this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid }),
     );
   }
 
   /** Tries each pod name that the holder's identity may contain. @throws KubeError, after it has queued the lock again */
-  async #search(lock: LockRef, stored: StoredLock, signal: AbortSignal): Promise<void> {
+  async #search(lock: LockRef, stored: ObservedStoredLock, signal: AbortSignal): Promise<void> {
     const { client, memories } = this.#options;
-    const tenancy = holderTimesOf(stored.state);
+    const tenancy = holderAcquireAndRenewTimesOf(stored.state);
     if (tenancy === null) return;
     const [{ namespace }, { holder }] = [lock, tenancy];
-    for (const name of podNamesIn(holder)) {
-      const object = await readPodNamed(client, { namespace, name }, signal).catch((error: unknown) => {
+    for (const name of possiblePodNamesInIdentity(holder)) {
+      const object = await readPodByName(client, { namespace, name }, signal).catch((error: unknown) => {
         this.#enqueue(lock, true);
         throw error;
       });
-      const report = podReportOf(object, false);
+      const report = summarizePodProcesses(object, false);
       if (report === null) continue;
       const [match, pod] = [matchPodToHolder(report, tenancy), { namespace, name, uid: report.uid }];
       if (match === 'yes') memories.found(lock, stored, pod);
       if (match === 'not yet') this.#dormant.add(describeLock(lock));
       if (this.#knownOf(lock, holder) === null)
-        this.#remember(lock, { holder, requester: requesterIn(object, pod), podUid: pod.uid });
+        this.#remember(lock, { holder, requester: serviceAccountUserOfPod(object, pod), podUid: pod.uid });
       if (match !== 'no') return;
     }
   }
@@ -184,8 +189,9 @@ export class HolderLookups extends Loop {
     const { logger } = this.#options;
     const fields = { reason: messageOf(error) };
     // Other components report an outage.
-    if (this.#hasWarned || !isKind(error, 'forbidden')) logger.debug(fields, 'holder not looked up');
+    if (this.#hasWarned || !isKubeErrorOfKind(error, 'forbidden'))
+      logger.debug(fields, 'holder not looked up');
     else logger.warn(fields, 'pods cannot be read, so leaders that were there first are not fully protected');
-    this.#hasWarned ||= isKind(error, 'forbidden');
+    this.#hasWarned ||= isKubeErrorOfKind(error, 'forbidden');
   }
 }

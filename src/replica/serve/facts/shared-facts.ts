@@ -5,34 +5,43 @@
  * missing knowledge never causes a rejection. Anyone who may write ConfigMaps in the namespace is trusted.
  */
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { mergeFacts, noFacts, type LockFacts } from '../../../core/shared-facts.ts';
+import { mergeFacts, noSharedLockFacts, type SharedLockFacts } from '../../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
-import { isKind, isRejection, KubeError } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind, isPermanentRejection, KubeError } from '../../../api-server/errors.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
-import { exchange, get } from '../../../api-server/requests.ts';
+import { sendObjectRequest, get } from '../../../api-server/requests.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import { isOlderVersion, watchedObject, type WatchedObject } from '../../../api-server/resource.ts';
+import {
+  isOlderResourceVersion,
+  parseWatchedObject,
+  type WatchedObject,
+} from '../../../api-server/resource.ts';
 import { configMaps } from '../../../api-server/resources.ts';
 import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
-import { Watch, type WatchSink } from '../../../api-server/watch.ts';
-import { storedHolderPodFactsMax, encodableFacts } from '../../../stored/fact-entry.ts';
+import { Watch, type WatchEventHandler } from '../../../api-server/watch.ts';
+import { storedHolderPodFactsMax, lockFactsThatFitLineFormat } from '../../../stored/fact-entry.ts';
 import {
-  factsResource,
+  factsConfigMapsToWatch,
   labelsAndAnnotationsOf,
-  readShard,
-  shardObject,
-  shardOf,
-  shardTextOf,
-  withFacts,
+  parseFactsConfigMap,
+  buildFactsConfigMap,
+  factsConfigMapNameOf,
+  factsConfigMapTextOf,
+  mergeFactsIntoLines,
   withoutObsoleteLines,
-  type FactLines,
+  type FactLinesByLock,
   type LabelsAndAnnotations,
-  type FactsOfLock,
+  type LockWithSharedFacts,
 } from '../../../stored/fact-shard.ts';
-import type { UnsharedCause } from '../../metrics/metrics.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
-import { accessCheck, accessCheckPart, accessCheckRetryMs, tryFactWrites } from './access-checks.ts';
-import { FactWriteScheduler } from './turns.ts';
+import type { SharedLockFactsDropCause } from '../../metrics/metrics.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
+import {
+  createAccessCheckLoop,
+  accessCheckFailureKey,
+  accessCheckRetryMs,
+  dryRunSharedLockFactsWrites,
+} from './access-checks.ts';
+import { LockFactsWriteScheduler } from './turns.ts';
 
 /**
  * LIMIT: with 100,000 locks a ConfigMap has 400 KiB, which the API server stores and every replica reads. Forty of those a second would
@@ -62,7 +71,7 @@ const cannotWrite =
   'shared facts cannot be written, so other replicas and a restart do not know what this one saw';
 
 /** Queued facts about a lock. `since` is when the first of them was queued. */
-interface Queued extends FactsOfLock {
+interface Queued extends LockWithSharedFacts {
   readonly since: MonotonicMs;
 }
 
@@ -72,7 +81,7 @@ type Batch = Map<string, Queued>;
 interface Shard {
   /** The resource version; empty if the ConfigMap does not exist. */
   version: string;
-  lines: FactLines;
+  lines: FactLinesByLock;
   marks?: LabelsAndAnnotations;
   broken: number;
   /** The last version that the watch has shown. */
@@ -81,15 +90,18 @@ interface Shard {
   written: { readonly version: string; readonly since: readonly MonotonicMs[] } | null;
 }
 
-type Options = ContextParts<BasicParts | 'failures' | 'memories' | 'metrics' | 'sync', 'namespace'>;
+type Options = PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'sync',
+  'namespace'
+>;
 
-export class SharedFacts {
+export class LockFactsConfigMapSyncer {
   readonly #options: Options;
   readonly #metrics: Options['metrics']['sharedFacts'];
   readonly #shards = new Map<string, Shard>();
   /** Queued facts by ConfigMap name, oldest first. */
   readonly #queue = new Map<string, Batch>();
-  readonly #turns = new FactWriteScheduler();
+  readonly #turns = new LockFactsWriteScheduler();
   readonly #watch: Watch<ConfigMap>;
   readonly #loop: Loop;
   readonly #accessCheck: Loop;
@@ -101,7 +113,7 @@ export class SharedFacts {
   /** When one of the rejected ConfigMaps is tried again. */
   #retryAt = -Infinity;
   /** The write in flight, so that its watch event is not taken for new facts. */
-  #sending: { readonly name: string; readonly lines: FactLines } | null = null;
+  #sending: { readonly name: string; readonly lines: FactLinesByLock } | null = null;
   /** The earliest time at which the byte rate limit allows the next write. */
   #nextWriteAt = -Infinity;
   #lastBytes = 0;
@@ -112,20 +124,20 @@ export class SharedFacts {
     const { config, client, metrics, sleep } = options;
     this.#options = options;
     this.#metrics = metrics.sharedFacts;
-    const resource = { ...factsResource(config.namespace), pageObjects };
+    const resource = { ...factsConfigMapsToWatch(config.namespace), pageObjects };
     this.#watch = new Watch(client, resource, this.#sink(), options);
     this.#loop = new Loop({
       check: (signal) => this.#check(signal),
       onError: (error) => this.#failed(error),
       sleep,
     });
-    this.#accessCheck = accessCheck(
+    this.#accessCheck = createAccessCheckLoop(
       options,
       'FactWrites',
       (signal) => this.#tryWrites(signal),
       (error) => {
         // Other components log an outage.
-        if (isRejection(error)) this.#warn(error);
+        if (isPermanentRejection(error)) this.#warn(error);
       },
     );
   }
@@ -151,8 +163,8 @@ export class SharedFacts {
   }
 
   /** Queues facts for the other replicas. Never waits, never throws. */
-  publish(lock: LockRef, all: LockFacts): void {
-    const { facts, dropped } = encodableFacts(all);
+  publish(lock: LockRef, all: SharedLockFacts): void {
+    const { facts, dropped } = lockFactsThatFitLineFormat(all);
     this.#drop('size', dropped);
     if (facts.asserted.length === 0 && facts.deleted === null) return;
     if (this.#isStopped) this.#drop('stopped', 1);
@@ -164,14 +176,14 @@ export class SharedFacts {
 
   /** Queues facts for their ConfigMap. Returns false if its queue is full. */
   #enqueue({ lock, facts, since }: Queued): boolean {
-    const name = shardOf(lock);
+    const name = factsConfigMapNameOf(lock);
     const batch = this.#queue.get(name) ?? new Map<string, Queued>();
     const before = batch.get(describeLock(lock));
     if (before === undefined && batch.size >= batchMax) {
       this.#drop(this.#rejected.has(name) ? 'unavailable' : 'queue', 1);
       return false;
     }
-    const all = mergeFacts(before?.facts ?? noFacts, facts, storedHolderPodFactsMax);
+    const all = mergeFacts(before?.facts ?? noSharedLockFacts, facts, storedHolderPodFactsMax);
     batch.set(describeLock(lock), { lock, facts: all, since: before?.since ?? since });
     this.#queue.set(name, batch);
     return true;
@@ -208,8 +220,13 @@ export class SharedFacts {
   async #tryWrites(signal: AbortSignal): Promise<void> {
     // Real writes are backing off. They report their own failure, and an API server in trouble needs no further requests.
     if (this.#lastWarning === notWrittenYet && this.#queue.size > 0) return;
-    await tryFactWrites(this.#options.client, this.#options.config.namespace, this.#shards, signal);
-    this.#worked(accessCheckPart);
+    await dryRunSharedLockFactsWrites(
+      this.#options.client,
+      this.#options.config.namespace,
+      this.#shards,
+      signal,
+    );
+    this.#worked(accessCheckFailureKey);
   }
 
   #written(name: string): void {
@@ -236,7 +253,7 @@ export class SharedFacts {
       return;
     }
     for (const queued of batch.values()) this.#enqueue(queued);
-    if (!isRejection(error)) throw error;
+    if (!isPermanentRejection(error)) throw error;
     this.#rejected.add(name);
     this.#retryAt = clock.monotonicMs() + accessCheckRetryMs;
     this.#failed(error);
@@ -250,13 +267,13 @@ export class SharedFacts {
         if (isRaced) await this.#read(name);
         isRaced = true;
         // etcd was restored from a backup. The batch is about writes that the restore undid.
-        if (isOlderVersion(this.#shards.get(name)?.version ?? known, known)) return;
+        if (isOlderResourceVersion(this.#shards.get(name)?.version ?? known, known)) return;
         await this.#writeOnce(name, batch);
       },
       (error) =>
-        isKind(error, 'conflict') ||
-        isKind(error, 'already-exists') ||
-        (isKind(error, 'not-found') && this.#shards.has(name)),
+        isKubeErrorOfKind(error, 'conflict') ||
+        isKubeErrorOfKind(error, 'already-exists') ||
+        (isKubeErrorOfKind(error, 'not-found') && this.#shards.has(name)),
     );
   }
 
@@ -266,9 +283,9 @@ export class SharedFacts {
     const { version = '', lines: known = new Map(), marks } = this.#shards.get(name) ?? {};
     const serverMs = memories.serverTimeAt(at)?.min ?? -Infinity;
     const needed = withoutObsoleteLines(known, (lock) => memories.isGone(lock), at, serverMs);
-    const { lines, dropped } = withFacts(needed, batch.values(), at);
-    const body = shardObject(name, config.namespace, lines, version, marks);
-    const bytes = Buffer.byteLength(shardTextOf(body));
+    const { lines, dropped } = mergeFactsIntoLines(needed, batch.values(), at);
+    const body = buildFactsConfigMap(name, config.namespace, lines, version, marks);
+    const bytes = Buffer.byteLength(factsConfigMapTextOf(body));
     this.#nextWriteAt = Math.max(this.#nextWriteAt, at - burstMs) + bytes / bytesPerMs;
     this.#lastBytes = bytes;
     const method = version === '' ? 'POST' : 'PUT';
@@ -277,8 +294,8 @@ export class SharedFacts {
     const { signal } = this.#flushTimeout;
     this.#sending = { name, lines };
     try {
-      const answer = await exchange(client, place, { method, query, body, timeoutMs, signal });
-      const stored = watchedObject<ConfigMap>(answer.object);
+      const answer = await sendObjectRequest(client, place, { method, query, body, timeoutMs, signal });
+      const stored = parseWatchedObject<ConfigMap>(answer.object);
       if (stored === null)
         throw new KubeError('malformed', 'the answer to a write of shared facts is no object');
       this.#metrics.writes.inc();
@@ -305,9 +322,9 @@ export class SharedFacts {
       { timeoutMs, signal },
     );
     if (stored === null) this.#shards.delete(name);
-    const object = watchedObject<ConfigMap>(stored);
+    const object = parseWatchedObject<ConfigMap>(stored);
     if (object === null) return;
-    if (isOlderVersion(object.resourceVersion, this.#shards.get(name)?.version ?? ''))
+    if (isOlderResourceVersion(object.resourceVersion, this.#shards.get(name)?.version ?? ''))
       this.#shards.delete(name);
     this.#receive(object);
   }
@@ -321,12 +338,12 @@ export class SharedFacts {
     const { config, logger } = this.#options;
     const fields =
       error instanceof KubeError ? { reason: error.message, namespace: config.namespace } : { err: error };
-    const warning = isRejection(error) ? cannotWrite : notWrittenYet;
+    const warning = isPermanentRejection(error) ? cannotWrite : notWrittenYet;
     if (this.#lastWarning !== warning) logger.warn(fields, warning);
     this.#lastWarning = warning;
   }
 
-  #sink(): WatchSink<ConfigMap> {
+  #sink(): WatchEventHandler<ConfigMap> {
     const { config, logger, sync, failures } = this.#options;
     let isLogged = false;
     const receive = (object: WatchedObject<ConfigMap>): void => {
@@ -367,10 +384,10 @@ export class SharedFacts {
     const { clock, logger, memories } = this.#options;
     const none: Shard = { version: '', lines: new Map(), broken: 0, watchedVersion: '', written: null };
     const shard = this.#shards.get(name) ?? none;
-    if (shard.version !== '' && !isOlderVersion(shard.version, resourceVersion)) return shard;
+    if (shard.version !== '' && !isOlderResourceVersion(shard.version, resourceVersion)) return shard;
     const at = clock.monotonicMs();
     const known = this.#sending?.name === name ? this.#sending.lines : shard.lines;
-    const { lines, changed, broken } = readShard(name, object, known, at);
+    const { lines, changed, broken } = parseFactsConfigMap(name, object, known, at);
     if (broken > shard.broken)
       logger.warn({ configMap: name, lines: broken }, 'shared facts that cannot be read are ignored');
     Object.assign(shard, { version: resourceVersion, lines, broken, marks: labelsAndAnnotationsOf(object) });
@@ -385,13 +402,14 @@ export class SharedFacts {
     const { clock } = this.#options;
     const { written, watchedVersion } = shard;
     // The event of a write often comes before the answer to it.
-    if (written === null || watchedVersion === '' || isOlderVersion(watchedVersion, written.version)) return;
+    if (written === null || watchedVersion === '' || isOlderResourceVersion(watchedVersion, written.version))
+      return;
     for (const since of written.since)
       this.#metrics.windowSeconds.observe((clock.monotonicMs() - since) / 1000);
     shard.written = null;
   }
 
-  #drop(cause: UnsharedCause, count: number): void {
+  #drop(cause: SharedLockFactsDropCause, count: number): void {
     if (count > 0) this.#metrics.dropped.inc({ cause }, count);
   }
 }

@@ -1,14 +1,14 @@
 /** The order and the pace of the writes of shared facts. Reviews wait for facts, so a busy namespace must not delay those of the others. */
-import type { FactsOfLock } from '../../../stored/fact-shard.ts';
+import type { LockWithSharedFacts } from '../../../stored/fact-shard.ts';
 
 /** LIMIT: 40 writes a second are less than the renewals of a hundred elections. */
 const gapMs = 25;
 /** LIMIT: after a quiet time, this many writes need no gap. More could not be stored within the time that a review waits for facts. */
 const burstWrites = 32;
 
-type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, FactsOfLock>];
+type NamedBatch = readonly [name: string, batch: ReadonlyMap<string, LockWithSharedFacts>];
 
-export class FactWriteScheduler {
+export class LockFactsWriteScheduler {
   /** For each namespace with queued facts, the number of the turn in which it was last served. */
   #turns = new Map<string, number>();
   #turn = 0;

@@ -1,20 +1,20 @@
 /** The requests that a replica makes about a lock whose renewals have stopped. All of them only read. */
-import { isMissing, isUnanswered, KubeError } from '../../../api-server/errors.ts';
-import { listOnce } from '../../../api-server/list.ts';
+import { isObjectNotFoundError, isOutcomeUnknownError, KubeError } from '../../../api-server/errors.ts';
+import { listWithoutPaging } from '../../../api-server/list.ts';
 import type { LockRef, LockState } from '../../../core/lock.ts';
-import type { Fact } from '../../../reports/diagnosis/evidence.ts';
-import { nodeFacts, podFacts } from '../../../reports/diagnosis/pod-facts.ts';
+import type { DiagnosisFact } from '../../../reports/diagnosis/evidence.ts';
+import { factsFromNodeLease, lifecycleFactsOfPod } from '../../../reports/diagnosis/pod-facts.ts';
 import { readLock } from '../../../core/locks/registry.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
 import { lockResources } from '../../../api-server/lock-resources.ts';
 import type { Pod } from '../../../api-server/objects.ts';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { watchPod } from '../../../api-server/pod-reports.ts';
-import { getExisting } from '../../../api-server/requests.ts';
+import { getOrThrow } from '../../../api-server/requests.ts';
 import { leases, pods } from '../../../api-server/resources.ts';
-import type { ContextParts } from '../context.ts';
+import type { PickDependencies } from '../context.ts';
 
-type Options = ContextParts<'client' | 'nowMs' | 'sleep'>;
+type Options = PickDependencies<'client' | 'nowMs' | 'sleep'>;
 
 /** LIMIT: client-go gives a request for its lock at least a second, and five by default. */
 const timeoutMs = 2_000;
@@ -23,7 +23,7 @@ const replayMs = 1_000;
 /** LIMIT: a pod counts as young for longer than the API server keeps the history of a watch. */
 const youngMs = 300_000;
 
-type PodPlace = ObjectPlace<Pod> & { readonly namespace: string };
+type PodPlace = ObjectApiLocation<Pod> & { readonly namespace: string };
 
 /** The namespace and name of a pod that is given as `NAMESPACE/NAME`. */
 function placeOf(pod: string): PodPlace {
@@ -31,7 +31,7 @@ function placeOf(pod: string): PodPlace {
   return { ...pods, namespace, name };
 }
 
-export class IncidentLookups {
+export class LockLossEvidenceReader {
   readonly #options: Options;
 
   constructor(options: Options) {
@@ -45,7 +45,7 @@ export class IncidentLookups {
       return true;
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      return isUnanswered(error) ? false : null;
+      return isOutcomeUnknownError(error) ? false : null;
     }
   }
 
@@ -55,7 +55,7 @@ export class IncidentLookups {
    */
   async stored({ kind, namespace, name }: LockRef, signal: AbortSignal): Promise<LockState | null> {
     const resource = { ...lockResources[kind], namespace, fieldSelector: `metadata.name=${name}` };
-    const [object] = await listOnce(this.#options.client, resource, { timeoutMs, signal });
+    const [object] = await listWithoutPaging(this.#options.client, resource, { timeoutMs, signal });
     return object === undefined ? null : readLock(kind, object);
   }
 
@@ -64,11 +64,11 @@ export class IncidentLookups {
     pod: string,
     version: string,
     signal: AbortSignal,
-  ): Promise<{ readonly facts: readonly Fact[]; readonly node: string }> {
+  ): Promise<{ readonly facts: readonly DiagnosisFact[]; readonly node: string }> {
     const place = placeOf(pod);
     const seenMs = this.#options.nowMs();
     const found = await this.#get(place, signal);
-    const facts = found === null ? [] : podFacts(found, seenMs);
+    const facts = found === null ? [] : lifecycleFactsOfPod(found, seenMs);
     // A StatefulSet replaces a pod with one of the same name, so a young pod may hide a deleted one.
     const isYoung = seenMs - Date.parse(found?.metadata?.creationTimestamp ?? '') < youngMs;
     const past = found === null || isYoung ? await this.#pastStates(place, version, signal) : [];
@@ -76,9 +76,9 @@ export class IncidentLookups {
     const lease =
       node === '' ? null : await this.#get({ ...leases, namespace: nodeLeaseNamespace, name: node }, signal);
     const all = [
-      ...past.flatMap((state) => podFacts(state, seenMs)).filter(({ kind }) => kind !== 'running'),
+      ...past.flatMap((state) => lifecycleFactsOfPod(state, seenMs)).filter(({ kind }) => kind !== 'running'),
       ...facts,
-      ...nodeFacts(pod, lease, seenMs),
+      ...factsFromNodeLease(pod, lease, seenMs),
     ];
     return { facts: all, node };
   }
@@ -113,11 +113,11 @@ export class IncidentLookups {
   }
 
   /** Reads an object. Null if it does not exist. */
-  async #get<T>(place: ObjectPlace<T>, signal: AbortSignal): Promise<T | null> {
+  async #get<T>(place: ObjectApiLocation<T>, signal: AbortSignal): Promise<T | null> {
     try {
-      return await getExisting(this.#options.client, place, { timeoutMs, signal });
+      return await getOrThrow(this.#options.client, place, { timeoutMs, signal });
     } catch (error) {
-      if (isMissing(error)) return null;
+      if (isObjectNotFoundError(error)) return null;
       throw error;
     }
   }

@@ -6,45 +6,52 @@
  * pause while the API server is overloaded.
  */
 import { Backoff } from '../../../runtime/backoff.ts';
-import { isTransient, KubeError } from '../../../api-server/errors.ts';
+import { isTransientError, KubeError } from '../../../api-server/errors.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import type { Decision } from '../../../core/decision.ts';
 import { parseLockRef, describeLock, type LockWrite } from '../../../core/lock.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import { holderAndRenewTimeOf, isSameRenewal, type StoredLock } from '../../../core/stored.ts';
-import { replacesLostLock, storedHoldsFact } from '../../../reports/diagnosis/abandoned.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import { holderAndRenewTimeOf, isSameRenewal, type ObservedStoredLock } from '../../../core/stored.ts';
 import {
-  causesOf,
-  takeoverGraceMs,
-  isCauseSettled,
-  takeoverOverdueMs,
+  hasWorkloadMovedToOtherLock,
+  holdsLockFactFromLockState,
+} from '../../../reports/diagnosis/abandoned.ts';
+import {
+  causesOfLockLoss,
+  allowedLeaderlessTimeMs,
+  isLockLossCauseFinal,
+  latestExpectedTakeoverTimeMs,
 } from '../../../reports/diagnosis/classify.ts';
 import type { ApiServerAvailability } from '../../../reports/diagnosis/contact.ts';
-import type { Fact, Loss } from '../../../reports/diagnosis/evidence.ts';
+import type { DiagnosisFact, LockLoss } from '../../../reports/diagnosis/evidence.ts';
 import {
-  foreignEndIn,
-  lockOfRecord,
-  rejectionFacts,
-  type RejectedWrite,
+  foreignReleaserOrDeleterKind,
+  lockNameInLogRecord,
+  failedRequestsFromRejection,
+  type LoggedViolatingWrite,
 } from '../../../reports/diagnosis/judged-writes.ts';
-import { podOfHolder } from '../../../reports/diagnosis/pod-facts.ts';
-import { afterLeaseMs, FactIndex, type LossCircumstances } from '../../../reports/diagnosis/circumstances.ts';
-import { vacancyOf } from '../../../reports/diagnosis/term-losses.ts';
-import { lateAfterMs } from '../../../reports/history/term.ts';
+import { guessPodFromHolderIdentity } from '../../../reports/diagnosis/pod-facts.ts';
+import {
+  afterLeaseMs,
+  DiagnosisFactIndex,
+  type LockLossCircumstances,
+} from '../../../reports/diagnosis/circumstances.ts';
+import { lockLossIfStillLeaderless } from '../../../reports/diagnosis/term-losses.ts';
+import { lateRenewalThresholdMs } from '../../../reports/history/term.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
-import { Pacer } from '../../../runtime/pacer.ts';
-import type { BypassCheck } from '../bypasses/bypass-check.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import { WorkTimeSlicer } from '../../../runtime/pacer.ts';
+import type { WebhookBypassMonitor } from '../bypasses/bypass-check.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { RenewalTracker } from '../renewal-tracker.ts';
-import type { LockChange, LossCase, TrackedLock, LossEvidence } from '../tracked-lock.ts';
-import { IncidentLookups } from './lookups.ts';
-import type { IncidentReporter } from './reporter.ts';
-import { lateLeadersLookedUp, ControlPlaneSampler, type OtherLeaders } from './surroundings.ts';
+import type { LockChange, LockLossInvestigation, TrackedLock, LockLossEvidence } from '../tracked-lock.ts';
+import { LockLossEvidenceReader } from './lookups.ts';
+import type { LockLossReporter } from './reporter.ts';
+import { lateLeaderPodLookupsMax, ControlPlaneSampler, type OnTimeAndLateLeaders } from './surroundings.ts';
 
-interface Options extends ContextParts<BasicParts | 'nowMs' | 'ownNamespace'> {
+interface Options extends PickDependencies<CommonDependencyKeys | 'nowMs' | 'ownNamespace'> {
   readonly renewals: RenewalTracker;
-  readonly reporter: Pick<IncidentReporter, 'lost' | 'recovered' | 'dropped'>;
-  readonly bypasses: Pick<BypassCheck, 'recentOf' | 'wasReleasedByStranger'>;
+  readonly reporter: Pick<LockLossReporter, 'lost' | 'recovered' | 'dropped'>;
+  readonly bypasses: Pick<WebhookBypassMonitor, 'recentOf' | 'wasReleasedByStranger'>;
 }
 
 /** Whether any renewal is late for an unknown reason, and if so, whether its holder may still be trying to renew. */
@@ -78,12 +85,12 @@ const [leaderlessMaxMs, afterDeletionMaxMs] = [86_400_000, 3_600_000];
 /** LIMIT: a pod that releases a lock after a short time, and keeps running, may have used it as a mutex. That must not alert. */
 const mutexMaxMs = 600_000;
 
-export class IncidentRecorder extends Loop {
+export class LockLossInvestigator extends Loop {
   readonly #options: Options;
-  readonly #lookups: IncidentLookups;
+  readonly #lookups: LockLossEvidenceReader;
   readonly #surroundings: ControlPlaneSampler;
   /** The lost locks that are not reported yet, the longest waiting first. */
-  readonly #cases = new Set<LossCase>();
+  readonly #cases = new Set<LockLossInvestigation>();
   readonly #contact: ApiServerAvailability;
   readonly #looks = new TokenBucket(lookRate);
   readonly #backoff = new Backoff({ baseMs: lookEveryMs, capMs: 30_000 });
@@ -99,7 +106,7 @@ export class IncidentRecorder extends Loop {
     });
     this.#options = options;
     this.#contact = options.renewals.contact;
-    this.#lookups = new IncidentLookups(options);
+    this.#lookups = new LockLossEvidenceReader(options);
     this.#surroundings = new ControlPlaneSampler({
       ...options,
       lookups: this.#lookups,
@@ -133,9 +140,9 @@ export class IncidentRecorder extends Loop {
   }
 
   /** Notes a violation that this replica has logged, as evidence for a later incident. */
-  refused(record: RejectedWrite): void {
-    const tracked = this.#options.renewals.get(parseLockRef(lockOfRecord(record)));
-    const facts = rejectionFacts(record);
+  refused(record: LoggedViolatingWrite): void {
+    const tracked = this.#options.renewals.get(parseLockRef(lockNameInLogRecord(record)));
+    const facts = failedRequestsFromRejection(record);
     if (tracked?.term == null || facts.length === 0) return;
     const trouble = troubleOf(tracked);
     trouble.rejections = [...trouble.rejections.slice(0, 2), ...facts];
@@ -143,14 +150,19 @@ export class IncidentRecorder extends Loop {
 
   /** Notes an allowed release or deletion by somebody other than the holder, as evidence for a later incident. */
   decided({ lock, before, dryRun }: LockWrite, { violations: [first] }: Decision): void {
-    const by = first === undefined ? null : foreignEndIn({ ...first, dryRun });
+    const by = first === undefined ? null : foreignReleaserOrDeleterKind({ ...first, dryRun });
     if (by === null || before === null) return;
     const tracked = this.#options.renewals.get(lock);
     if (tracked?.term != null)
       troubleOf(tracked).foreignEnd = { by, atMs: this.#options.nowMs(), version: before.version };
   }
 
-  #open(tracked: TrackedLock, renewed: StoredLock, loss: Loss, facts: readonly Fact[]): LossCase | null {
+  #open(
+    tracked: TrackedLock,
+    renewed: ObservedStoredLock,
+    loss: LockLoss,
+    facts: readonly DiagnosisFact[],
+  ): LockLossInvestigation | null {
     if (this.#cases.size >= casesMax) {
       if (loss.next !== null) this.#options.reporter.dropped();
       return null;
@@ -174,7 +186,7 @@ export class IncidentRecorder extends Loop {
       each.loss = this.#withReleaser(each.loss);
       const { loss } = each;
       const areBypassesKnown = this.#addBypasses(each);
-      const causes = causesOf(this.#circumstancesOf(each));
+      const causes = causesOfLockLoss(this.#circumstancesOf(each));
       const isTaken = loss.next !== null;
       // A release that no replica has judged may be a theft.
       if (causes[0] === 'Released' && !areBypassesKnown) each.dueMs = startMs + tickMs;
@@ -191,7 +203,7 @@ export class IncidentRecorder extends Loop {
    * Marks a release as foreign if another replica has reviewed it as such. In a watch, a release by another pod of the holder's program
    * looks like the holder's own.
    */
-  #withReleaser(loss: Loss): Loss {
+  #withReleaser(loss: LockLoss): LockLoss {
     const { lock, ending, holder, releasedMs } = loss;
     if (ending !== 'released' || holder === null || releasedMs === null) return loss;
     const isForeign = this.#options.bypasses.wasReleasedByStranger(lock, holder, releasedMs);
@@ -199,10 +211,10 @@ export class IncidentRecorder extends Loop {
   }
 
   /** Adds the lock's bypasses to the evidence. Returns false while the replicas are still checking whether a write bypassed them. */
-  #addBypasses(open: LossCase): boolean {
+  #addBypasses(open: LockLossInvestigation): boolean {
     const facts = this.#options.bypasses
       .recentOf(open.loss.lock)
-      ?.map((each): Fact => ({ kind: 'bypass', ...each }));
+      ?.map((each): DiagnosisFact => ({ kind: 'bypass', ...each }));
     if (facts !== undefined && facts.length > 0) open.facts = distinct([...open.facts, ...facts]);
     return facts !== undefined;
   }
@@ -214,7 +226,7 @@ export class IncidentRecorder extends Loop {
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
       const at = this.#options.clock.monotonicMs();
-      if (isTransient(error) && at >= this.#pausedUntil)
+      if (isTransientError(error) && at >= this.#pausedUntil)
         this.#pausedUntil = at + this.#backoff.nextMs(error.retryAfterMs);
       return null;
     }
@@ -233,18 +245,21 @@ export class IncidentRecorder extends Loop {
     else if (isQuiet && isServed === false) this.#contact.failed(nowMs());
   }
 
-  #peers(nowMs: number): OtherLeaders {
-    const peers = { onTime: 0, late: 0, latePods: [] as OtherLeaders['latePods'][number][] };
+  #peers(nowMs: number): OnTimeAndLateLeaders {
+    const peers = { onTime: 0, late: 0, latePods: [] as OnTimeAndLateLeaders['latePods'][number][] };
     for (const { lock: ref, term } of this.#options.renewals.all()) {
       if (term === null) continue;
       const silentMs = nowMs - term.renewedMs;
       if (term.release !== null || term.renewals === 0 || silentMs > 2 * term.leaseMs) continue;
-      const isLate = silentMs > lateAfterMs(term);
+      const isLate = silentMs > lateRenewalThresholdMs(term);
       peers[isLate ? 'late' : 'onTime'] += 1;
       // Keep one pod more than is looked up, because the list includes the holder whose loss is being explained.
-      if (!isLate || peers.latePods.length > lateLeadersLookedUp) continue;
+      if (!isLate || peers.latePods.length > lateLeaderPodLookupsMax) continue;
       const lock = describeLock(ref);
-      peers.latePods.push({ lock, pod: term.pod ?? podOfHolder(lock, term.record?.holder ?? '') });
+      peers.latePods.push({
+        lock,
+        pod: term.pod ?? guessPodFromHolderIdentity(lock, term.record?.holder ?? ''),
+      });
     }
     return peers;
   }
@@ -253,9 +268,12 @@ export class IncidentRecorder extends Loop {
   async #findVacancies(signal: AbortSignal): Promise<Lateness> {
     const nowMs = this.#options.nowMs();
     const found = new Set<Lateness>();
-    await new Pacer(this.#options, signal).forEach(this.#options.renewals.silent(nowMs), (tracked) => {
-      found.add(this.#findVacancy(tracked, nowMs));
-    });
+    await new WorkTimeSlicer(this.#options, signal).forEach(
+      this.#options.renewals.silent(nowMs),
+      (tracked) => {
+        found.add(this.#findVacancy(tracked, nowMs));
+      },
+    );
     return found.has('inLease') ? 'inLease' : found.has('afterLease') ? 'afterLease' : 'none';
   }
 
@@ -269,17 +287,19 @@ export class IncidentRecorder extends Loop {
     const seenMs =
       renewed.stampedAt === null ? Infinity : this.#options.clock.monotonicMs() - renewed.since.max;
     const mayBeVacant = trouble?.vacancy == null && (term.release !== null || seenMs >= term.leaseMs);
-    const loss = mayBeVacant ? vacancyOf(describeLock(lock), term, nowMs) : null;
+    const loss = mayBeVacant ? lockLossIfStillLeaderless(describeLock(lock), term, nowMs) : null;
     const vacancy = loss && this.#open(tracked, renewed, loss, []);
     if (vacancy !== null) troubleOf(tracked).vacancy = vacancy;
     if (vacancy?.loss.ending === 'released')
-      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + takeoverGraceMs(term.leaseMs);
+      vacancy.dueMs = (vacancy.loss.releasedMs ?? 0) + allowedLeaderlessTimeMs(term.leaseMs);
     const silentMs = nowMs - term.renewedMs;
-    if (term.release !== null || silentMs <= lateAfterMs(term)) return 'none';
-    return silentMs <= Math.min(term.leaseMs, lateAfterMs(term) + sampledMaxMs) ? 'inLease' : 'afterLease';
+    if (term.release !== null || silentMs <= lateRenewalThresholdMs(term)) return 'none';
+    return silentMs <= Math.min(term.leaseMs, lateRenewalThresholdMs(term) + sampledMaxMs)
+      ? 'inLease'
+      : 'afterLease';
   }
 
-  async #lookUp(open: LossCase, signal: AbortSignal): Promise<void> {
+  async #lookUp(open: LockLossInvestigation, signal: AbortSignal): Promise<void> {
     const { nowMs } = this.#options;
     const { pod, next } = open.loss;
     open.dueMs = nowMs() + lookEveryMs;
@@ -293,34 +313,34 @@ export class IncidentRecorder extends Loop {
     open.facts = distinct([...open.facts, ...(found?.facts ?? [])]);
     if (found !== null && !open.facts.some(({ kind }) => kind === 'meanwhile')) {
       const isOpen = ['Unknown', 'HolderStalled'].includes(
-        causesOf(this.#circumstancesOf(open))[0] ?? 'Unknown',
+        causesOfLockLoss(this.#circumstancesOf(open))[0] ?? 'Unknown',
       );
       const meanwhile = await this.#orNull(this.#surroundings.during(open.loss, found.node, isOpen, signal));
       if (meanwhile !== null) open.facts = [...open.facts, meanwhile];
     }
     if (!this.#cases.has(open)) return;
     const around = this.#circumstancesOf(open);
-    if (next === null && (open.loss.vacantMs ?? 0) < takeoverOverdueMs(around))
-      open.dueMs = takeoverOverdueMs(around);
-    else if ((found !== null && isCauseSettled(around, nowMs())) || ++open.looks >= looksMax)
+    if (next === null && (open.loss.vacantMs ?? 0) < latestExpectedTakeoverTimeMs(around))
+      open.dueMs = latestExpectedTakeoverTimeMs(around);
+    else if ((found !== null && isLockLossCauseFinal(around, nowMs())) || ++open.looks >= looksMax)
       this.#report(open);
   }
 
   /** Whether the lock really has no leader. A watch that lags shows healthy leaders as silent. */
-  async #confirm(open: LossCase, signal: AbortSignal): Promise<boolean> {
+  async #confirm(open: LockLossInvestigation, signal: AbortSignal): Promise<boolean> {
     const { lock, term, latest } = open.tracked;
     if (term === null || latest === null) return false;
     const askedMs = this.#options.nowMs();
     const state = await this.#orNull(this.#lookups.stored(lock, signal));
-    if (recordOf(state) === null || !isSameRenewal(holderAndRenewTimeOf(state), latest)) return false;
-    const loss = vacancyOf(open.loss.lock, term, askedMs);
+    if (lockRecordOf(state) === null || !isSameRenewal(holderAndRenewTimeOf(state), latest)) return false;
+    const loss = lockLossIfStillLeaderless(open.loss.lock, term, askedMs);
     if (loss === null || open.tracked.trouble?.vacancy !== open) return false;
     open.loss = this.#withReleaser(withPod(loss));
     open.isConfirmed = true;
     return true;
   }
 
-  #factsOf({ loss, facts, tracked }: LossCase): readonly Fact[] {
+  #factsOf({ loss, facts, tracked }: LockLossInvestigation): readonly DiagnosisFact[] {
     const rejections = loss.next === null ? (tracked.trouble?.rejections ?? []) : [];
     return [
       ...facts,
@@ -329,31 +349,33 @@ export class IncidentRecorder extends Loop {
     ];
   }
 
-  #circumstancesOf(open: LossCase): LossCircumstances {
-    return new FactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
+  #circumstancesOf(open: LockLossInvestigation): LockLossCircumstances {
+    return new DiagnosisFactIndex(this.#factsOf(open)).circumstancesOf(open.loss);
   }
 
   /** A newer lock in the same namespace that the workload holds instead of the vacant one, as after a renaming. */
-  #replacementOf({ loss, tracked, renewed }: LossCase): readonly Fact[] {
+  #replacementOf({ loss, tracked, renewed }: LockLossInvestigation): readonly DiagnosisFact[] {
     if (loss.next !== null) return [];
     for (const { lock, term, latest } of this.#options.renewals.all()) {
       if (lock.namespace !== tracked.lock.namespace || term?.release !== null || latest === null) continue;
       const isLive = this.#options.nowMs() - term.renewedMs <= term.leaseMs;
       if (!isLive || (latest.state.createdAt ?? 0) <= (renewed.state.createdAt ?? 0)) continue;
-      const pod = term.pod ?? podOfHolder(describeLock(lock), term.record?.holder ?? '');
-      const found = storedHoldsFact(lock, latest.state, pod).filter((each) => replacesLostLock(each, loss));
+      const pod = term.pod ?? guessPodFromHolderIdentity(describeLock(lock), term.record?.holder ?? '');
+      const found = holdsLockFactFromLockState(lock, latest.state, pod).filter((each) =>
+        hasWorkloadMovedToOtherLock(each, loss),
+      );
       if (found.length > 0) return found;
     }
     return [];
   }
 
-  #report(open: LossCase): void {
+  #report(open: LockLossInvestigation): void {
     const { loss, tracked, renewed } = open;
     open.facts = [...open.facts, ...this.#replacementOf(open)];
     const around = this.#circumstancesOf(open);
-    const cause = causesOf(around).at(-1) ?? 'Released';
+    const cause = causesOfLockLoss(around).at(-1) ?? 'Released';
     const forMs = cause === 'PodDeleted' ? afterDeletionMaxMs : leaderlessMaxMs;
-    const heldForMs = loss.atMs - (recordOf(renewed.state)?.acquireTime?.at ?? 0);
+    const heldForMs = loss.atMs - (lockRecordOf(renewed.state)?.acquireTime?.at ?? 0);
     const mayBeMutex = loss.ending === 'released' && cause === 'NoCandidate' && heldForMs < mutexMaxMs;
     open.countsUntilMs =
       cause === 'Released' || mayBeMutex || around.abandonment !== null ? 0 : loss.atMs + forMs;
@@ -363,16 +385,16 @@ export class IncidentRecorder extends Loop {
   }
 }
 
-function troubleOf(tracked: TrackedLock): LossEvidence {
+function troubleOf(tracked: TrackedLock): LockLossEvidence {
   return (tracked.trouble ??= { rejections: [], foreignEnd: null, vacancy: null });
 }
 
-function withPod(loss: Loss): Loss {
-  return { ...loss, pod: loss.pod ?? podOfHolder(loss.lock, loss.holder ?? '') };
+function withPod(loss: LockLoss): LockLoss {
+  return { ...loss, pod: loss.pod ?? guessPodFromHolderIdentity(loss.lock, loss.holder ?? '') };
 }
 
 /** Removes repeated facts. Of those that differ only in when they were seen, the last one stays. */
-function distinct(facts: readonly Fact[]): readonly Fact[] {
-  const keyOf = (fact: Fact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
+function distinct(facts: readonly DiagnosisFact[]): readonly DiagnosisFact[] {
+  const keyOf = (fact: DiagnosisFact): string => `${fact.kind} ${'fromMs' in fact ? fact.fromMs : fact.atMs}`;
   return [...new Map(facts.map((fact) => [keyOf(fact), fact])).values()];
 }

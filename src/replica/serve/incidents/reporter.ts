@@ -1,21 +1,21 @@
 /** Writes the log line, the Event and the metric of each incident, at a bounded rate. */
 import { createHash } from 'node:crypto';
 import type { LockRef } from '../../../core/lock.ts';
-import type { Loss } from '../../../reports/diagnosis/evidence.ts';
+import type { LockLoss } from '../../../reports/diagnosis/evidence.ts';
 import {
-  incidentEvent,
-  incidentFields,
-  incidentMessage,
-  recoveryFields,
-  recoveryMessage,
-  type ObservedLoss,
+  kubernetesEventForLockLoss,
+  leaderLostLogFields,
+  leaderLostLogMessage,
+  leaderRegainedLogFields,
+  leaderRegainedLogMessage,
+  type LockLossWithFacts,
 } from '../../../reports/diagnosis/incident-record.ts';
-import { incidentsOf } from '../../../reports/diagnosis/incident.ts';
-import { FactIndex } from '../../../reports/diagnosis/circumstances.ts';
-import { KnownPods } from '../../../reports/diagnosis/known-pods.ts';
-import { setNewest } from '../../../reports/records/lru.ts';
+import { incidentsOfOneLockLoss } from '../../../reports/diagnosis/incident.ts';
+import { DiagnosisFactIndex } from '../../../reports/diagnosis/circumstances.ts';
+import { GuessedPodNameVerifier } from '../../../reports/diagnosis/known-pods.ts';
+import { setInLruMap } from '../../../reports/records/lru.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
-import type { Events, ContextParts } from '../context.ts';
+import type { KubernetesEventSink, PickDependencies } from '../context.ts';
 
 /** LIMIT: a lock that is lost more often than once a minute is unhealthy, and ten lines show why. */
 const perLock: RateLimit = { burst: 10, perSecond: 1 / 60 };
@@ -25,13 +25,13 @@ const lines: RateLimit = { burst: 1_000, perSecond: 2 };
 /** LIMIT: an API server that has just come back should not get an Event for every lock. */
 const events: RateLimit = { burst: 100, perSecond: 0.5 };
 
-interface Options extends ContextParts<'clock' | 'logger' | 'metrics'> {
-  readonly events: Events;
+interface Options extends PickDependencies<'clock' | 'logger' | 'metrics'> {
+  readonly events: KubernetesEventSink;
   /** Gets every incident and recovery, also those that the log has no room for. */
-  readonly summary: { observed(incident: ObservedLoss): void };
+  readonly summary: { observed(incident: LockLossWithFacts): void };
 }
 
-export class IncidentReporter {
+export class LockLossReporter {
   readonly #options: Options;
   readonly #byLock = new Map<string, TokenBucket>();
   readonly #lines = new TokenBucket(lines);
@@ -42,26 +42,29 @@ export class IncidentReporter {
   }
 
   /** Reports the incidents of a lost lock. `version` is that of the last renewal, which all replicas agree on. */
-  lost(found: ObservedLoss, lock: LockRef & { readonly uid: string }, version: string): void {
+  lost(found: LockLossWithFacts, lock: LockRef & { readonly uid: string }, version: string): void {
     const { clock, logger, metrics } = this.#options;
     const observed = withoutGuess(found);
-    const incidents = incidentsOf(new FactIndex(observed.facts).circumstancesOf(observed.loss));
+    const incidents = incidentsOfOneLockLoss(
+      new DiagnosisFactIndex(observed.facts).circumstancesOf(observed.loss),
+    );
     if (incidents.length > 0) this.#options.summary.observed(observed);
     for (const [index, incident] of incidents.entries()) {
       metrics.incidents.total.inc({ cause: incident.cause });
       if (!this.#mayLog(incident.lock)) continue;
-      logger.info(incidentFields(incident, observed), incidentMessage);
+      logger.info(leaderLostLogFields(incident, observed), leaderLostLogMessage);
       const id = createHash('sha256').update(`${lock.uid} ${version} ${index}`).digest('hex').slice(0, 16);
       if (this.#events.take(clock.monotonicMs()))
-        this.#options.events.record(incidentEvent(incident, observed, lock, id));
+        this.#options.events.record(kubernetesEventForLockLoss(incident, observed, lock, id));
       else metrics.eventsDropped.inc({ cause: 'noRoom' });
     }
   }
 
-  recovered(found: Loss): void {
+  recovered(found: LockLoss): void {
     const { loss } = withoutGuess({ loss: found, facts: [] });
     this.#options.summary.observed({ loss, facts: [] });
-    if (this.#mayLog(loss.lock)) this.#options.logger.info(recoveryFields(loss), recoveryMessage);
+    if (this.#mayLog(loss.lock))
+      this.#options.logger.info(leaderRegainedLogFields(loss), leaderRegainedLogMessage);
   }
 
   dropped(): void {
@@ -71,7 +74,7 @@ export class IncidentReporter {
   #mayLog(lock: string): boolean {
     const now = this.#options.clock.monotonicMs();
     const bucket = this.#byLock.get(lock) ?? new TokenBucket(perLock);
-    setNewest(this.#byLock, lock, bucket, locksMax);
+    setInLruMap(this.#byLock, lock, bucket, locksMax);
     const mayLog = bucket.take(now) && this.#lines.take(now);
     if (!mayLog) this.dropped();
     return mayLog;
@@ -81,7 +84,7 @@ export class IncidentReporter {
 /**
  * Removes a pod name that was only guessed from the holder's identity. If the recorder has found no such pod, the identity may name a node.
  */
-function withoutGuess({ loss, facts }: ObservedLoss): ObservedLoss {
-  const pods = new KnownPods({ losses: [], facts: [...facts], acquisitions: [] });
+function withoutGuess({ loss, facts }: LockLossWithFacts): LockLossWithFacts {
+  const pods = new GuessedPodNameVerifier({ losses: [], facts: [...facts], acquisitions: [] });
   return { loss: pods.corrected(loss), facts };
 }

@@ -1,33 +1,36 @@
 /** Times a read and counts the other leaders while a renewal is late, so that a timeout can be explained afterwards. */
 import type { ApiServerAvailability } from '../../../reports/diagnosis/contact.ts';
-import type { FactOf, Loss } from '../../../reports/diagnosis/evidence.ts';
-import { meanwhileOf, type ControlPlaneSample } from '../../../reports/diagnosis/meanwhile.ts';
+import type { DiagnosisFactOfKind, LockLoss } from '../../../reports/diagnosis/evidence.ts';
+import {
+  controlPlaneHealthDuringPeriod,
+  type ControlPlaneLatencySample,
+} from '../../../reports/diagnosis/meanwhile.ts';
 import { usualLeaseMs } from '../../../reports/diagnosis/timing.ts';
-import type { ContextParts } from '../context.ts';
-import type { IncidentLookups } from './lookups.ts';
+import type { PickDependencies } from '../context.ts';
+import type { LockLossEvidenceReader } from './lookups.ts';
 
-export type OtherLeaders = Pick<ControlPlaneSample, 'onTime' | 'late' | 'latePods'>;
+export type OnTimeAndLateLeaders = Pick<ControlPlaneLatencySample, 'onTime' | 'late' | 'latePods'>;
 
 /** LIMIT: at one sample a second, these cover the longest usual lease and the wait for a lookup. */
 const samplesMax = 300;
 /** LIMIT: each pod costs a request. If this many late leaders share the holder's node, that is no coincidence. */
-export const lateLeadersLookedUp = 3;
+export const lateLeaderPodLookupsMax = 3;
 
-interface Options extends ContextParts<'clock' | 'nowMs'> {
-  readonly lookups: Pick<IncidentLookups, 'nodeOf'>;
+interface Options extends PickDependencies<'clock' | 'nowMs'> {
+  readonly lookups: Pick<LockLossEvidenceReader, 'nodeOf'>;
   readonly contact: ApiServerAvailability;
 }
 
 export class ControlPlaneSampler {
   readonly #options: Options;
-  readonly #samples: ControlPlaneSample[] = [];
+  readonly #samples: ControlPlaneLatencySample[] = [];
 
   constructor(options: Options) {
     this.#options = options;
   }
 
   /** Takes a sample while `read` runs, and resolves to its result. */
-  async sample<Result>(peers: OtherLeaders, read: Promise<Result>): Promise<Result> {
+  async sample<Result>(peers: OnTimeAndLateLeaders, read: Promise<Result>): Promise<Result> {
     const [atMs, startedAt] = [this.#options.nowMs(), this.#options.clock.monotonicMs()];
     const result = await read;
     const answerMs = this.#options.clock.monotonicMs() - startedAt;
@@ -40,19 +43,19 @@ export class ControlPlaneSampler {
    * the holder's node. @throws KubeError
    */
   async during(
-    loss: Loss,
+    loss: LockLoss,
     holderNode: string,
     asksPeers: boolean,
     signal: AbortSignal,
-  ): Promise<FactOf<'meanwhile'> | null> {
+  ): Promise<DiagnosisFactOfKind<'meanwhile'> | null> {
     const { lock, atMs, leaseMs, next } = loss;
     const period = { fromMs: atMs, toMs: Math.min(atMs + (leaseMs ?? usualLeaseMs), next?.atMs ?? Infinity) };
     // The slow reads of a replica that was cut off say nothing about the control plane.
     const samples = this.#samples.filter((each) => !this.#options.contact.wasCutOffAt(each.atMs));
-    const found = meanwhileOf(samples, lock, period);
+    const found = controlPlaneHealthDuringPeriod(samples, lock, period);
     if (found === null || holderNode === '' || !asksPeers || found.peers.late === 0) return found;
     const late = this.#samples.find((each) => each.atMs === found.toMs)?.latePods ?? [];
-    const pods = late.filter((each) => each.lock !== lock).slice(0, lateLeadersLookedUp);
+    const pods = late.filter((each) => each.lock !== lock).slice(0, lateLeaderPodLookupsMax);
     const nodes = await Promise.all(
       pods.map(async ({ pod }) => (pod === null ? '' : this.#options.lookups.nodeOf(pod, signal))),
     );

@@ -10,21 +10,25 @@ import type { KubeError } from '../../../api-server/errors.ts';
 import { listPages } from '../../../api-server/list.ts';
 import { Loop } from '../../../runtime/loop.ts';
 import { messageOf } from '../../../runtime/errors.ts';
-import { labelsOf, type VanishedObject, type WatchedObject } from '../../../api-server/resource.ts';
-import { Watch, type WatchSink } from '../../../api-server/watch.ts';
+import { labelsOf, type ObjectDeletedUnseen, type WatchedObject } from '../../../api-server/resource.ts';
+import { Watch, type WatchEventHandler } from '../../../api-server/watch.ts';
 import {
-  clusterLockPolicy,
-  lockPolicy,
+  clusterLockPolicyKindDefinition,
+  lockPolicyKindDefinition,
   policyResources,
   type LockPolicyObject,
 } from '../../../policy/api.ts';
 import { nodeLeaseNamespace } from '../../../policy/built-in.ts';
-import { policyNamesLeasesOf } from '../../../policy/classes.ts';
-import { needsReread } from '../../../policy/group.ts';
+import { isNamespaceNamedByLeasePolicy } from '../../../policy/classes.ts';
+import { mustReloadEvictedPolicy } from '../../../policy/group.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
 import { PolicyStore } from '../../../policy/store.ts';
-import { generationOf, lastValidGenerationOf, policyObjectOf } from '../../../policy/stored-object.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import {
+  generationOf,
+  lastValidGenerationOf,
+  unvalidatedPolicyFromApiObject,
+} from '../../../policy/stored-object.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { LockWatches } from '../lock-watch.ts';
 
 export interface WatchedPolicy {
@@ -57,8 +61,8 @@ const startingMs = 10_000;
 const comparePoliciesMs = (count: number): number => (count === 0 ? 60_000 : Math.max(11_000, 20 * count));
 const compareNamespacesMs = (count: number): number => Math.max(120_000, 20 * count);
 
-interface Options extends ContextParts<
-  BasicParts | 'failures' | 'memories' | 'metrics' | 'sync',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'failures' | 'memories' | 'metrics' | 'sync',
   'enforcement' | 'inspectRenewals' | 'namespace'
 > {
   readonly locks: Pick<LockWatches, 'includeNodes'>;
@@ -84,7 +88,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     const forPolicies = { clock, logger, sleep, backoff, compareEveryMs: comparePoliciesMs };
     this.store = new PolicyStore(config.namespace, config.enforcement, config.inspectRenewals);
     this.#options = options;
-    this.#watches = [lockPolicy, clusterLockPolicy].map(({ kind }) => {
+    this.#watches = [lockPolicyKindDefinition, clusterLockPolicyKindDefinition].map(({ kind }) => {
       const watch = new Watch(client, policyResources[kind], this.#policySink(kind), forPolicies);
       metrics.watch.stale.follow(() => Number(watch.hasMissed), { kind });
       return watch;
@@ -116,11 +120,11 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     if (watched !== undefined) watched.unwrittenRejections += 1;
   }
 
-  #policySink(kind: PolicyRef['kind']): WatchSink<LockPolicyObject> {
+  #policySink(kind: PolicyRef['kind']): WatchEventHandler<LockPolicyObject> {
     const { logger, clock, failures } = this.#options;
     const put = (object: WatchedObject<LockPolicyObject>): void =>
       this.#put({ kind, namespace: object.namespace, name: object.name }, object);
-    const remove = ({ namespace, name }: VanishedObject): void => {
+    const remove = ({ namespace, name }: ObjectDeletedUnseen): void => {
       const ref = { kind, namespace, name };
       this.store.delete(ref);
       this.#forget(ref);
@@ -150,12 +154,12 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     };
   }
 
-  #namespaceSink(): WatchSink<Namespace> {
+  #namespaceSink(): WatchEventHandler<Namespace> {
     const put = ({ name, object }: WatchedObject<Namespace>): void => {
       this.store.putNamespace(name, labelsOf(object));
       this.#emitSoon();
     };
-    const remove = ({ name }: VanishedObject): void => {
+    const remove = ({ name }: ObjectDeletedUnseen): void => {
       this.store.deleteNamespace(name);
       this.#options.memories.namespaceDeleted(name);
       this.#emitSoon();
@@ -166,8 +170,8 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
   #sink<T>(
     kind: string,
     put: (object: WatchedObject<T>) => void,
-    remove: (object: VanishedObject) => void,
-  ): WatchSink<T> {
+    remove: (object: ObjectDeletedUnseen) => void,
+  ): WatchEventHandler<T> {
     return {
       listed: (objects) => objects.forEach(put),
       synced: () => this.#synced(kind),
@@ -200,7 +204,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   #store(ref: PolicyRef, { object }: WatchedObject<LockPolicyObject>): void {
     const { logger } = this.#options;
-    const { ok, generation, faults, overLimit } = this.store.put(policyObjectOf(ref, object));
+    const { ok, generation, faults, overLimit } = this.store.put(unvalidatedPolicyFromApiObject(ref, object));
     const fields = { policy: describePolicy(ref), generation };
     if (ok) logger.info(fields, 'lock policy in force');
     else if (overLimit !== undefined)
@@ -213,7 +217,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   /** Reads the policies that exceeded the limits of their namespace and now fit again. Their content was not kept. */
   async #reread(signal: AbortSignal): Promise<number> {
-    for (const stored of [...this.store.policies].filter(needsReread)) {
+    for (const stored of [...this.store.policies].filter(mustReloadEvictedPolicy)) {
       const { ref } = stored;
       const collection = { ...policyResources.LockPolicy, namespace: ref.namespace };
       const take = (found: WatchedObject<LockPolicyObject>): void => {
@@ -221,7 +225,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
         const isSame =
           this.watched.get(describePolicy(ref))?.latest.uid === found.uid &&
           generationOf(found.object) === stored.generation;
-        if (isSame && needsReread(stored)) this.#store(ref, found);
+        if (isSame && mustReloadEvictedPolicy(stored)) this.#store(ref, found);
         this.#emitSoon();
       };
       const resource = { ...collection, fieldSelector: `metadata.name=${ref.name}` };
@@ -237,7 +241,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
 
   #synced(kind: string): void {
     // This comes first, so that the initial sync also waits for the Leases of nodes.
-    if (policyNamesLeasesOf(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+    if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
     this.#options.sync.listed(kind);
     this.#emitSoon();
   }
@@ -263,7 +267,7 @@ export class PolicyWatch extends EventEmitter<{ change: []; update: [] }> {
     if (this.store.version !== this.#emittedVersion) {
       this.#emittedVersion = this.store.version;
       this.#caughtUpAt = Math.max(this.#caughtUpAt, this.#options.clock.monotonicMs()) + sustainedMs;
-      if (policyNamesLeasesOf(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
+      if (isNamespaceNamedByLeasePolicy(this.store, nodeLeaseNamespace)) this.#options.locks.includeNodes();
       this.#rereading.wake();
       this.emit('change');
     }

@@ -1,32 +1,32 @@
 /** Checks policies against the cluster: for the warnings of `kubectl apply`, and for the conditions `LocksOut`, `Mistaken` and `HasWarnings`. */
-import type { Pacer } from '../../../runtime/pacer.ts';
+import type { WorkTimeSlicer } from '../../../runtime/pacer.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
-import { PolicyReviewer } from '../../../enforcement/judge/policy-review.ts';
-import { combinationsInStore } from '../../../policy/lint/combinations.ts';
+import { PolicyAdmissionLinter } from '../../../enforcement/judge/policy-review.ts';
+import { lintAgainstPoliciesInCluster } from '../../../policy/lint/combinations.ts';
 import {
-  reelectionOf,
-  mayLockOut,
-  missingAccounts,
-  type ReelectionCheck,
+  checkHolderCanBeReelected,
+  mayRejectTakeoverOfExpiredLock,
+  describeMissingServiceAccounts,
+  type HolderReelectionVerdict,
 } from '../../../policy/lint/lock-out.ts';
 import {
-  describeRemark,
-  isError,
-  isSurprisingRemark,
-  policyRemarks,
+  describeLintRemark,
+  hasErrorSeverity,
+  warnsOfMisleadingValue,
+  lintSinglePolicy,
 } from '../../../policy/lint/policy-remarks.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import type { ContextParts } from '../context.ts';
-import type { HolderLookups } from '../facts/holders.ts';
-import type { ServiceAccounts } from './service-accounts.ts';
+import type { PickDependencies } from '../context.ts';
+import type { HolderPodResolver } from '../facts/holders.ts';
+import type { ServiceAccountNameWatch } from './service-accounts.ts';
 
 interface Evaluation {
   readonly effective: EffectivePolicy;
   /** The other inputs of the result. */
   readonly inputs: string;
-  readonly reelection: ReelectionCheck;
+  readonly reelection: HolderReelectionVerdict;
 }
 
 /** LIMIT: sorting this many locks by namespace takes a millisecond. More are sorted once in ten seconds, and not for each review. */
@@ -35,14 +35,14 @@ const sortedForMs = 10_000;
 /** LIMIT: a tenant's expressions may take milliseconds for each lock. Its other locks have their turn in the next pass. */
 const namespaceMsMax = 100;
 
-interface Options extends ContextParts<'clock' | 'memories', 'namespace'> {
+interface Options extends PickDependencies<'clock' | 'memories', 'namespace'> {
   readonly store: PolicyStore;
-  readonly holders: Pick<HolderLookups, 'holdingOf'>;
-  readonly accounts: Pick<ServiceAccounts, 'has'>;
+  readonly holders: Pick<HolderPodResolver, 'holdingOf'>;
+  readonly accounts: Pick<ServiceAccountNameWatch, 'has'>;
 }
 
-export class PolicyChecks {
-  readonly reviewer: PolicyReviewer;
+export class PolicyMistakeChecker {
+  readonly reviewer: PolicyAdmissionLinter;
   readonly #options: Options;
   readonly #mistakes = new WeakMap<Policy, readonly string[]>();
   /**
@@ -60,7 +60,7 @@ export class PolicyChecks {
   constructor(options: Options) {
     const { config, clock, memories, store, holders, accounts } = options;
     this.#options = options;
-    this.reviewer = new PolicyReviewer({
+    this.reviewer = new PolicyAdmissionLinter({
       store,
       ownNamespace: config.namespace,
       monotonicMs: () => clock.monotonicMs(),
@@ -74,40 +74,47 @@ export class PolicyChecks {
   mistakesIn(policy: Policy): readonly string[] {
     const mistakes =
       this.#mistakes.get(policy) ??
-      policyRemarks(policy, this.#options.config.namespace).flat().filter(isError).map(describeRemark);
+      lintSinglePolicy(policy, this.#options.config.namespace)
+        .flat()
+        .filter(hasErrorSeverity)
+        .map(describeLintRemark);
     this.#mistakes.set(policy, mistakes);
     return mistakes;
   }
 
   /** The `lint` warnings about values that do not do what they seem to. They do not depend on which locks exist. */
-  async warningsAbout(policy: Policy, pacer: Pacer): Promise<readonly string[]> {
+  async warningsAbout(policy: Policy, pacer: WorkTimeSlicer): Promise<readonly string[]> {
     const among = this.#options.store.policiesFor(policy.ref.namespace);
     const known = this.#warnings.get(policy);
     if (known?.among === among) return known.warnings;
     const { namespace } = this.#options.config;
     const warnings: string[] = [];
-    const combinations = combinationsInStore(policy, this.#options.store, namespace);
-    await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeRemark)));
-    warnings.push(...policyRemarks(policy, namespace).flat().filter(isSurprisingRemark).map(describeRemark));
+    const combinations = lintAgainstPoliciesInCluster(policy, this.#options.store, namespace);
+    await pacer.forEach(combinations, (remarks) => warnings.push(...remarks.map(describeLintRemark)));
+    warnings.push(
+      ...lintSinglePolicy(policy, namespace).flat().filter(warnsOfMisleadingValue).map(describeLintRemark),
+    );
     this.#warnings.set(policy, { among, warnings });
     return warnings;
   }
 
   missingAccountsOf(policy: Policy): readonly string[] {
-    return missingAccounts(policy, (account) => this.#options.accounts.has(account));
+    return describeMissingServiceAccounts(policy, (account) => this.#options.accounts.has(account));
   }
 
   /**
    * Begins a pass over all locks. The returned function says whether a lock's holder could take it again, or null if the lock is free or
    * open to everybody.
    */
-  beginPass(): (lock: LockRef, effective: EffectivePolicy) => ReelectionCheck | null {
+  beginPass(): (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null {
     const { clock } = this.#options;
     const earlier = this.#evaluations;
     const spentMs = new Map<string, number>();
     this.#evaluations = new Map();
     return (lock, effective) => {
-      const holding = mayLockOut(effective.settings) ? this.#options.holders.holdingOf(lock) : null;
+      const holding = mayRejectTakeoverOfExpiredLock(effective.settings)
+        ? this.#options.holders.holdingOf(lock)
+        : null;
       if (holding === null) return null;
       const { record, requester } = holding;
       const inputs = [
@@ -121,7 +128,7 @@ export class PolicyChecks {
         const spent = spentMs.get(lock.namespace) ?? 0;
         if (spent > namespaceMsMax) return { kind: 'unknown' };
         const startedAt = clock.monotonicMs();
-        evaluation = { effective, inputs, reelection: reelectionOf(lock, holding, effective) };
+        evaluation = { effective, inputs, reelection: checkHolderCanBeReelected(lock, holding, effective) };
         spentMs.set(lock.namespace, spent + clock.monotonicMs() - startedAt);
       }
       this.#evaluations.set(describeLock(lock), evaluation);

@@ -6,62 +6,71 @@
  * Every write is a compare-and-swap, so no rejection is counted twice. Some may be lost while writes get no answer.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { ObjectPlace } from '../../../api-server/paths.ts';
+import type { ObjectApiLocation } from '../../../api-server/paths.ts';
 import { patch } from '../../../api-server/requests.ts';
 import { Backoff } from '../../../runtime/backoff.ts';
-import { isKind, isTransient, isUnanswered } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind, isTransientError, isOutcomeUnknownError } from '../../../api-server/errors.ts';
 import { retryAfterOf } from '../../../runtime/loop.ts';
-import { Pacer } from '../../../runtime/pacer.ts';
-import { describeGap, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
+import { WorkTimeSlicer } from '../../../runtime/pacer.ts';
+import { describeProtectionGap, type ProtectionGap } from '../../../enforcement/claims/gaps.ts';
 import {
   describeProtectionCounts,
-  doubtAboutProtection,
+  whyProtectionIsUncertain,
   emptyProtectionCounts,
-  protectionOrder,
+  protectionStatesInOrder,
   type InstallationState,
 } from '../../../enforcement/claims/protection.ts';
-import { secondTime } from '../../../core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../../core/locks/recorded-time.ts';
 import { describeLock, type LockRef } from '../../../core/lock.ts';
 import { messageOf } from '../../../runtime/errors.ts';
-import type { Failover } from '../../../enforcement/failover/failover.ts';
-import { restrictsCandidates, type ReelectionCheck } from '../../../policy/lint/lock-out.ts';
+import type { EarlyReleaseController } from '../../../enforcement/failover/failover.ts';
+import { restrictsCandidates, type HolderReelectionVerdict } from '../../../policy/lint/lock-out.ts';
 import {
-  clusterLockPolicy,
+  clusterLockPolicyKindDefinition,
   policyResources,
   type LockPolicyObject,
   type PolicyStatus,
 } from '../../../policy/api.ts';
-import type { Conflict, EffectivePolicy } from '../../../policy/effective.ts';
+import type { PolicyFieldConflict, EffectivePolicy } from '../../../policy/effective.ts';
 import { describePolicy, type PolicyRef } from '../../../policy/policy-ref.ts';
-import { policyStatusOf, type HolderOutlooks, type StatusFacts } from '../../../policy/status.ts';
+import {
+  policyStatusOf,
+  type LockCountPerDeadHolderAction,
+  type PolicyStatusInputs,
+} from '../../../policy/status.ts';
 import type { StoredPolicy } from '../../../policy/store.ts';
 import { lastValidGenerationOf } from '../../../policy/stored-object.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 import type { Leadership } from '../leadership.ts';
-import type { PolicyChecks } from './policy-checks.ts';
+import type { PolicyMistakeChecker } from './policy-checks.ts';
 import type { PolicyWatch, WatchedPolicy } from './policies.ts';
-import type { StandInKeeper } from '../../../enforcement/stand-in/keeper.ts';
-import type { ProtectionReport } from '../protection-report.ts';
+import type { StandInReconciler } from '../../../enforcement/stand-in/keeper.ts';
+import type { LockProtectionReporter } from '../protection-report.ts';
 
-interface Options extends ContextParts<BasicParts | 'controls' | 'failures' | 'memories' | 'nowMs'> {
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'controls' | 'failures' | 'memories' | 'nowMs'
+> {
   readonly policies: PolicyWatch;
   readonly leadership: Pick<Leadership, 'leads'>;
-  readonly failover: Pick<Failover, 'outlook' | 'lacksPermission'>;
-  readonly standInKeeper: Pick<StandInKeeper, 'activeScope'>;
-  readonly protection: Pick<ProtectionReport, 'guard' | 'of'>;
-  readonly checks?: Pick<PolicyChecks, 'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'>;
+  readonly failover: Pick<EarlyReleaseController, 'outlook' | 'lacksPermission'>;
+  readonly standInKeeper: Pick<StandInReconciler, 'activeScope'>;
+  readonly protection: Pick<LockProtectionReporter, 'installation' | 'of'>;
+  readonly checks?: Pick<
+    PolicyMistakeChecker,
+    'beginPass' | 'mistakesIn' | 'warningsAbout' | 'missingAccountsOf'
+  >;
 }
 
 /** Totals over the locks that a policy covers. */
 class LockTally {
   locksMatched = 0;
   readonly protection = emptyProtectionCounts();
-  readonly conflicts = new Map<string, Conflict>();
+  readonly conflicts = new Map<string, PolicyFieldConflict>();
   readonly whileDown: Record<string, number> = {};
   /** For each cause, the first lock that has such a gap, now and while lockwarden is down. */
   readonly gaps = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
   readonly gapsWhileDown = new Map<ProtectionGap['cause'], [string, ProtectionGap]>();
-  readonly ifHoldersDied = new Map<string, HolderOutlooks>();
+  readonly ifHoldersDied = new Map<string, LockCountPerDeadHolderAction>();
   readonly releaseDeniedIn = new Set<string>();
   readonly rejectedHolders: string[] = [];
   unknownHolders = 0;
@@ -106,7 +115,7 @@ export class PolicyStatusWriter {
     }
     const restMs = this.#restsUntil - clock.monotonicMs();
     if (restMs > 0) await sleep(restMs, signal);
-    const pacer = new Pacer(this.#options, signal);
+    const pacer = new WorkTimeSlicer(this.#options, signal);
     const coverages = leadership.leads ? await this.#countLocks(pacer) : null;
     let hasFailed = false;
     for (const policy of [...policies.store.policies]) {
@@ -118,7 +127,7 @@ export class PolicyStatusWriter {
       const error = await this.#write(policy, coverage, pacer);
       if (error !== null) failures.failed('PolicyStatus', error);
       hasFailed ||= error !== null;
-      if (isTransient(error)) {
+      if (isTransientError(error)) {
         this.#restsUntil = clock.monotonicMs() + this.#backoff.nextMs(retryAfterOf(error));
         return;
       }
@@ -129,26 +138,26 @@ export class PolicyStatusWriter {
     this.#restsUntil = clock.monotonicMs() + Math.min(restFactor * pacer.workMs, restMsMax);
   }
 
-  async #countLocks(pacer: Pacer): Promise<ReadonlyMap<string, LockTally>> {
+  async #countLocks(pacer: WorkTimeSlicer): Promise<ReadonlyMap<string, LockTally>> {
     const coverages = new Map<string, LockTally>();
-    const { guard } = this.#options.protection;
+    const { installation } = this.#options.protection;
     const reelectionOf = this.#options.checks?.beginPass() ?? ((): null => null);
     const locks = this.#options.memories.locks();
-    await pacer.forEach(locks, (lock) => this.#countLock(lock, guard, coverages, reelectionOf));
+    await pacer.forEach(locks, (lock) => this.#countLock(lock, installation, coverages, reelectionOf));
     return coverages;
   }
 
   #countLock(
     lock: LockRef,
-    guard: InstallationState,
+    installation: InstallationState,
     coverages: Map<string, LockTally>,
-    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => ReelectionCheck | null,
+    reelectionOf: (lock: LockRef, effective: EffectivePolicy) => HolderReelectionVerdict | null,
   ): void {
     const { policies, failover, protection } = this.#options;
     const effective = policies.store.effectiveFor(lock);
     if (effective === null || effective.policies.length === 0) return;
     const reelection = reelectionOf(lock, effective);
-    const { now, whileDown } = protection.of(lock, guard);
+    const { now, whileDown } = protection.of(lock, installation);
     const outlook = failover.outlook(lock);
     for (const ref of effective.policies) {
       const coverage = coverages.get(describePolicy(ref)) ?? new LockTally();
@@ -179,7 +188,7 @@ export class PolicyStatusWriter {
    * Writes one policy's status, and resolves to the error if that failed. `coverage` is null on a follower, which writes only the count of
    * rejections.
    */
-  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: Pacer): Promise<unknown> {
+  async #write(policy: StoredPolicy, coverage: LockTally | null, pacer: WorkTimeSlicer): Promise<unknown> {
     const { client, logger } = this.#options;
     const name = describePolicy(policy.ref);
     const watched = this.#options.policies.watched.get(name);
@@ -189,7 +198,7 @@ export class PolicyStatusWriter {
     const isUnsaved = hasUnsavedVersion(policy, watched, coverage !== null);
     if (coverage === null && unwrittenRejections === 0 && !isUnsaved) return null;
     const { lastValid: saved, ...before } =
-      clusterLockPolicy.status.safeParse(latest.object.status ?? {}).data ?? {};
+      clusterLockPolicyKindDefinition.status.safeParse(latest.object.status ?? {}).data ?? {};
     const rejections = (before.rejections ?? 0) + unwrittenRejections;
     const counted = coverage === null ? { rejections } : this.#status(policy, coverage, rejections, before);
     if (!isUnsaved && isStored(counted, before)) return null;
@@ -201,7 +210,7 @@ export class PolicyStatusWriter {
         ? { generation: valid.generation, spec: JSON.stringify(valid.spec) }
         : undefined;
     try {
-      const request = patch(client, statusPlace(policy), {
+      const request = patch(client, policyStatusSubresourceOf(policy), {
         metadata: { resourceVersion: latest.resourceVersion },
         status: { ...cleared, ...counted, ...(lastValid && { lastValid }) },
       });
@@ -213,10 +222,10 @@ export class PolicyStatusWriter {
       return null;
     } catch (error) {
       // If several writes in a row get no answer, keep the total of the first. Any of them that was stored has reached it.
-      if (isUnanswered(error) && unwrittenRejections > 0)
+      if (isOutcomeUnknownError(error) && unwrittenRejections > 0)
         watched.unconfirmed = { added: unwrittenRejections, total: watched.unconfirmed?.total ?? rejections };
       // The policy was changed or deleted meanwhile. The watch delivers the new state, and the next run tries again.
-      if (isKind(error, 'conflict') || isKind(error, 'not-found')) return null;
+      if (isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'not-found')) return null;
       logger.warn({ policy: name, reason: messageOf(error) }, 'status of lock policy not written');
       return error;
     }
@@ -229,24 +238,28 @@ export class PolicyStatusWriter {
     const isTooLarge =
       this.#options.standInKeeper.activeScope?.leftOut.includes(policy.ref.namespace) ?? false;
     const facts = { policy, locksMatched, rejections, conflicts, whileDown, isTooLarge, ifHoldersDied };
-    const states = protectionOrder.filter((state) => coverage.protection[state] > 0);
+    const states = protectionStatesInOrder.filter((state) => coverage.protection[state] > 0);
     const protection = {
       states,
       counts: describeProtectionCounts(coverage.protection),
       gaps: describeExamples(coverage.gaps),
-      doubt: doubtAboutProtection(this.#options.protection.guard),
+      doubt: whyProtectionIsUncertain(this.#options.protection.installation),
     };
     const gapsWhileDown = describeExamples(coverage.gapsWhileDown);
     const isSuspended = this.#options.controls.suspension !== null;
     const releaseDeniedIn = [...coverage.releaseDeniedIn];
     const findings = { ...this.#checked(policy, coverage), protection, gapsWhileDown, releaseDeniedIn };
-    return policyStatusOf({ ...facts, ...findings, isSuspended }, before, secondTime(this.#options.nowMs()));
+    return policyStatusOf(
+      { ...facts, ...findings, isSuspended },
+      before,
+      formatMetaV1Time(this.#options.nowMs()),
+    );
   }
 
   #checked(
     { inForce }: StoredPolicy,
     coverage: LockTally,
-  ): Pick<StatusFacts, 'reelections' | 'mistakes' | 'warnings'> {
+  ): Pick<PolicyStatusInputs, 'reelections' | 'mistakes' | 'warnings'> {
     const { checks } = this.#options;
     if (inForce === null || checks === undefined) return {};
     const { rejectedHolders: refused, unknownHolders: unknown } = coverage;
@@ -259,7 +272,7 @@ export class PolicyStatusWriter {
   }
 }
 
-export function statusPlace({ ref }: StoredPolicy): ObjectPlace<LockPolicyObject> {
+export function policyStatusSubresourceOf({ ref }: StoredPolicy): ObjectApiLocation<LockPolicyObject> {
   const namespace = ref.kind === 'LockPolicy' ? ref.namespace : null;
   return { ...policyResources[ref.kind], namespace, name: ref.name, subresource: 'status' };
 }
@@ -315,7 +328,7 @@ function keepExample(examples: LockTally['gaps'], lock: LockRef, gap: Protection
 
 function describeExamples(examples: LockTally['gaps']): readonly string[] {
   const clauses = [...examples.values()].map(([lock, gap]) => {
-    const { thief, why, remedy } = describeGap(gap);
+    const { thief, why, remedy } = describeProtectionGap(gap);
     return `${lock}: ${thief}, because ${why} (${remedy})`;
   });
   return clauses.sort();

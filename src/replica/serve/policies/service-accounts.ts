@@ -1,21 +1,22 @@
 /** Watches the names of all ServiceAccounts, to find typing errors in policies. Readiness does not wait for it. */
 import type { ServiceAccount } from '../../../api-server/objects.ts';
 import { serviceAccounts } from '../../../api-server/resources.ts';
-import type { VanishedObject } from '../../../api-server/resource.ts';
+import type { ObjectDeletedUnseen } from '../../../api-server/resource.ts';
 import { Watch } from '../../../api-server/watch.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
 
 /** LIMIT: an installation whose permissions were not upgraded gets one rejected request in this time. */
 const backoff = { capMs: 60_000 };
 
-export class ServiceAccounts extends Watch<ServiceAccount> {
+export class ServiceAccountNameWatch extends Watch<ServiceAccount> {
   readonly #names = new Set<string>();
   #isListed = false;
   #isConnected = true;
 
-  constructor({ client, clock, logger, sleep }: ContextParts<BasicParts>) {
-    const add = ({ namespace, name }: VanishedObject): void => void this.#names.add(`${namespace}/${name}`);
-    const remove = ({ namespace, name }: VanishedObject): void =>
+  constructor({ client, clock, logger, sleep }: PickDependencies<CommonDependencyKeys>) {
+    const add = ({ namespace, name }: ObjectDeletedUnseen): void =>
+      void this.#names.add(`${namespace}/${name}`);
+    const remove = ({ namespace, name }: ObjectDeletedUnseen): void =>
       void this.#names.delete(`${namespace}/${name}`);
     super(
       client,

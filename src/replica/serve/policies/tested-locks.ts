@@ -2,17 +2,17 @@
 import type { LockRef } from '../../../core/lock.ts';
 import type { Labels } from '../../../policy/selector.ts';
 import type { PolicyStore } from '../../../policy/store.ts';
-import { testMarkLabelOf, testMarksIn } from '../../../stored/test-marks.ts';
-import type { ContextParts } from '../context.ts';
+import { lockUnderTestLabelKey, lockUnderTestExpiriesByLabel } from '../../../stored/test-marks.ts';
+import type { PickDependencies } from '../context.ts';
 
-interface Options extends ContextParts<'nowMs', 'namespace'> {
+interface Options extends PickDependencies<'nowMs', 'namespace'> {
   readonly store: Pick<PolicyStore, 'labelsOf'>;
 }
 
-export class TestedLocks {
+export class LocksUnderPolicyTest {
   readonly #options: Options;
   #labels: Labels = {};
-  #marks = testMarksIn({});
+  #marks = lockUnderTestExpiriesByLabel({});
 
   constructor(options: Options) {
     this.#options = options;
@@ -22,9 +22,9 @@ export class TestedLocks {
   untilMs(lock: LockRef): number | null {
     const { store, config, nowMs } = this.#options;
     const labels = store.labelsOf(config.namespace);
-    if (labels !== this.#labels) [this.#labels, this.#marks] = [labels, testMarksIn(labels)];
+    if (labels !== this.#labels) [this.#labels, this.#marks] = [labels, lockUnderTestExpiriesByLabel(labels)];
     if (this.#marks.size === 0) return null;
-    const untilMs = this.#marks.get(testMarkLabelOf(lock));
+    const untilMs = this.#marks.get(lockUnderTestLabelKey(lock));
     return untilMs !== undefined && nowMs() < untilMs ? untilMs : null;
   }
 

@@ -1,14 +1,22 @@
 /** Adds what one replica has seen since its last save to the summary. Pure. */
-import { joinedPeriods, periodsWithin, type Period } from '../../../reports/records/coverage.ts';
-import { saveEveryMs, type Run, type Summary } from '../../../stored/summary.ts';
-import { mergeRows, type Rows } from './rows.ts';
+import {
+  mergeOverlappingPeriods,
+  clipPeriodsToBounds,
+  type TimePeriod,
+} from '../../../reports/records/coverage.ts';
+import {
+  idleSummarySaveIntervalMs,
+  type ReplicaProcessRun,
+  type ReplicaActivitySummary,
+} from '../../../stored/summary.ts';
+import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
 
-export interface Batch extends Rows {
-  readonly run: Run;
-  readonly watched: readonly Period[];
-  readonly suspended?: readonly Period[];
+export interface UnsavedSummaryBatch extends ActivitySummaryRows {
+  readonly run: ReplicaProcessRun;
+  readonly watched: readonly TimePeriod[];
+  readonly suspended?: readonly TimePeriod[];
   /** The first and the last report of each other replica in the roster. */
-  readonly peers: ReadonlyMap<string, Period>;
+  readonly peers: ReadonlyMap<string, TimePeriod>;
 }
 
 /** LIMIT: users collect a week of evidence before they enforce, and may decide some weeks later. */
@@ -21,12 +29,15 @@ const periodsMax = 500;
 const leavingMs = 10_000;
 
 /** The summary with a batch added. Null if it already has the batch, because only the answer to an earlier write was lost. */
-export function withBatch(summary: Summary, batch: Batch): Summary | null {
+export function mergeBatchIntoSummary(
+  summary: ReplicaActivitySummary,
+  batch: UnsavedSummaryBatch,
+): ReplicaActivitySummary | null {
   const known = summary.runs.find(({ id }) => id === batch.run.id);
   if (known !== undefined && known.batch >= batch.run.batch) return null;
   const own = { ...known, ...batch.run, fromMs: known?.fromMs ?? batch.run.fromMs };
   // Other replicas may have recorded this process, without its id, before its first save.
-  const isOwn = (run: Run): boolean =>
+  const isOwn = (run: ReplicaProcessRun): boolean =>
     run === known || (run.id === '' && run.replica === own.replica && run.fromMs >= own.fromMs - leavingMs);
   const runs = [...batch.peers]
     .reduce(withPeer, [...summary.runs.filter((run) => !isOwn(run)), own])
@@ -35,26 +46,32 @@ export function withBatch(summary: Summary, batch: Batch): Summary | null {
   // A process that no longer fits into the list may have lost records, so the time up to its end no longer counts as watched.
   const oldestMs = own.savedMs - keptMs;
   const forgotten = runs[runsMax];
-  const fromMs = Math.max(oldestMs, forgotten === undefined ? 0 : forgotten.aliveMs + 2 * saveEveryMs);
-  const watched = periodsWithin(
-    { fromMs, toMs: Infinity },
-    joinedPeriods([...summary.watched, ...batch.watched]),
+  const fromMs = Math.max(
+    oldestMs,
+    forgotten === undefined ? 0 : forgotten.aliveMs + 2 * idleSummarySaveIntervalMs,
   );
-  const suspended = periodsWithin({ fromMs, toMs: Infinity }, [
+  const watched = clipPeriodsToBounds(
+    { fromMs, toMs: Infinity },
+    mergeOverlappingPeriods([...summary.watched, ...batch.watched]),
+  );
+  const suspended = clipPeriodsToBounds({ fromMs, toMs: Infinity }, [
     ...(summary.suspended ?? []),
     ...(batch.suspended ?? []),
   ]);
   return {
     ...summary,
-    ...mergeRows([summary, batch], oldestMs),
+    ...mergeSummaryRows([summary, batch], oldestMs),
     watched: watched.slice(-periodsMax),
     suspended: suspended.length > 0 ? suspended.slice(-periodsMax) : undefined,
-    runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * saveEveryMs >= oldestMs),
+    runs: runs.slice(0, runsMax).filter(({ aliveMs }) => aliveMs + 2 * idleSummarySaveIntervalMs >= oldestMs),
   };
 }
 
 /** Notes that a replica ran. A replica of an earlier release answers calls but saves nothing, so its records are lost with its log. */
-function withPeer(runs: readonly Run[], [replica, { fromMs, toMs }]: [string, Period]): readonly Run[] {
+function withPeer(
+  runs: readonly ReplicaProcessRun[],
+  [replica, { fromMs, toMs }]: [string, TimePeriod],
+): readonly ReplicaProcessRun[] {
   const last = runs
     .filter((run) => run.replica === replica && run.fromMs <= toMs + leavingMs)
     .sort((a, b) => a.fromMs - b.fromMs)

@@ -1,16 +1,16 @@
 /** Fits rows into a number of bytes, so that the flood of one tenant displaces only its own rows. Pure. */
 
-export interface RowOwner {
+export interface SummaryRowOwner {
   readonly namespace: string;
   readonly lock: string;
   readonly lastMs: number;
 }
 
 /** Namespaces share the space equally, and so do the locks of a namespace. Each lock keeps its newest rows. */
-export function fairShare<Row>(
+export function trimRowsFairlyToByteLimit<Row>(
   rows: readonly Row[],
   bytesMax: number,
-  ownerOf: (row: Row) => RowOwner,
+  ownerOf: (row: Row) => SummaryRowOwner,
 ): Record<'kept' | 'dropped', Row[]> {
   const sized = rows
     .map((row) => ({ row, ...ownerOf(row), bytes: Buffer.byteLength(JSON.stringify(row)) + 1 }))

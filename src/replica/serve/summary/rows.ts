@@ -1,13 +1,25 @@
 /** Merges the rows of summaries, and keeps them within their limits. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { extentOf, joinedPeriods, type Period } from '../../../reports/records/coverage.ts';
-import { tallyPeriodOf, violationKey, type Summary, type Tally } from '../../../stored/summary.ts';
-import { fairShare } from './fair-share.ts';
-import { addTallies } from './tally.ts';
+import {
+  periodSpanningAll,
+  mergeOverlappingPeriods,
+  type TimePeriod,
+} from '../../../reports/records/coverage.ts';
+import {
+  periodOfWriteCounts,
+  violationKey,
+  type ReplicaActivitySummary,
+  type WriteCountsOverTime,
+} from '../../../stored/summary.ts';
+import { trimRowsFairlyToByteLimit } from './fair-share.ts';
+import { mergeTimeBucketedCounts } from './tally.ts';
 
-export type Rows = Pick<Summary, 'violations' | 'changes' | 'incidents' | 'dropped'>;
-type Incident = Rows['incidents'][number];
-type Dropped = Rows['dropped'][number];
+export type ActivitySummaryRows = Pick<
+  ReplicaActivitySummary,
+  'violations' | 'changes' | 'incidents' | 'dropped'
+>;
+type Incident = ActivitySummaryRows['incidents'][number];
+type Dropped = ActivitySummaryRows['dropped'][number];
 
 /** LIMIT: a ConfigMap holds 1 MiB. These are about 400 violations, 150 incidents and 300 namespaces, and the rest takes below 200 KiB. */
 const bytesMax = { violations: 480 * 1024, incidents: 192 * 1024, changes: 128 * 1024 };
@@ -24,28 +36,29 @@ const bypassPeriodsMax = 50;
  * Merges the rows of several summaries. Rows that ended before `horizonMs` are forgotten, and any other row that does not fit is noted in
  * `dropped`.
  */
-export function mergeRows(parts: readonly Rows[], horizonMs = 0): Rows {
-  const all = <Key extends keyof Rows>(key: Key) => parts.flatMap<Rows[Key][number]>((part) => part[key]);
-  const violations = fairShare(
+export function mergeSummaryRows(parts: readonly ActivitySummaryRows[], horizonMs = 0): ActivitySummaryRows {
+  const all = <Key extends keyof ActivitySummaryRows>(key: Key) =>
+    parts.flatMap<ActivitySummaryRows[Key][number]>((part) => part[key]);
+  const violations = trimRowsFairlyToByteLimit(
     addUp(all('violations'), ({ record }) => violationKey(record), horizonMs),
     bytesMax.violations,
     ({ record, tally }) => ({
       namespace: record.namespace,
       lock: record.name,
-      lastMs: tallyPeriodOf(tally).toMs,
+      lastMs: periodOfWriteCounts(tally).toMs,
     }),
   );
   // A missing row only lowers a count that is reported as a lower bound.
-  const changes = fairShare(
+  const changes = trimRowsFairlyToByteLimit(
     addUp(all('changes'), ({ namespace }) => namespace, horizonMs),
     bytesMax.changes,
-    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: tallyPeriodOf(tally).toMs }),
+    ({ namespace, tally }) => ({ namespace, lock: '', lastMs: periodOfWriteCounts(tally).toMs }),
   );
   const incidents = lastIncidents(all('incidents').filter(({ atMs }) => atMs >= horizonMs));
   const dropped = [
     ...all('dropped').filter(({ toMs }) => toMs >= horizonMs),
     ...violations.dropped.map(({ record, tally }) =>
-      lossOf('violations', record.namespace, tallyPeriodOf(tally)),
+      lossOf('violations', record.namespace, periodOfWriteCounts(tally)),
     ),
     ...incidents.dropped.map(({ lock, atMs }) =>
       lossOf('incidents', parseLockRef(lock).namespace, { fromMs: atMs, toMs: atMs }),
@@ -59,13 +72,15 @@ export function mergeRows(parts: readonly Rows[], horizonMs = 0): Rows {
   };
 }
 
-function addUp<Row extends { tally: Tally }>(
+function addUp<Row extends { tally: WriteCountsOverTime }>(
   rows: readonly Row[],
   keyOf: (row: Row) => string,
   horizonMs: number,
 ): readonly Row[] {
   return [...Map.groupBy(rows, keyOf).values()]
-    .map((group) => group.reduce((first, next) => ({ ...first, tally: addTallies(first.tally, next.tally) })))
+    .map((group) =>
+      group.reduce((first, next) => ({ ...first, tally: mergeTimeBucketedCounts(first.tally, next.tally) })),
+    )
     .map((row) => ({ ...row, tally: row.tally.filter(([, toMs]) => toMs >= horizonMs) }))
     .filter(({ tally }) => tally.length > 0);
 }
@@ -73,7 +88,7 @@ function addUp<Row extends { tally: Tally }>(
 function lastIncidents(incidents: readonly Incident[]): Record<'kept' | 'dropped', Incident[]> {
   const groups = Map.groupBy(incidents, ({ lock, isOrderly }) => `${lock} ${isOrderly}`);
   const ofLocks = [...groups.values()].map(withoutRepeats);
-  const { kept, dropped } = fairShare(
+  const { kept, dropped } = trimRowsFairlyToByteLimit(
     ofLocks.flatMap((each) => each.slice(-incidentsPerLock)),
     bytesMax.incidents,
     ({ lock, atMs }) => ({ namespace: parseLockRef(lock).namespace, lock, lastMs: atMs }),
@@ -102,7 +117,7 @@ function withoutRepeats(incidents: readonly Incident[]): readonly Incident[] {
 }
 
 /** Notes a period whose rows were dropped. The period is never empty, so that the loss of a single write is a gap too. */
-function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: Period): Dropped {
+function lossOf(of: 'violations' | 'incidents', namespace: string, { fromMs, toMs }: TimePeriod): Dropped {
   return { of, namespace, fromMs, toMs: toMs + 1 };
 }
 
@@ -113,14 +128,14 @@ function joinDropped(dropped: readonly Dropped[]): Dropped[] {
   return [...groups.values()].flatMap((group) =>
     group[0]?.of === 'bypasses'
       ? joinBypasses(group)
-      : group.reduce((a, b) => ({ ...a, ...extentOf([a, b]) })),
+      : group.reduce((a, b) => ({ ...a, ...periodSpanningAll([a, b]) })),
   );
 }
 
 /** Joins only the periods of bypasses that overlap, or are old: lockwarden did see the time between two bypasses. */
-function joinBypasses(bypasses: readonly Period[]): Dropped[] {
-  const periods = joinedPeriods(bypasses);
-  const older = extentOf(periods.slice(0, -bypassPeriodsMax));
+function joinBypasses(bypasses: readonly TimePeriod[]): Dropped[] {
+  const periods = mergeOverlappingPeriods(bypasses);
+  const older = periodSpanningAll(periods.slice(0, -bypassPeriodsMax));
   const kept = older === null ? periods : [older, ...periods.slice(-bypassPeriodsMax)];
   return kept.map((period) => ({ of: 'bypasses', namespace: '', ...period }));
 }

@@ -1,13 +1,17 @@
 /** Counts over time in bounded space. The counts stay exact, and older times become coarser. Pure. */
-import { tallyPeriodOf, type Tally, type TallyPart } from '../../../stored/summary.ts';
+import {
+  periodOfWriteCounts,
+  type WriteCountsOverTime,
+  type WriteCountInPeriod,
+} from '../../../stored/summary.ts';
 
 /** LIMIT: enough to tell the last hour from the last day and the last week, in 400 bytes. */
 const partsMax = 12;
 /** LIMIT: within the last hour, all times matter equally. */
 const recentMs = 3_600_000;
 
-export function addTallies(a: Tally, b: Tally): Tally {
-  const parts: TallyPart[] = [];
+export function mergeTimeBucketedCounts(a: WriteCountsOverTime, b: WriteCountsOverTime): WriteCountsOverTime {
+  const parts: WriteCountInPeriod[] = [];
   for (const part of [...a, ...b].sort(([x], [y]) => x - y)) {
     const last = parts.at(-1);
     if (last !== undefined && part[0] <= last[1]) parts.splice(-1, 1, joinParts(last, part));
@@ -18,8 +22,8 @@ export function addTallies(a: Tally, b: Tally): Tally {
 }
 
 /** Joins the two neighbouring parts that span the least time relative to their age, so that recent counts keep precise times. */
-function joinClosest(parts: TallyPart[]): void {
-  const newestMs = tallyPeriodOf(parts).toMs;
+function joinClosest(parts: WriteCountInPeriod[]): void {
+  const newestMs = periodOfWriteCounts(parts).toMs;
   const pairs = parts.slice(1).map((next, index) => {
     const both = joinParts(parts[index] ?? next, next);
     return { index, both, blur: (both[1] - both[0]) / (newestMs - both[1] + recentMs) };
@@ -28,6 +32,6 @@ function joinClosest(parts: TallyPart[]): void {
   parts.splice(index, 2, both);
 }
 
-function joinParts([fromMs, toMs, count]: TallyPart, later: TallyPart): TallyPart {
+function joinParts([fromMs, toMs, count]: WriteCountInPeriod, later: WriteCountInPeriod): WriteCountInPeriod {
   return [fromMs, Math.max(toMs, later[1]), count + later[2]];
 }

@@ -1,31 +1,31 @@
 /** Collects what a replica has seen since its last save, in bounded memory. Time is passed in. */
-import type { ObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
-import { unseenBefore } from '../../../reports/records/bypass.ts';
-import { joinedPeriods, type Period } from '../../../reports/records/coverage.ts';
+import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
+import { unverifiedPeriodBeforeBypass } from '../../../reports/records/bypass.ts';
+import { mergeOverlappingPeriods, type TimePeriod } from '../../../reports/records/coverage.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
 import { emptySummary, violationKey } from '../../../stored/summary.ts';
-import type { Batch } from './batch.ts';
-import { mergeRows, type Rows } from './rows.ts';
-import { addTallies } from './tally.ts';
+import type { UnsavedSummaryBatch } from './batch.ts';
+import { mergeSummaryRows, type ActivitySummaryRows } from './rows.ts';
+import { mergeTimeBucketedCounts } from './tally.ts';
 
 /** LIMIT: sorting this many rows takes a few milliseconds, and they take 3 MiB at most. */
 const freshMax = 500;
 /** LIMIT: as many periods and replicas as the summary keeps. */
 const [periodsMax, peersMax] = [500, 200];
 
-export class UnsavedRecords {
+export class UnsavedSummaryBuffer {
   /** Whether there is an unsaved violation or incident, which should be saved soon. */
   hasNews = false;
   /** The earliest and the latest time of anything unsaved. */
   #fromMs: number;
   #toMs: number;
-  #rows: Rows = emptySummary();
-  readonly #violations = new Map<string, Rows['violations'][number]>();
-  readonly #changes = new Map<string, Rows['changes'][number]>();
-  readonly #incidents: Rows['incidents'] = [];
+  #rows: ActivitySummaryRows = emptySummary();
+  readonly #violations = new Map<string, ActivitySummaryRows['violations'][number]>();
+  readonly #changes = new Map<string, ActivitySummaryRows['changes'][number]>();
+  readonly #incidents: ActivitySummaryRows['incidents'] = [];
   readonly #watched: { fromMs: number; toMs: number }[] = [];
-  #suspended: readonly Period[] = [];
-  readonly #peers = new Map<string, Period>();
+  #suspended: readonly TimePeriod[] = [];
+  readonly #peers = new Map<string, TimePeriod>();
 
   constructor(nowMs: number) {
     this.#fromMs = this.#toMs = nowMs;
@@ -38,19 +38,19 @@ export class UnsavedRecords {
     this.#toMs = Math.max(this.#toMs, atMs);
     const key = violationKey(record);
     const row = this.#violations.get(key) ?? { record, tally: [] };
-    this.#violations.set(key, { ...row, tally: addTallies(row.tally, [[atMs, atMs, 1]]) });
+    this.#violations.set(key, { ...row, tally: mergeTimeBucketedCounts(row.tally, [[atMs, atMs, 1]]) });
     this.hasNews = true;
     this.#limit();
   }
 
   addChange(namespace: string, atMs: number): void {
     this.#toMs = Math.max(this.#toMs, atMs);
-    const tally = addTallies(this.#changes.get(namespace)?.tally ?? [], [[atMs, atMs, 1]]);
+    const tally = mergeTimeBucketedCounts(this.#changes.get(namespace)?.tally ?? [], [[atMs, atMs, 1]]);
     this.#changes.set(namespace, { namespace, tally });
     this.#limit();
   }
 
-  addIncident({ loss, facts }: ObservedLoss): void {
+  addIncident({ loss, facts }: LockLossWithFacts): void {
     const { lock, holder, atMs, ending, next } = loss;
     const isOrderly = ending === 'released';
     const observed = { loss, facts: [...facts] };
@@ -60,19 +60,19 @@ export class UnsavedRecords {
   }
 
   addBypass(atMs: number): void {
-    const dropped = [{ of: 'bypasses', namespace: '', ...unseenBefore(atMs) }];
-    this.#rows = mergeRows([this.#rows, { ...emptySummary(), dropped }]);
+    const dropped = [{ of: 'bypasses', namespace: '', ...unverifiedPeriodBeforeBypass(atMs) }];
+    this.#rows = mergeSummaryRows([this.#rows, { ...emptySummary(), dropped }]);
     this.hasNews = true;
   }
 
-  addWatched(period: Period): void {
+  addWatched(period: TimePeriod): void {
     const last = this.#watched.at(-1);
     if (last?.toMs === period.fromMs) last.toMs = period.toMs;
     else if (this.#watched.push({ ...period }) > periodsMax) this.#watched.shift();
   }
 
-  addSuspended(period: Period): void {
-    this.#suspended = joinedPeriods([...this.#suspended, period]).slice(-periodsMax);
+  addSuspended(period: TimePeriod): void {
+    this.#suspended = mergeOverlappingPeriods([...this.#suspended, period]).slice(-periodsMax);
   }
 
   addPeer(replica: string, atMs: number): void {
@@ -82,7 +82,7 @@ export class UnsavedRecords {
   }
 
   /** Ends the batch at `nowMs`. INVARIANT: each write in it is within `period`, so that readers can tell which log lines it has. */
-  close(nowMs: number): Omit<Batch, 'run'> & { readonly period: Period } {
+  close(nowMs: number): Omit<UnsavedSummaryBatch, 'run'> & { readonly period: TimePeriod } {
     this.#compact();
     const period = { fromMs: this.#fromMs, toMs: Math.max(this.#toMs, nowMs) };
     return { ...this.#rows, watched: this.#watched, suspended: this.#suspended, peers: this.#peers, period };
@@ -99,7 +99,7 @@ export class UnsavedRecords {
       incidents: this.#incidents.splice(0),
       dropped: [],
     };
-    this.#rows = mergeRows([this.#rows, fresh]);
+    this.#rows = mergeSummaryRows([this.#rows, fresh]);
     this.#violations.clear();
     this.#changes.clear();
   }

@@ -2,14 +2,14 @@
  * Saves what this replica has seen in the summary: soon after news, every few minutes otherwise, and when it stops. Each write replaces
  * the version that it was derived from, so replicas need no leader for this, and none of them loses another's rows.
  */
-import { isKind } from '../../../api-server/errors.ts';
+import { isKubeErrorOfKind } from '../../../api-server/errors.ts';
 import type { ConfigMap } from '../../../api-server/objects.ts';
-import { exchange, get } from '../../../api-server/requests.ts';
+import { sendObjectRequest, get } from '../../../api-server/requests.ts';
 import { Loop } from '../../../runtime/loop.ts';
-import { abortAfter, repeat } from '../../../runtime/ports.ts';
+import { abortAfter, repeatUntilAborted } from '../../../runtime/ports.ts';
 import { retryOnConflict } from '../../../api-server/retry-on-conflict.ts';
 import type { MonotonicMs } from '../../../core/time.ts';
-import type { ObservedLoss } from '../../../reports/diagnosis/incident-record.ts';
+import type { LockLossWithFacts } from '../../../reports/diagnosis/incident-record.ts';
 import { messageOf } from '../../../runtime/errors.ts';
 import type { RejectionRecord } from '../../../reports/records/record-schema.ts';
 import { TokenBucket, type RateLimit } from '../../../runtime/token-bucket.ts';
@@ -17,17 +17,17 @@ import type { ReplicaReport } from '../../../stored/presence.ts';
 import {
   emptySummary,
   parseSummary,
-  saveEveryMs,
-  summaryKey,
-  summaryName,
-  summaryPlace,
+  idleSummarySaveIntervalMs,
+  summaryConfigMapDataKey,
+  summaryConfigMapName,
+  summaryConfigMapRef,
 } from '../../../stored/summary.ts';
-import type { BasicParts, ContextParts } from '../context.ts';
-import { withBatch, type Batch } from './batch.ts';
-import { UnsavedRecords } from './unsaved.ts';
+import type { CommonDependencyKeys, PickDependencies } from '../context.ts';
+import { mergeBatchIntoSummary, type UnsavedSummaryBatch } from './batch.ts';
+import { UnsavedSummaryBuffer } from './unsaved.ts';
 
-interface Options extends ContextParts<
-  BasicParts | 'controls' | 'nowMs' | 'readiness',
+interface Options extends PickDependencies<
+  CommonDependencyKeys | 'controls' | 'nowMs' | 'readiness',
   'logLevel' | 'namespace' | 'replicaName'
 > {
   readonly canary: { readonly isProven: boolean | null };
@@ -47,16 +47,16 @@ const lastSaveMs = 3_000;
 
 const labels = { 'app.kubernetes.io/managed-by': 'lockwarden', 'lockwarden.dev/component': 'summary' };
 
-export class SummaryWriter {
+export class SummaryConfigMapWriter {
   readonly #options: Options;
   readonly #loop: Loop;
   readonly #earlySaves = new TokenBucket(earlySaves);
   readonly #stopping = new AbortController();
   /** Identifies this process in the summary. Empty until the start. */
   #id = '';
-  #unsaved: UnsavedRecords;
+  #unsaved: UnsavedSummaryBuffer;
   /** A batch whose write may or may not have arrived. It is sent again unchanged, so that the summary can recognise it. */
-  #sent: Batch | null = null;
+  #sent: UnsavedSummaryBatch | null = null;
   #batches = 0;
   /** The last tick, if the API server called this replica then. */
   #watching: { readonly at: MonotonicMs; readonly serverMs: number } | null = null;
@@ -64,9 +64,9 @@ export class SummaryWriter {
 
   constructor(options: Options) {
     this.#options = options;
-    this.#unsaved = new UnsavedRecords(this.#nowMs);
+    this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
     this.#loop = new Loop({
-      check: (signal) => this.#save(false, signal).then(() => saveEveryMs),
+      check: (signal) => this.#save(false, signal).then(() => idleSummarySaveIntervalMs),
       onError: (error) => this.#failed(error),
       retryMs,
       sleep: options.sleep,
@@ -75,10 +75,10 @@ export class SummaryWriter {
 
   /** Starts saving. The API server's time must be known by now, and no review answered yet. */
   start(): void {
-    this.#unsaved = new UnsavedRecords(this.#nowMs);
+    this.#unsaved = new UnsavedSummaryBuffer(this.#nowMs);
     this.#id = `${this.#options.config.replicaName}@${this.#nowMs}`;
     this.#loop.start();
-    void repeat(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
+    void repeatUntilAborted(() => this.#tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
   /** Saves for the last time. Call this after the last review. Never throws. */
@@ -103,7 +103,7 @@ export class SummaryWriter {
     this.#unsaved.addBypass(atMs);
   }
 
-  observed(incident: ObservedLoss): void {
+  observed(incident: LockLossWithFacts): void {
     this.#unsaved.addIncident(incident);
   }
 
@@ -138,18 +138,19 @@ export class SummaryWriter {
 
   /** @throws KubeError */
   async #save(hasEnded: boolean, signal: AbortSignal): Promise<void> {
-    const store = (batch: Batch): Promise<void> => retryOnConflict(() => this.#store(batch, signal), isRaced);
+    const store = (batch: UnsavedSummaryBatch): Promise<void> =>
+      retryOnConflict(() => this.#store(batch, signal), isRaced);
     if (this.#sent !== null) await store(this.#sent);
     this.#sent = this.#nextBatch(hasEnded);
     await store(this.#sent);
     this.#sent = null;
   }
 
-  #nextBatch(hasEnded: boolean): Batch {
+  #nextBatch(hasEnded: boolean): UnsavedSummaryBatch {
     const { replicaName: replica, logLevel } = this.#options.config;
     this.#observe();
     const { period, ...seen } = this.#unsaved.close(this.#watching?.serverMs ?? this.#nowMs);
-    this.#unsaved = new UnsavedRecords(period.toMs);
+    this.#unsaved = new UnsavedSummaryBuffer(period.toMs);
     this.#wasWatchingAtSave = this.#watching !== null;
     this.#batches += 1;
     const isLogging = logLevel === 'info' || logLevel === 'debug';
@@ -158,15 +159,15 @@ export class SummaryWriter {
     return { ...seen, run: { id: this.#id, replica, batch: this.#batches, ...times, ...state } };
   }
 
-  async #store(batch: Batch, signal: AbortSignal): Promise<void> {
+  async #store(batch: UnsavedSummaryBatch, signal: AbortSignal): Promise<void> {
     const { client, config } = this.#options;
-    const place = summaryPlace(config.namespace);
+    const place = summaryConfigMapRef(config.namespace);
     const stored = await get(client, place, { signal });
-    const object: ConfigMap = stored ?? { metadata: { name: summaryName, labels } };
-    const summary = withBatch(parseSummary(object) ?? emptySummary(), batch);
+    const object: ConfigMap = stored ?? { metadata: { name: summaryConfigMapName, labels } };
+    const summary = mergeBatchIntoSummary(parseSummary(object) ?? emptySummary(), batch);
     if (summary === null) return;
-    const body = { ...object, data: { ...object.data, [summaryKey]: JSON.stringify(summary) } };
-    await exchange(client, place, { method: stored === null ? 'POST' : 'PUT', body, signal });
+    const body = { ...object, data: { ...object.data, [summaryConfigMapDataKey]: JSON.stringify(summary) } };
+    await sendObjectRequest(client, place, { method: stored === null ? 'POST' : 'PUT', body, signal });
   }
 
   #failed(error: unknown): void {
@@ -175,5 +176,5 @@ export class SummaryWriter {
 }
 
 function isRaced(error: unknown): boolean {
-  return isKind(error, 'conflict') || isKind(error, 'already-exists');
+  return isKubeErrorOfKind(error, 'conflict') || isKubeErrorOfKind(error, 'already-exists');
 }

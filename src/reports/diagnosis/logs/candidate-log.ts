@@ -1,22 +1,27 @@
 /** Reads one log of candidates, whose lines may be in any order and from several pods. Never throws, because a log may contain anything. */
 import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../../text/input/csv.ts';
-import type { Period } from '../../records/coverage.ts';
+import type { TimePeriod } from '../../records/coverage.ts';
 import type { DiagnosisEvidence } from '../evidence.ts';
-import { entriesIn, isMessageKey, logLevelPattern, type LogEntry } from './entries.ts';
-import { onOneClock, timeOfLine, type LineTime } from './line-time.ts';
-import { addProcessEvidence, type DatedElectionLine } from './process-log.ts';
 import {
-  messageIn,
-  relevantLinePattern,
-  electionLineIn,
-  faultKindOf,
-  withDetail,
-  type ElectionLine,
+  matchingLogEntriesInLine,
+  isLogMessageFieldName,
+  logLevelPattern,
+  type LogEntry,
+} from './entries.ts';
+import { convertTimestampsToOneZone, timestampOfLogLine, type LogLineTimestamp } from './line-time.ts';
+import { addEvidenceFromProcessLog, type TimestampedElectionLogLine } from './process-log.ts';
+import {
+  errorMessageInLogLine,
+  electionOrFaultLinePattern,
+  parseElectionLogLine,
+  controlPlaneFaultInLogLine,
+  withErrorFromFollowingLine,
+  type ElectionLogLine,
 } from './remarks.ts';
-import type { FaultKind } from './wordings.ts';
+import type { ControlPlaneFaultKind } from './wordings.ts';
 
-export interface LogOrigin {
+export interface LogFileOrPodOrigin {
   /** The name of a file that the user gave; null for a log from the cluster, which may be of any program. */
   readonly file: string | null;
   /** `NAMESPACE/NAME`, if it is known. */
@@ -28,20 +33,20 @@ export interface LogOrigin {
   readonly isLive?: boolean;
 }
 
-export interface LogSummary {
+export interface CandidateLogStatistics {
   /** The number of lines about an election, and of those about faults of etcd, webhooks and the API server. */
   readonly election: number;
   readonly signs: number;
   /** Lines about an election that were not used, because there were too many. */
   readonly dropped: number;
   /** The period from the first line to the last. Null if no line has a time. */
-  readonly period: Period | null;
+  readonly period: TimePeriod | null;
 }
 
 interface Kept extends Omit<LogEntry, 'text'> {
   readonly line: number;
-  remark: ElectionLine | null;
-  readonly sign: { readonly about: FaultKind; readonly message: string } | null;
+  remark: ElectionLogLine | null;
+  readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
 }
 
 /** LIMIT: about 300 MiB. A candidate that fails every two seconds logs this much in three weeks. */
@@ -54,19 +59,19 @@ const detailLines = 120;
 const undatedStepMs = 2_000;
 const lineMax = 4_096;
 
-export class CandidateLog {
+export class CandidateLogReader {
   readonly #evidence: DiagnosisEvidence;
-  readonly #origin: LogOrigin;
+  readonly #origin: LogFileOrPodOrigin;
   readonly #kept: Kept[] = [];
   readonly #recent: string[] = [];
-  #firstTime: LineTime | null = null;
+  #firstTime: LogLineTimestamp | null = null;
   #lines = 0;
   #dropped = 0;
   #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
   /** A failed request whose error may follow in later lines, up to `untilLine`. */
   #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
 
-  constructor(evidence: DiagnosisEvidence, origin: LogOrigin) {
+  constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
     this.#evidence = evidence;
     this.#origin = origin;
   }
@@ -74,8 +79,12 @@ export class CandidateLog {
   read(coloured: string): void {
     const line = coloured.includes('\u001b') ? stripVTControlCharacters(coloured) : coloured;
     if (this.#lines === 0) this.#columns = columnsOf(line);
-    if (!this.#completes(line) && !this.#addsDetail(line) && relevantLinePattern.test(line))
-      for (const entry of entriesIn(this.#asRecord(line), relevantLinePattern, this.#origin.nowMs))
+    if (!this.#completes(line) && !this.#addsDetail(line) && electionOrFaultLinePattern.test(line))
+      for (const entry of matchingLogEntriesInLine(
+        this.#asRecord(line),
+        electionOrFaultLinePattern,
+        this.#origin.nowMs,
+      ))
         this.#keep(entry);
     this.skip(line);
   }
@@ -83,14 +92,14 @@ export class CandidateLog {
   /** Skips a line, and notes only its time. */
   skip(line: string): void {
     this.#lines += 1;
-    if (this.#lines <= nearLines) this.#firstTime ??= timeOfLine(line, this.#origin.nowMs);
+    if (this.#lines <= nearLines) this.#firstTime ??= timestampOfLogLine(line, this.#origin.nowMs);
     if (this.#recent.push(line) > nearLines) this.#recent.shift();
   }
 
   /**
    * Ends the log, and adds its evidence. `isOwn` marks lockwarden's own log, whose lines about Leases could be mistaken for a candidate's.
    */
-  end(isOwn = false): LogSummary {
+  end(isOwn = false): CandidateLogStatistics {
     const { file, pod, container, nowMs, isLive = false } = this.#origin;
     const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
@@ -102,10 +111,10 @@ export class CandidateLog {
     const toMs = isLive ? nowMs : (period?.toMs ?? times.at(-1) ?? 0);
     for (const [source, lines] of Map.groupBy(sorted, (each) => each.source)) {
       const process = { id: pod ?? `${file ?? ''} ${source}`, pod: pod ?? lines[0]?.pod ?? null };
-      const remarks = lines.flatMap(({ remark, atMs }): DatedElectionLine[] =>
+      const remarks = lines.flatMap(({ remark, atMs }): TimestampedElectionLogLine[] =>
         remark ? [{ ...remark, atMs }] : [],
       );
-      addProcessEvidence(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
+      addEvidenceFromProcessLog(this.#evidence, remarks, { ...process, container, fromMs, toMs, isGiven });
       for (const { sign, atMs } of lines)
         if (sign !== null) this.#evidence.facts.push({ kind: 'sign', atMs, pod, ...sign });
     }
@@ -117,8 +126,8 @@ export class CandidateLog {
   }
 
   #keep({ text, time, source, pod }: LogEntry): void {
-    const remark = electionLineIn(text);
-    const about = remark === null || remark.isVague ? faultKindOf(text) : null;
+    const remark = parseElectionLogLine(text);
+    const about = remark === null || remark.isVague ? controlPlaneFaultInLogLine(text) : null;
     if (remark === null && about === null) return;
     if (this.#kept.length >= keptMax) {
       this.#dropped += 1;
@@ -126,7 +135,10 @@ export class CandidateLog {
     }
     const sign = about && {
       about,
-      message: messageIn(text, `: ${text.slice(text.search(relevantLinePattern)).replaceAll('\t', ' ')}`),
+      message: errorMessageInLogLine(
+        text,
+        `: ${text.slice(text.search(electionOrFaultLinePattern)).replaceAll('\t', ' ')}`,
+      ),
     };
     const kept = { line: this.#lines, remark, sign, source, pod, time: time ?? this.#recentTime() };
     this.#kept.push(kept);
@@ -140,11 +152,11 @@ export class CandidateLog {
     if (
       stackTrace.test(line) ||
       logLevelPattern.test(line) ||
-      relevantLinePattern.test(line) ||
-      timeOfLine(line, this.#origin.nowMs) !== null
+      electionOrFaultLinePattern.test(line) ||
+      timestampOfLogLine(line, this.#origin.nowMs) !== null
     )
       return false;
-    const whole = electionLineIn(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
+    const whole = parseElectionLogLine(`${this.#recent.at(-1) ?? ''}${line}`.slice(0, lineMax));
     if (whole?.error == null || whole.error === kept.remark.error) return false;
     kept.remark = whole;
     this.#awaited = null;
@@ -156,7 +168,7 @@ export class CandidateLog {
     if (kept?.remark == null) return false;
     const start = line.slice(0, lineMax);
     const isOver = this.#lines > untilLine || logLevelPattern.test(start);
-    if (!isOver) kept.remark = withDetail(kept.remark, start);
+    if (!isOver) kept.remark = withErrorFromFollowingLine(kept.remark, start);
     const hasAdded = kept.remark.error !== 'other';
     if (isOver || hasAdded) this.#awaited = null;
     return hasAdded;
@@ -171,20 +183,20 @@ export class CandidateLog {
     return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
   }
 
-  #recentTime(): LineTime | null {
-    let time: LineTime | null = null;
-    for (const line of this.#recent.toReversed()) time ??= timeOfLine(line, this.#origin.nowMs);
+  #recentTime(): LogLineTimestamp | null {
+    let time: LogLineTimestamp | null = null;
+    for (const line of this.#recent.toReversed()) time ??= timestampOfLogLine(line, this.#origin.nowMs);
     return time;
   }
 
   /** The time of each line that was kept. One without a time takes that of the one before it. */
-  #times(): { readonly times: readonly number[]; readonly period: Period | null } {
+  #times(): { readonly times: readonly number[]; readonly period: TimePeriod | null } {
     let last = this.#kept.find(({ time }) => time !== null)?.time ?? this.#firstTime ?? this.#recentTime();
     if (last === null)
       return { times: this.#kept.map((_, index) => (index + 1) * undatedStepMs), period: null };
     const first = this.#firstTime ?? last;
     const own = this.#kept.map(({ time }) => (last = time ?? last ?? first));
-    const all = onOneClock([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
+    const all = convertTimestampsToOneZone([first, ...own, this.#recentTime() ?? own.at(-1) ?? first]);
     const period = {
       fromMs: all.reduce((a, b) => Math.min(a, b)),
       toMs: all.reduce((a, b) => Math.max(a, b)),
@@ -202,6 +214,6 @@ function columnsOf(header: string): { names: readonly string[]; separator: strin
     names: csvCellsOf(header.slice(0, lineMax), separator),
     separator,
   }));
-  const isMessage = (name: string): boolean => isMessageKey(name.split('.').at(-1) ?? '');
+  const isMessage = (name: string): boolean => isLogMessageFieldName(name.split('.').at(-1) ?? '');
   return tables.find(({ names }) => names.length > 1 && names.some(isMessage)) ?? null;
 }

@@ -1,13 +1,13 @@
 /** Takes a line of a log out of its wrapping: the prefixes of kubectl, stern and journald, and the JSON of loggers and consoles. Pure. */
 import { workloadOf } from '../../../core/pod-names.ts';
-import { recordsIn } from '../../../text/input/log-records.ts';
+import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
-import { timeAs, timeIn, type LineTime } from './line-time.ts';
+import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
 export interface LogEntry {
   /** The message, followed by its fields as `key="value"`. */
   readonly text: string;
-  readonly time: LineTime | null;
+  readonly time: LogLineTimestamp | null;
   /** The pod or unit that wrote the line, which tells the processes in one file apart. Empty if the line does not say. */
   readonly source: string;
   readonly pod: string | null;
@@ -19,9 +19,10 @@ const textMax = 4_096;
 const prefixMax = 400;
 
 /** The entries of a line that match `wanted`. */
-export function entriesIn(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
+export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
-  if (Array.isArray(list)) return list.flatMap((each) => entriesIn(JSON.stringify(each), wanted, nowMs));
+  if (Array.isArray(list))
+    return list.flatMap((each) => matchingLogEntriesInLine(JSON.stringify(each), wanted, nowMs));
   const at = line.search(wanted);
   if (at === -1) return [];
   const jsonAt = line.search(/\{\s*\\*"/);
@@ -29,18 +30,19 @@ export function entriesIn(line: string, wanted: RegExp, nowMs: number): readonly
     typeof value === 'string' && !/^[^{]{0,80}\{"/.test(value) && wanted.test(value.slice(0, textMax));
   const records =
     jsonAt !== -1 && jsonAt < at
-      ? recordsIn(line, (record) => Object.values(record).some(isMessage))
+      ? findJsonRecordsInText(line, (record) => Object.values(record).some(isMessage))
       : 'none';
   const prefix = line.slice(0, Math.min(prefixMax, typeof records === 'string' ? at : jsonAt));
   const origin = originOf(prefix, typeof records === 'string' ? '' : line);
   if (typeof records === 'string') {
     const text = line.slice(0, textMax);
-    return [{ text, time: timeIn(prefix, nowMs) ?? timeOfField(text), ...origin }];
+    return [{ text, time: findTimestampInText(prefix, nowMs) ?? timeOfField(text), ...origin }];
   }
   return records.map(({ value, writtenAt }) => {
     const text = textOf(value);
-    const inText = timeIn(text.slice(0, Math.min(prefixMax, text.search(wanted))), nowMs);
-    const time = timeOfRecord(value) ?? timeAs(writtenAt) ?? timeIn(prefix, nowMs) ?? inText;
+    const inText = findTimestampInText(text.slice(0, Math.min(prefixMax, text.search(wanted))), nowMs);
+    const time =
+      timeOfRecord(value) ?? parseTimestampValue(writtenAt) ?? findTimestampInText(prefix, nowMs) ?? inText;
     return { text, time, ...origin };
   });
 }
@@ -51,14 +53,14 @@ const timeKey =
 /** The keys of a JSON line that name functions and files, whose names may look like a message. */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
-export function isMessageKey(key: string): boolean {
+export function isLogMessageFieldName(key: string): boolean {
   return messageKey.test(key);
 }
 
 function textOf(record: JsonObject): string {
   const fields = Object.entries(record).filter(([key]) => !timeKey.test(key) && !codeKey.test(key));
   const { messages = [], others = [] } = Object.groupBy(fields, ([key]) =>
-    isMessageKey(key) ? 'messages' : 'others',
+    isLogMessageFieldName(key) ? 'messages' : 'others',
   );
   const parts = [
     ...messages.map(([, value]) => (typeof value === 'string' ? value.trimEnd() : JSON.stringify(value))),
@@ -67,14 +69,16 @@ function textOf(record: JsonObject): string {
   return parts.join('\t').slice(0, textMax);
 }
 
-function timeOfRecord(record: JsonObject): LineTime | null {
-  const times = Object.entries(record).map(([key, value]) => (timeKey.test(key) ? timeAs(value) : null));
+function timeOfRecord(record: JsonObject): LogLineTimestamp | null {
+  const times = Object.entries(record).map(([key, value]) =>
+    timeKey.test(key) ? parseTimestampValue(value) : null,
+  );
   return times.find((each) => each !== null) ?? null;
 }
 
 /** Some loggers sort their fields, so that the time follows the message. */
-function timeOfField(text: string): LineTime | null {
-  return timeAs(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
+function timeOfField(text: string): LogLineTimestamp | null {
+  return parseTimestampValue(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
 }
 
 /** Matches a log level. The first line of an entry has one, unlike the lines that continue it. */

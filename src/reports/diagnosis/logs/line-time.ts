@@ -1,7 +1,7 @@
 /** Finds the time in a line of a log, and completes times that lack their zone, year or date from the other lines. Pure. */
-import { timeOf } from '../../../text/input/spellings.ts';
+import { parseTimestampInAnyFormat } from '../../../text/input/spellings.ts';
 
-export interface LineTime {
+export interface LogLineTimestamp {
   /** Unix milliseconds. A time without a zone counts as UTC, which containers use by default. */
   readonly ms: number;
   readonly lacks: 'nothing' | 'zone' | 'year' | 'date';
@@ -21,8 +21,8 @@ const clockOnly = new RegExp(String.raw`(?<![\d:T])${clock}`);
 const dayMs = 86_400_000;
 
 /** The most complete time in the text. `nowMs` stands in for a missing year or date. */
-export function timeIn(text: string, nowMs: number): LineTime | null {
-  const time = timeAs(full.exec(text)?.[0]) ?? timeAs(unix.exec(text)?.[1]);
+export function findTimestampInText(text: string, nowMs: number): LogLineTimestamp | null {
+  const time = parseTimestampValue(full.exec(text)?.[0]) ?? parseTimestampValue(unix.exec(text)?.[1]);
   if (time !== null) return time;
   const match = klog.exec(text) ?? syslog.exec(text);
   const [, month = '', day = ''] = match ?? [];
@@ -40,9 +40,9 @@ export function timeIn(text: string, nowMs: number): LineTime | null {
 }
 
 /** The time of a line whose wording is not known. The header of klog or journald comes before one that its message quotes. */
-export function timeOfLine(line: string, nowMs: number): LineTime | null {
-  const start = /^(?:[A-Z]|\d\d:)/.test(line) ? timeIn(line.slice(0, startMax), nowMs) : null;
-  const any = timeIn(line.slice(0, lineMax), nowMs);
+export function timestampOfLogLine(line: string, nowMs: number): LogLineTimestamp | null {
+  const start = /^(?:[A-Z]|\d\d:)/.test(line) ? findTimestampInText(line.slice(0, startMax), nowMs) : null;
+  const any = findTimestampInText(line.slice(0, lineMax), nowMs);
   // The quoted time may still give the date.
   const hasDate = start?.lacks === 'date' && any?.lacks === 'nothing';
   return hasDate ? { ms: nearest(start, any.ms), lacks: 'zone' } : (start ?? any);
@@ -52,9 +52,11 @@ export function timeOfLine(line: string, nowMs: number): LineTime | null {
 const [startMax, lineMax] = [40, 1_000];
 
 /** Parses a value that is a time and nothing else, such as the field of a JSON record. */
-export function timeAs(value: unknown): LineTime | null {
+export function parseTimestampValue(value: unknown): LogLineTimestamp | null {
   // zap's console format writes seconds with an exponent.
-  const time = timeOf(typeof value === 'string' && value.includes('e+') ? Number(value) : value);
+  const time = parseTimestampInAnyFormat(
+    typeof value === 'string' && value.includes('e+') ? Number(value) : value,
+  );
   return time && { ms: Date.parse(time.text), lacks: time.isAssumed ? 'zone' : 'nothing' };
 }
 
@@ -67,7 +69,7 @@ function msOfDay(text: string): number {
 const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
 
 /** Converts the times of one file to one time zone. A program may write klog's local time without a year, and its own lines in UTC. */
-export function onOneClock(times: readonly LineTime[]): readonly number[] {
+export function convertTimestampsToOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
   const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
   const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));
   const offsets = times.flatMap(({ lacks }, index) => {
@@ -81,7 +83,7 @@ export function onOneClock(times: readonly LineTime[]): readonly number[] {
   return dated.map((ms, index) => (times[index]?.lacks === 'nothing' ? ms : ms - offsetMs));
 }
 
-function nearest({ ms, lacks }: LineTime, anchorMs: number): number {
+function nearest({ ms, lacks }: LogLineTimestamp, anchorMs: number): number {
   if (lacks === 'date') return ms + Math.round((anchorMs - ms) / dayMs) * dayMs;
   if (lacks !== 'year') return ms;
   const date = new Date(ms);

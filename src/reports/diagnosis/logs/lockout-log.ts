@@ -4,22 +4,22 @@
  * because a log may contain anything.
  */
 import { z } from 'zod';
-import { canaryName } from '../../../core/canary.ts';
+import { canaryLeaseName } from '../../../core/canary.ts';
 import { lockKindPatterns } from '../../../core/kind-names.ts';
 import {
-  protectsLastHolder,
+  ruleProtectsOnlyLastHolder,
   lockoutEndMessage,
   lockoutMessage,
-  lockoutTimeoutMs,
+  lockoutReportExpiryMs,
   lockoutSchema,
-  overdueAfterMs,
-  unknownPaceSilenceMs,
+  renewalOverdueAfterMs,
+  defaultRenewalOverdueAfterMs,
 } from '../../../enforcement/judge/lockout.ts';
-import { recordsIn } from '../../../text/input/log-records.ts';
-import type { SeenLockout } from '../evidence.ts';
-import { seenByReplica } from '../lockouts.ts';
-import type { LogOrigin } from './candidate-log.ts';
-import { timeOfLine } from './line-time.ts';
+import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
+import type { ObservedCandidateLockout } from '../evidence.ts';
+import { lockoutFromReplicaReport } from '../lockouts.ts';
+import type { LogFileOrPodOrigin } from './candidate-log.ts';
+import { timestampOfLogLine } from './line-time.ts';
 
 interface Rejection {
   readonly lock: string;
@@ -52,12 +52,12 @@ const sameEndMs = 3_000;
 /** LIMIT: a holder tries as often as a candidate, so it would have created its lock again between three attempts. */
 const recreation = { attempts: 3, ms: 4_000 };
 
-export class LockoutLog {
-  readonly #origin: LogOrigin;
-  readonly #stated: SeenLockout[] = [];
+export class CandidateLockoutLogReader {
+  readonly #origin: LogFileOrPodOrigin;
+  readonly #stated: ObservedCandidateLockout[] = [];
   readonly #rejections: Rejection[] = [];
 
-  constructor(origin: LogOrigin) {
+  constructor(origin: LogFileOrPodOrigin) {
     this.#origin = origin;
   }
 
@@ -73,48 +73,54 @@ export class LockoutLog {
   }
 
   /** Returns the lockouts of a log that ends at `endMs`. A lockout is over if it has no rejection shortly before that. */
-  end(endMs: number): readonly SeenLockout[] {
+  end(endMs: number): readonly ObservedCandidateLockout[] {
     const sorted = this.#rejections.sort((a, b) => a.atMs - b.atMs);
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
     // A replica logs a lasting lockout again every third of `lockoutMs`, so its lines join into one lockout.
     return [...this.#stated, ...inferred].map((each) =>
-      each.endedAtMs === null && endMs - each.refusedAtMs > lockoutTimeoutMs
+      each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs
         ? { ...each, endedAtMs: each.refusedAtMs }
         : each,
     );
   }
 }
 
-function statementsIn(line: string): readonly SeenLockout[] {
-  const found = recordsIn(line, ({ msg }) => msg === lockoutMessage || msg === lockoutEndMessage);
+function statementsIn(line: string): readonly ObservedCandidateLockout[] {
+  const found = findJsonRecordsInText(line, ({ msg }) => msg === lockoutMessage || msg === lockoutEndMessage);
   return (typeof found === 'string' ? [] : found).flatMap(({ value }) => {
     const { data } = statementSchema.safeParse(value);
-    return data === undefined ? [] : seenByReplica(data, data.endedAtMs ?? null);
+    return data === undefined ? [] : lockoutFromReplicaReport(data, data.endedAtMs ?? null);
   });
 }
 
 function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   const [, lock, text = '', reason = ''] = rejectionPattern.exec(line) ?? [];
-  const atMs = lock === undefined ? undefined : timeOfLine(line, nowMs)?.ms;
+  const atMs = lock === undefined ? undefined : timestampOfLogLine(line, nowMs)?.ms;
   // Any other rule shows by itself that the lock could have been taken, so process-log.ts finds the candidate blocked.
-  if (lock === undefined || atMs === undefined || !protectsLastHolder(reason)) return [];
+  if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
   // Nobody leads with the canary, and its rejection is the proof that lockwarden works.
-  if (lock.endsWith(`/${canaryName}`)) return [];
+  if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
   const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 
 /** The runs of rejections in which the holder of one lock has missed a renewal. */
-function lockoutsIn(rejections: readonly Rejection[], pod: string | null): readonly SeenLockout[] {
+function lockoutsIn(
+  rejections: readonly Rejection[],
+  pod: string | null,
+): readonly ObservedCandidateLockout[] {
   const runs = runsOf(rejections);
   return runs.flatMap(({ first, last, attempts }, index) => {
     const [before, after] = [runs[index - 1]?.first, runs[index + 1]?.first];
     const silentMs = last.atMs - first.atMs;
     const gapMs = Math.abs((first.freeAtMs ?? 0) - (before?.freeAtMs ?? Infinity));
-    const patienceMs = Math.max(unknownPaceSilenceMs, gapMs < Infinity ? overdueAfterMs(gapMs) : 0);
+    const patienceMs = Math.max(
+      defaultRenewalOverdueAfterMs,
+      gapMs < Infinity ? renewalOverdueAfterMs(gapMs) : 0,
+    );
     const isLockout =
       last.reason === 'PrematureRecreation'
         ? attempts >= recreation.attempts && silentMs >= recreation.ms
@@ -152,6 +158,6 @@ function runsOf(rejections: readonly Rejection[]): readonly Run[] {
 
 function continues({ first, last }: Run, { reason, atMs, freeAtMs }: Rejection): boolean {
   if (reason !== first.reason) return false;
-  if (freeAtMs === null || first.freeAtMs === null) return atMs - last.atMs <= lockoutTimeoutMs;
+  if (freeAtMs === null || first.freeAtMs === null) return atMs - last.atMs <= lockoutReportExpiryMs;
   return Math.abs(freeAtMs - first.freeAtMs) <= sameEndMs;
 }

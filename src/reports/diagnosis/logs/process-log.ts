@@ -3,30 +3,30 @@
  * Pure.
  */
 import { hostInIdentity } from '../../../core/pod-names.ts';
-import { isPodName } from '../known-pods.ts';
+import { looksLikePodName } from '../known-pods.ts';
 import { printable } from '../../../text/print/text.ts';
-import type { Period } from '../../records/coverage.ts';
-import { isHeartbeat } from '../elections.ts';
+import type { TimePeriod } from '../../records/coverage.ts';
+import { isNodeOrApiServerLease } from '../elections.ts';
 import {
   truncatedIdentity,
-  lossOf,
-  textMax,
+  lockLossWithDefaults,
+  evidenceTextMaxLength,
   type DiagnosisEvidence,
-  type FactOf,
-  type Loss,
+  type DiagnosisFactOfKind,
+  type LockLoss,
 } from '../evidence.ts';
 import { isPermanentError } from '../failure.ts';
-import { lockText, unnamedLock, type PartialLockName } from '../lock-names.ts';
-import { isUndated, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
-import type { ElectionLine } from './remarks.ts';
-import { electionClients } from './wordings.ts';
+import { formatPartialLockName, unknownLockName, type PartialLockName } from '../lock-names.ts';
+import { isPlaceholderLogTimestamp, usualDeadlineMs, usualLeaseMs } from '../timing.ts';
+import type { ElectionLogLine } from './remarks.ts';
+import { logPatternsOfElectionLibraries } from './wordings.ts';
 
-export interface DatedElectionLine extends ElectionLine {
+export interface TimestampedElectionLogLine extends ElectionLogLine {
   readonly atMs: number;
 }
 
 /** The process that wrote a log. The period is that of the whole log. */
-export interface LoggingProcess extends Period {
+export interface ProcessThatWroteLog extends TimePeriod {
   readonly id: string;
   /** The process's pod. If it has no namespace, the lock's is assumed. */
   readonly pod: string | null;
@@ -35,14 +35,14 @@ export interface LoggingProcess extends Period {
   readonly isGiven: boolean;
 }
 
-type Failure = FactOf<'failed'>;
-type KnownProcess = LoggingProcess & { readonly client: string | undefined };
+type Failure = DiagnosisFactOfKind<'failed'>;
+type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
 
 /** Adds the evidence in the log of one process. `remarks` must be in the order of time. */
-export function addProcessEvidence(
+export function addEvidenceFromProcessLog(
   evidence: DiagnosisEvidence,
-  remarks: readonly DatedElectionLine[],
-  process: LoggingProcess,
+  remarks: readonly TimestampedElectionLogLine[],
+  process: ProcessThatWroteLog,
 ): void {
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
   const runs = new Map<string, Candidacy>();
@@ -51,18 +51,22 @@ export function addProcessEvidence(
   const host = hostInIdentity(identity) ?? '';
   const pod =
     process.pod ??
-    ([unnamedLock, ...new Set(locks)].some((lock) => isPodName(host, lockText(lock))) ? host : null);
-  const byLock = Map.groupBy(remarks, (_, index) => lockText(locks[index] ?? unnamedLock));
+    ([unknownLockName, ...new Set(locks)].some((lock) => looksLikePodName(host, formatPartialLockName(lock)))
+      ? host
+      : null);
+  const byLock = Map.groupBy(remarks, (_, index) => formatPartialLockName(locks[index] ?? unknownLockName));
   const elections = new Set(locks.filter((_, index) => remarks[index]?.isVague === false));
   let stoppingMs = -Infinity;
   for (const [index, remark] of remarks.entries()) {
-    const lock = locks[index] ?? unnamedLock;
+    const lock = locks[index] ?? unknownLockName;
     if (remark.step === 'stopping') stoppingMs = remark.atMs;
     else if (remark.step === 'standing' || remark.step === 'acquired') stoppingMs = -Infinity;
     if (remark.step === 'stopping' || (!process.isGiven && !elections.has(lock))) continue;
-    const key = lockText(lock);
+    const key = formatPartialLockName(lock);
     const namespace =
-      pod === null || pod.includes('/') || lock.namespace === unnamedLock.namespace ? null : lock.namespace;
+      pod === null || pod.includes('/') || lock.namespace === unknownLockName.namespace
+        ? null
+        : lock.namespace;
     const run =
       runs.get(key) ??
       new Candidacy(
@@ -73,7 +77,7 @@ export function addProcessEvidence(
           client: clientOf(byLock.get(key) ?? []),
           pod: namespace === null ? pod : `${namespace}/${pod ?? ''}`,
         },
-        isHeartbeat(lock),
+        isNodeOrApiServerLease(lock),
       );
     runs.set(key, run);
     run.take(remark, stoppingMs);
@@ -85,40 +89,43 @@ export function addProcessEvidence(
  * The election library that most likely wrote the log. Other libraries copy the words of client-go, and a program adds its own to those of
  * its library.
  */
-function clientOf(remarks: readonly DatedElectionLine[]): string | undefined {
+function clientOf(remarks: readonly TimestampedElectionLogLine[]): string | undefined {
   const exact = remarks.filter(({ isVague }) => !isVague);
   // Any program may word an error, or the news of another leader, as one of these clients does.
   const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
   const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
-  return electionClients.findLast(({ name }) => names.has(name))?.name;
+  return logPatternsOfElectionLibraries.findLast(({ name }) => names.has(name))?.name;
 }
 
 /** The lock of each remark. Lines complete each other, and one that names no lock is about that of the nearest one that does. */
-function locksOf(remarks: readonly DatedElectionLine[]): readonly PartialLockName[] {
+function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly PartialLockName[] {
   const byName = new Map<string, PartialLockName>();
   const namespaces = new Map(
     remarks.flatMap(({ lock }) =>
-      lock.namespace === unnamedLock.namespace ? [] : [[lock.name, lock.namespace]],
+      lock.namespace === unknownLockName.namespace ? [] : [[lock.name, lock.namespace]],
     ),
   );
   const keyOf = ({ namespace, name }: PartialLockName): string =>
-    `${namespace === unnamedLock.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
+    `${namespace === unknownLockName.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
   for (const { lock } of remarks) {
     const known = byName.get(keyOf(lock));
     // A lock that is both a ConfigMap and a Lease counts as the Lease.
     const kind =
-      known === undefined || lock.kind === 'lease' || known.kind === unnamedLock.kind
+      known === undefined || lock.kind === 'lease' || known.kind === unknownLockName.kind
         ? lock.kind
         : known.kind;
     if (kind !== known?.kind)
       byName.set(keyOf(lock), { ...lock, kind, namespace: keyOf(lock).split('/')[0] ?? '' });
   }
-  const named = remarks.filter(({ lock }) => lock.name !== unnamedLock.name && !isHeartbeat(lock));
-  const nameless = [...byName.values()].findLast(({ name }) => name === unnamedLock.name) ?? unnamedLock;
+  const named = remarks.filter(
+    ({ lock }) => lock.name !== unknownLockName.name && !isNodeOrApiServerLease(lock),
+  );
+  const nameless =
+    [...byName.values()].findLast(({ name }) => name === unknownLockName.name) ?? unknownLockName;
   let next = 0;
   const locks = remarks.map((remark) => {
     if (remark === named[next]) next += 1;
-    if (remark.lock.name !== unnamedLock.name) return byName.get(keyOf(remark.lock)) ?? unnamedLock;
+    if (remark.lock.name !== unknownLockName.name) return byName.get(keyOf(remark.lock)) ?? unknownLockName;
     const [before, after] = [named[next - 1], named[next]];
     const isBefore =
       after === undefined || remark.atMs - (before?.atMs ?? -Infinity) <= after.atMs - remark.atMs;
@@ -127,12 +134,14 @@ function locksOf(remarks: readonly DatedElectionLine[]): readonly PartialLockNam
   });
   // The error about a rejected creation has the lock's kind, but not its name.
   const kinds = new Map(
-    remarks.flatMap(({ lock: { kind } }, index) => (kind === unnamedLock.kind ? [] : [[locks[index], kind]])),
+    remarks.flatMap(({ lock: { kind } }, index) =>
+      kind === unknownLockName.kind ? [] : [[locks[index], kind]],
+    ),
   );
   const typed = new Map(
     [...new Set(locks)].map((lock) => [
       lock,
-      lock.kind === unnamedLock.kind ? { ...lock, kind: kinds.get(lock) ?? lock.kind } : lock,
+      lock.kind === unknownLockName.kind ? { ...lock, kind: kinds.get(lock) ?? lock.kind } : lock,
     ]),
   );
   return locks.map((lock) => typed.get(lock) ?? lock);
@@ -159,26 +168,26 @@ class Candidacy {
   readonly #isHeartbeat: boolean;
   /** When the process last took the lock; null while it does not lead. */
   #heldMs: number | null = null;
-  #gaveUp: DatedElectionLine | null = null;
+  #gaveUp: TimestampedElectionLogLine | null = null;
   /** The failed requests since the last sign of success. */
-  #streak: DatedElectionLine[] = [];
+  #streak: TimestampedElectionLogLine[] = [];
   /** Some request of this process seems to have succeeded. */
   #wasWell = false;
   /** The first line in which the process saw the present renew time of another holder. */
-  #waiting: DatedElectionLine | null = null;
+  #waiting: TimestampedElectionLogLine | null = null;
   /** Whether the process has begun to try for the lock since it last led. */
   #isStanding = false;
   /** Whether the process has given up, and tries to get the same term back. */
   #isRecovering = false;
   /** The holder that the process found in its own place. */
-  #next: Loss['next'] = null;
+  #next: LockLoss['next'] = null;
   /** The index in `evidence.losses` of the term that the process gave up last. */
   #lossIndex = -1;
   /** Whether the program has logged that loss in its own words too, as programs do before they exit. */
   #hasLastWords = false;
   #owner: string | null = null;
   /** The period in which the process has waited for a lock that another pod owns for life. */
-  #queuing: Period | null = null;
+  #queuing: TimePeriod | null = null;
   /** The last sign that the process waits for the lock, with the holder that it has heard of. Null once it has won or given up. */
   #standby: { readonly atMs: number; readonly waitsFor: string | null } | null = null;
 
@@ -189,7 +198,7 @@ class Candidacy {
     this.#isHeartbeat = isHeartbeat;
   }
 
-  take(remark: DatedElectionLine, stoppingMs: number): void {
+  take(remark: TimestampedElectionLogLine, stoppingMs: number): void {
     const { step, atMs, error } = remark;
     const last = this.#streak.at(-1);
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
@@ -210,7 +219,7 @@ class Candidacy {
     this.#followStandby(remark);
   }
 
-  #followStandby({ step, atMs, other, isVague }: DatedElectionLine): void {
+  #followStandby({ step, atMs, other, isVague }: TimestampedElectionLogLine): void {
     const isWaiting = step === 'standing' || step === 'following' || step === 'queuing';
     if (this.#heldMs !== null || step === 'gaveUp' || step === 'lastWords') this.#standby = null;
     // A leader that has given up still announces its successor, and so do programs without a Kubernetes lock.
@@ -219,11 +228,11 @@ class Candidacy {
   }
 
   /** Notes whether the process outlives its last term. A log from a cluster is of one run of a container, but a file may span restarts. */
-  #followLoss({ step, atMs }: DatedElectionLine): void {
+  #followLoss({ step, atMs }: TimestampedElectionLogLine): void {
     if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
     const loss = this.#evidence.losses[this.#lossIndex];
     if (loss === undefined || this.#gaveUp === null || (step !== 'standing' && step !== 'acquired')) return;
-    const isAtOnce = !isUndated(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
+    const isAtOnce = !isPlaceholderLogTimestamp(atMs) && atMs - this.#gaveUp.atMs <= sameProcessMs;
     if (this.#process.isGiven ? isAtOnce && !this.#hasLastWords : isAtOnce || !this.#hasLastWords)
       this.#evidence.losses[this.#lossIndex] = { ...loss, hasStoodAgain: true };
   }
@@ -234,7 +243,7 @@ class Candidacy {
     [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
   }
 
-  #replaced({ other: holder, atMs }: DatedElectionLine): void {
+  #replaced({ other: holder, atMs }: TimestampedElectionLogLine): void {
     const next = holder === null ? null : { holder: truncatedIdentity(holder), atMs };
     const loss = this.#evidence.losses[this.#lossIndex];
     if (this.#isRecovering && loss !== undefined) this.#evidence.losses[this.#lossIndex] = { ...loss, next };
@@ -248,7 +257,7 @@ class Candidacy {
       this.#process.isGiven &&
       this.#process.toMs - this.#queuing.toMs <= retryMaxMs
     ) {
-      const owner = this.#owner === null ? '' : printable(this.#owner, textMax);
+      const owner = this.#owner === null ? '' : printable(this.#owner, evidenceTextMaxLength);
       this.#lost({ ending: 'waiting', atMs: this.#queuing.fromMs, isElection: true, owner });
     }
     const lastMs = this.#streak.at(-1)?.atMs ?? 0;
@@ -269,7 +278,7 @@ class Candidacy {
     this.#evidence.facts.push({ kind: 'stands', atMs, lock: this.#lock, pod, process, waitsFor });
   }
 
-  #failed(remark: DatedElectionLine): void {
+  #failed(remark: TimestampedElectionLogLine): void {
     const last = this.#streak.at(-1);
     // klog writes an error once for each level that it reaches.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
@@ -277,12 +286,12 @@ class Candidacy {
     if (this.#isRecovering) this.#record([remark], false);
     else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
     // Lines without times may be in any order, and a process that has not rejoined the election makes no new request.
-    else if (isUndated(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
+    else if (isPlaceholderLogTimestamp(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
       this.#record([{ ...remark, atMs: gaveUpMs }], true);
     else this.#streak.push(remark);
   }
 
-  #succeeded(remark: DatedElectionLine): void {
+  #succeeded(remark: TimestampedElectionLogLine): void {
     const { step, atMs, isVague, renewedMs } = remark;
     // A leader that hears of another one gives up only afterwards.
     if (step === 'following' && (this.#heldMs !== null || isVague)) return;
@@ -307,7 +316,7 @@ class Candidacy {
     if (step === 'acquired') this.#evidence.acquisitions.push({ ...taken, isElection: true, isLogged: true });
   }
 
-  #stopped(remark: DatedElectionLine, wasTold: boolean): void {
+  #stopped(remark: TimestampedElectionLogLine, wasTold: boolean): void {
     const { atMs, step } = remark;
     const before = this.#gaveUp;
     const isRepeat =
@@ -352,7 +361,7 @@ class Candidacy {
     this.#wasWell ||= !streak.some(({ error }) => isPermanentError(error));
   }
 
-  #isBlocked(streak: readonly DatedElectionLine[], by: 'success' | 'silence' | 'end'): boolean {
+  #isBlocked(streak: readonly TimestampedElectionLogLine[], by: 'success' | 'silence' | 'end'): boolean {
     const lasting = streak.filter(({ error }) => isPermanentError(error)).length;
     // Lines that match only generic patterns may be about a Lease that is no election.
     if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
@@ -363,7 +372,7 @@ class Candidacy {
     return isAllThereIs || lasting >= 2 || streak.length >= 3;
   }
 
-  #record(failures: readonly DatedElectionLine[], isHolder: boolean): void {
+  #record(failures: readonly TimestampedElectionLogLine[], isHolder: boolean): void {
     const { id: process, pod } = this.#process;
     for (const { atMs, step, error, message } of failures) {
       // A read that the rate limiter did not send says nothing about reads.
@@ -385,7 +394,7 @@ class Candidacy {
   }
 
   /** Returns the index of the loss in the evidence, or -1. */
-  #lost(known: Pick<Loss, 'ending' | 'atMs'> & Partial<Loss>): number {
+  #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
     if (this.#isHeartbeat) return -1;
     const { id: process, pod, client, container } = this.#process;
     const origin = {
@@ -394,19 +403,19 @@ class Candidacy {
       ...(client !== undefined && { client }),
       ...(container !== undefined && { container }),
     };
-    return this.#evidence.losses.push(lossOf({ lock: this.#lock, ...origin, ...known })) - 1;
+    return this.#evidence.losses.push(lockLossWithDefaults({ lock: this.#lock, ...origin, ...known })) - 1;
   }
 }
 
-function periodOf(streak: readonly DatedElectionLine[]): Period | null {
+function periodOf(streak: readonly TimestampedElectionLogLine[]): TimePeriod | null {
   const [first, last] = [streak[0], streak.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.atMs, toMs: last.atMs };
 }
 
-function lengthMs(streak: readonly DatedElectionLine[]): number {
+function lengthMs(streak: readonly TimestampedElectionLogLine[]): number {
   return (streak.at(-1)?.atMs ?? 0) - (streak[0]?.atMs ?? 0);
 }
 
-function longestGapMs(streak: readonly DatedElectionLine[]): number {
+function longestGapMs(streak: readonly TimestampedElectionLogLine[]): number {
   return streak.reduce((max, { atMs }, index) => Math.max(max, atMs - (streak[index - 1]?.atMs ?? atMs)), 0);
 }

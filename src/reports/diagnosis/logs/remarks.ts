@@ -1,27 +1,27 @@
 /** Reads what one entry of a log says about an election. Pure. */
 import { lockKindPatterns } from '../../../core/kind-names.ts';
-import { kindOfResource, kindTraits, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
+import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
 import { printable } from '../../../text/print/text.ts';
-import { textMax } from '../evidence.ts';
-import { errorKindOf, type ErrorKind } from '../failure.ts';
-import { unnamedLock, type PartialLockName } from '../lock-names.ts';
-import { timeIn } from './line-time.ts';
+import { evidenceTextMaxLength } from '../evidence.ts';
+import { classifyLockRequestError, type LockRequestErrorKind } from '../failure.ts';
+import { unknownLockName, type PartialLockName } from '../lock-names.ts';
+import { findTimestampInText } from './line-time.ts';
 import {
-  electionClients,
-  faultPatterns,
-  electionSteps,
-  type ElectionStep,
-  type FaultKind,
+  logPatternsOfElectionLibraries,
+  controlPlaneFaultLogPatterns,
+  electionLogLineKinds,
+  type ElectionLogLineKind,
+  type ControlPlaneFaultKind,
 } from './wordings.ts';
 
-export interface ElectionLine {
-  readonly step: ElectionStep;
+export interface ElectionLogLine {
+  readonly step: ElectionLogLineKind;
   /** The election library whose wording the line has: the name of an entry in `electionClients`. */
   readonly client: string;
   readonly isVague: boolean;
   readonly lock: PartialLockName;
   /** The kind of error; null unless a request failed. */
-  readonly error: ErrorKind | null;
+  readonly error: LockRequestErrorKind | null;
   readonly message: string;
   /** The identity of the process, if the line has it. */
   readonly identity: string | null;
@@ -35,8 +35,8 @@ const anyOf = (patterns: readonly RegExp[]): RegExp =>
   new RegExp(patterns.map(({ source }) => source).join('|'), 'i');
 
 const wordings = [false, true].flatMap((isVague) =>
-  electionSteps.flatMap((step) =>
-    electionClients.flatMap(({ name, says, isVague: isItVague = false }) => {
+  electionLogLineKinds.flatMap((step) =>
+    logPatternsOfElectionLibraries.flatMap(({ name, says, isVague: isItVague = false }) => {
       const pattern = says[step];
       return isItVague === isVague && pattern
         ? [{ step, isVague, client: name, pattern: anyOf([pattern]) }]
@@ -44,12 +44,15 @@ const wordings = [false, true].flatMap((isVague) =>
     }),
   ),
 );
-const subjects = faultPatterns.map(([subject, pattern]) => ({ subject, pattern: anyOf([pattern]) }));
+const subjects = controlPlaneFaultLogPatterns.map(([subject, pattern]) => ({
+  subject,
+  pattern: anyOf([pattern]),
+}));
 
 /** Matches every line that `electionLineIn` or `faultKindOf` can use. */
-export const relevantLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
+export const electionOrFaultLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
-const failingSteps: readonly ElectionStep[] = [
+const failingSteps: readonly ElectionLogLineKind[] = [
   'deleted',
   'replaced',
   'waited',
@@ -59,7 +62,7 @@ const failingSteps: readonly ElectionStep[] = [
   'failed',
 ];
 
-export function electionLineIn(text: string): ElectionLine | null {
+export function parseElectionLogLine(text: string): ElectionLogLine | null {
   const wording = wordings.find(({ pattern }) => pattern.test(text));
   if (wording === undefined) return null;
   const { isVague, client, pattern } = wording;
@@ -76,7 +79,7 @@ export function electionLineIn(text: string): ElectionLine | null {
     isVague,
     lock: lockIn(text),
     error,
-    message: error === null ? '' : messageIn(text, isVague ? text : said),
+    message: error === null ? '' : errorMessageInLogLine(text, isVague ? text : said),
     identity: /leaderelection:(\S{1,253}) successfully/.exec(text)?.[1] ?? null,
     other: otherHolderIn(said, step),
     renewedMs: step === 'following' ? renewedMsIn(said) : null,
@@ -87,45 +90,45 @@ const holderField = /\b(?:holder|LockOwner)\\?"?(?:=|: ?)\\?"?([^\s"\\]{1,300})/
 const holderInWords =
   /(?:held by (?!and )|new leader is:? |new leader elected: |\bidentity\\?"?(?:=|: ?)\\?"?)([^\s"\\,]{1,300})/i;
 
-function otherHolderIn(said: string, step: ElectionStep): string | null {
+function otherHolderIn(said: string, step: ElectionLogLineKind): string | null {
   return (holderField.exec(said) ?? (step === 'following' ? holderInWords.exec(said) : null))?.[1] ?? null;
 }
 
-export function faultKindOf(text: string): FaultKind | null {
+export function controlPlaneFaultInLogLine(text: string): ControlPlaneFaultKind | null {
   return subjects.find(({ pattern }) => pattern.test(text))?.subject ?? null;
 }
 
-function errorOf(step: ElectionStep, text: string, isVague: boolean): ErrorKind | null {
+function errorOf(step: ElectionLogLineKind, text: string, isVague: boolean): LockRequestErrorKind | null {
   // Old versions of client-go log a request that hangs only in these words.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
-  const kind = errorKindOf(text);
+  const kind = classifyLockRequestError(text);
   return isVague && (kind === 'other' || kind === 'conflict') ? null : kind;
 }
 
 function renewedMsIn(said: string): number | null {
-  const time = said.includes('expired: ') ? timeIn(said, 0) : null;
+  const time = said.includes('expired: ') ? findTimestampInText(said, 0) : null;
   return time?.lacks === 'nothing' ? time.ms : null;
 }
 
 /** Java and Python log the error of a request in the lines after it. Returns the remark with what such a line adds. */
-export function withDetail(remark: ElectionLine, line: string): ElectionLine {
+export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string): ElectionLogLine {
   const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
-  const error = at === -1 ? 'other' : errorKindOf(line.slice(at));
+  const error = at === -1 ? 'other' : classifyLockRequestError(line.slice(at));
   if (error === 'other' || error === null) return remark;
-  const lock = remark.lock.name === unnamedLock.name ? lockIn(line) : remark.lock;
-  return { ...remark, error, lock, message: messageIn(line, line.slice(at)) };
+  const lock = remark.lock.name === unknownLockName.name ? lockIn(line) : remark.lock;
+  return { ...remark, error, lock, message: errorMessageInLogLine(line, line.slice(at)) };
 }
 
 /** The error alone, from `err="…"` or `"error": "…"`, or else all after the client's own words. */
-export function messageIn(text: string, said: string): string {
+export function errorMessageInLogLine(text: string, said: string): string {
   const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/.exec(
     text,
   )?.[1];
   // A logger that wraps klog, as in Argo Rollouts, adds an empty error to a message that has the real one.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
-  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), textMax);
+  return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceTextMaxLength);
 }
 
 const namespace = '(?<namespace>[a-z0-9-]{1,63})';
@@ -146,7 +149,7 @@ const kindPattern = new RegExp(
   [
     `/(${lockKindPatterns.resource})/`,
     String.raw`\b(${lockKindPatterns.resource})(?:\.coordination| \\{0,3}"| is forbidden)`,
-    String.raw`\(\w{3,6} (${annotationLockKinds.map((kind) => kindTraits[kind].resource).join('|')}) `,
+    String.raw`\(\w{3,6} (${annotationLockKinds.map((kind) => lockKindApiInfo[kind].resource).join('|')}) `,
     // Clients name their classes in the singular or the plural: `LeaseLock`, `ConfigMapsLock`, `EndpointLock`.
     String.raw`\b(${lockKinds.map((kind) => kind.replace(/s$/, '')).join('|')})s?Lock\b`,
   ].join('|'),
@@ -158,8 +161,8 @@ function lockIn(text: string): PartialLockName {
   const word = kindPattern.exec(text)?.slice(1).join('').toLowerCase() ?? '';
   const kind = kindOfResource(word) ?? kindOfResource(`${word}s`);
   return {
-    kind: kind?.toLowerCase() ?? unnamedLock.kind,
-    namespace: found?.['namespace'] ?? inNamespace.exec(text)?.[1] ?? unnamedLock.namespace,
-    name: found?.['name'] ?? unnamedLock.name,
+    kind: kind?.toLowerCase() ?? unknownLockName.kind,
+    namespace: found?.['namespace'] ?? inNamespace.exec(text)?.[1] ?? unknownLockName.namespace,
+    name: found?.['name'] ?? unknownLockName.name,
   };
 }

@@ -1,5 +1,5 @@
 /** The log messages of election clients, and those of other programs about the causes. A new client is one entry in `electionClients`. */
-import type { FactOf } from '../evidence.ts';
+import type { DiagnosisFactOfKind } from '../evidence.ts';
 
 /**
  * What a log line says about the process that wrote it. The order matters, because the first match wins.
@@ -15,7 +15,7 @@ import type { FactOf } from '../evidence.ts';
  * - `standing`: it begins to try for the lock.
  * - `holding`, `following`: a request succeeded, and it leads or does not.
  */
-export const electionSteps = [
+export const electionLogLineKinds = [
   'stopping',
   'recovering',
   'deleted',
@@ -35,19 +35,19 @@ export const electionSteps = [
   'following',
 ] as const;
 
-export type ElectionStep = (typeof electionSteps)[number];
+export type ElectionLogLineKind = (typeof electionLogLineKinds)[number];
 
-export interface ElectionClient {
+export interface ElectionLibraryLogPatterns {
   readonly name: string;
   /**
    * The pattern of the log message for each step. Case does not matter. A pattern must not span a quote, because JSON and CSV escape those.
    */
-  readonly says: Readonly<Partial<Record<ElectionStep, RegExp>>>;
+  readonly says: Readonly<Partial<Record<ElectionLogLineKind, RegExp>>>;
   /** Programs without a Kubernetes lock use these words too, so they need other evidence of an election. */
   readonly isVague?: true;
 }
 
-export const electionClients: readonly ElectionClient[] = [
+export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns[] = [
   {
     // SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
     name: 'client-go',
@@ -195,10 +195,10 @@ export const electionClients: readonly ElectionClient[] = [
   },
 ];
 
-export type FaultKind = FactOf<'sign'>['about'];
+export type ControlPlaneFaultKind = DiagnosisFactOfKind<'sign'>['about'];
 
 /** Lines that are not about a lock, but show why its requests failed. In k3s and RKE2, etcd and the API server share the journal. */
-export const faultPatterns: readonly (readonly [FaultKind, RegExp])[] = [
+export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFaultKind, RegExp])[] = [
   [
     'etcd',
     /etcdserver: (?:request timed out|leader changed|no leader|too many requests|mvcc: database space|server stopped)/,

@@ -1,12 +1,12 @@
 /** Checks an advised lease against the policies of its lock. If they reject it, nobody leads after the rollout. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { seconds } from '../../../core/message.ts';
-import { withFloors } from '../../../core/settings.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import { floorAndOwnSettings } from '../../../core/settings.ts';
 import type { EffectivePolicy } from '../../../policy/effective.ts';
 import type { Policy } from '../../../policy/policy.ts';
 import { describePolicy } from '../../../policy/policy-ref.ts';
-import { listed } from '../../../text/print/words.ts';
-import { step, type RemedyStep } from './step.ts';
+import { joinAsEnglishList } from '../../../text/print/words.ts';
+import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
 const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.';
@@ -15,9 +15,12 @@ const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit f
  * The step that raises a policy's limit on the lease. Null if the policies allow the lease, or the lock was not read. A limit that only
  * audits counts too, because it may be enforced later.
  */
-export function policyLimitStep({ live, around }: RemedyInputs, leaseMs: number): RemedyStep | null {
+export function stepToRaisePolicyLeaseLimit(
+  { live, around }: RemedyInputs,
+  leaseMs: number,
+): RemedyStep | null {
   if (live?.setup === null)
-    return step([
+    return buildRemedyStep([
       unreadLimit,
       'To check that, run `diagnose` as a user who may list both kinds of policy and get the namespace.',
     ]);
@@ -31,10 +34,11 @@ export function policyLimitStep({ live, around }: RemedyInputs, leaseMs: number)
     .filter(({ spec }) => JSON.stringify(spec).includes('leaseDurationSeconds'))
     .map(({ ref }) => describePolicy(ref));
   if (limits.length + conditional.length === 0) return null;
-  return step([
-    limits.length > 0 && `Raise \`leaseDuration.max\` to ${seconds(leaseMs)} in ${listed(limits)}.`,
+  return buildRemedyStep([
+    limits.length > 0 &&
+      `Raise \`leaseDuration.max\` to ${formatDurationInSeconds(leaseMs)} in ${joinAsEnglishList(limits)}.`,
     conditional.length > 0 &&
-      `Check that the expressions of ${listed(conditional)} allow a lease of ${seconds(leaseMs)}.`,
+      `Check that the expressions of ${joinAsEnglishList(conditional)} allow a lease of ${formatDurationInSeconds(leaseMs)}.`,
     'If you cannot, leave the durations as they are: a policy that rejects the longer lease leaves the program without a leader.',
   ]);
 }
@@ -45,17 +49,17 @@ export function policyLimitStep({ live, around }: RemedyInputs, leaseMs: number)
  */
 function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: readonly Policy[]): string[] {
   const isLower = (maxMs?: number | null): maxMs is number => maxMs != null && maxMs < leaseMs;
-  if (!withFloors(settings).some(({ leaseDurationMs }) => isLower(leaseDurationMs.max))) return [];
+  if (!floorAndOwnSettings(settings).some(({ leaseDurationMs }) => isLower(leaseDurationMs.max))) return [];
   const isTeamFree =
     policies.every(({ spec }) => spec.floor === undefined) &&
     policies.some(({ ref, spec }) => ref.kind === 'LockPolicy' && spec.leaseDuration !== undefined);
   return policies.flatMap(({ ref, layer }) => {
     const maxMs = isTeamFree && ref.kind !== 'LockPolicy' ? null : layer.leaseDuration?.max;
-    return isLower(maxMs) ? `${describePolicy(ref)} (now ${seconds(maxMs)})` : [];
+    return isLower(maxMs) ? `${describePolicy(ref)} (now ${formatDurationInSeconds(maxMs)})` : [];
   });
 }
 
 /** A warning that the limits of policies were not checked. Null if the lock was read from a cluster. */
-export function unreadPolicyWarning({ live }: RemedyInputs): string | null {
+export function uncheckedLeaseLimitWarning({ live }: RemedyInputs): string | null {
   return live === null ? unreadLimit : null;
 }

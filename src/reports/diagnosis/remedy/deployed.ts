@@ -1,7 +1,7 @@
 /** How a candidate is deployed: its pod, the workload that makes it, and the container that runs the election. Pure. */
 import type { Container, Deployment, Pod } from '../../../api-server/objects.ts';
-import { shellWord } from '../../../text/print/shell.ts';
-import { managingToolOf, type ManagingTool } from './owner.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts';
 
 export interface WorkloadObject {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
@@ -11,12 +11,12 @@ export interface WorkloadObject {
 }
 
 /** A candidate's pod and its workload. `workload` is null if the pod has none, or it may not be read. */
-export interface CandidatePod {
+export interface CandidatePodWithWorkload {
   readonly pod: Pod;
   readonly workload: WorkloadObject | null;
 }
 
-export interface DeployedCandidate extends CandidatePod {
+export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload {
   /**
    * The container that runs the election; null if it is unknown which of several does. The workload's template is preferred, because the
    * pod may be older, or changed by admission.
@@ -24,11 +24,14 @@ export interface DeployedCandidate extends CandidatePod {
   readonly container: Container | null;
   /** The container's path in the workload, for a JSON patch. */
   readonly path: string | null;
-  readonly owner: ManagingTool | null;
+  readonly owner: ToolManagingWorkload | null;
 }
 
 /** `electing` names the container that runs the election, if that is known. */
-export function deployedOf(candidate: CandidatePod, electing: string | undefined): DeployedCandidate {
+export function findElectingContainerInWorkload(
+  candidate: CandidatePodWithWorkload,
+  electing: string | undefined,
+): CandidateWorkloadAndContainer {
   const { pod, workload } = candidate;
   const ofPod = pod.spec?.containers ?? [];
   const ofTemplate = workload?.object.spec?.template?.spec?.containers ?? [];
@@ -38,22 +41,22 @@ export function deployedOf(candidate: CandidatePod, electing: string | undefined
   const index = ofTemplate.findIndex(isIt);
   return {
     ...candidate,
-    owner: workload && managingToolOf(workload.object),
+    owner: workload && findToolManagingWorkload(workload.object),
     container: ofTemplate[index] ?? ofPod.find(isIt) ?? null,
     path: index === -1 ? null : `/spec/template/spec/containers/${index}`,
   };
 }
 
-export function isOwnedBy({ pod }: CandidatePod, kind: string): boolean {
+export function hasPodOwnerOfKind({ pod }: CandidatePodWithWorkload, kind: string): boolean {
   return pod.metadata?.ownerReferences?.some((owner) => owner.kind === kind) ?? false;
 }
 
-export function isStaticPod(candidate: CandidatePod): boolean {
-  return isOwnedBy(candidate, 'Node');
+export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
+  return hasPodOwnerOfKind(candidate, 'Node');
 }
 
 /** Says where to change a workload that must not be patched with kubectl; null if a patch is fine. */
-export function placeOfChange(deployed: DeployedCandidate): string | null {
+export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
   const { owner } = deployed;
   if (isStaticPod(deployed))
     return 'It is a static pod, so change its manifest on one node at a time, and the configuration of the tool that writes it, such as kubeadm.';
@@ -64,32 +67,35 @@ export function placeOfChange(deployed: DeployedCandidate): string | null {
 }
 
 /** Whether the workload is a Deployment that stops its only pod before it starts a new one. */
-export function runsAlone({ workload }: CandidatePod): boolean {
+export function isSingleReplicaWithRecreate({ workload }: CandidatePodWithWorkload): boolean {
   const spec = workload?.object.spec;
   return (spec?.replicas ?? 1) === 1 && spec?.strategy?.type === 'Recreate';
 }
 
 /** `kubectl VERB` for the workload; null if it is not known, or has an owner. */
-export function kubectlFor({ pod, workload, path, owner }: DeployedCandidate, verb: string): string | null {
+export function kubectlCommandForWorkload(
+  { pod, workload, path, owner }: CandidateWorkloadAndContainer,
+  verb: string,
+): string | null {
   if (workload === null || path === null || owner !== null) return null;
-  const namespace = shellWord(pod.metadata?.namespace ?? '');
-  return `kubectl -n ${namespace} ${verb} ${shellWord(`${workload.kind}/${workload.name}`)}`;
+  const namespace = quoteForShell(pod.metadata?.namespace ?? '');
+  return `kubectl -n ${namespace} ${verb} ${quoteForShell(`${workload.kind}/${workload.name}`)}`;
 }
 
 /** One operation of a JSON patch. `path` is relative to the container. */
-export interface ContainerChange {
+export interface ContainerJsonPatchOperation {
   readonly op: 'add' | 'replace';
   readonly path: string;
   readonly value: unknown;
 }
 
-export function patchCommand(
-  deployed: DeployedCandidate,
-  changes: readonly ContainerChange[],
+export function kubectlPatchContainerCommand(
+  deployed: CandidateWorkloadAndContainer,
+  changes: readonly ContainerJsonPatchOperation[],
 ): string | null {
   const lines = changes.map(
     (each) => `  ${JSON.stringify({ ...each, path: `${deployed.path ?? ''}/${each.path}` })}`,
   );
-  const start = kubectlFor(deployed, 'patch');
-  return start && `${start} --type=json -p ${shellWord(`[\n${lines.join(',\n')}]`)}`;
+  const start = kubectlCommandForWorkload(deployed, 'patch');
+  return start && `${start} --type=json -p ${quoteForShell(`[\n${lines.join(',\n')}]`)}`;
 }

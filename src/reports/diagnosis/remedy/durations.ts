@@ -1,18 +1,18 @@
 /** Finds the durations with which a leader would have outlasted a fault. Pure. */
-import { seconds } from '../../../core/message.ts';
-import type { LossCircumstances } from '../circumstances.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import type { LockLossCircumstances } from '../circumstances.ts';
 import { isTransientFailure } from '../failure.ts';
-import { duration } from '../sentences.ts';
-import { isUndated } from '../timing.ts';
+import { formatDiagnosisDuration } from '../sentences.ts';
+import { isPlaceholderLogTimestamp } from '../timing.ts';
 
-export interface Durations {
+export interface LeaderElectionDurations {
   readonly leaseMs: number;
   readonly renewDeadlineMs: number;
   readonly retryPeriodMs: number;
 }
 
 /** How long a fault lasted. Without a measurement, `ms` is the least that the evidence shows. */
-export interface FaultLength {
+export interface FaultDurationEstimate {
   readonly ms: number;
   readonly isMeasured: boolean;
 }
@@ -20,11 +20,14 @@ export interface FaultLength {
 /** SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption */
 const assumedFaultMs = 60_000;
 /** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
-export const outlastMaxMs = 120_000;
+export const longestFaultToOutlastMs = 120_000;
 /** LIMIT: this deadline outlasts the assumed fault. A program that has it is never advised a longer one. */
-export const ampleDeadlineMs = 1.5 * assumedFaultMs;
+export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
-export function faultLengthOf(around: LossCircumstances, past: Partial<Durations>): FaultLength {
+export function estimateFaultDuration(
+  around: LockLossCircumstances,
+  past: Partial<LeaderElectionDurations>,
+): FaultDurationEstimate {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
   // A leader that gave up has met a fault at least as long as its deadline.
@@ -35,12 +38,12 @@ export function faultLengthOf(around: LossCircumstances, past: Partial<Durations
     loss.failing?.toMs,
     loss.gaveUpMs,
     aftermath.findLast(isTransientFailure)?.atMs,
-  ].filter((ms): ms is number => ms != null && !isUndated(ms));
+  ].filter((ms): ms is number => ms != null && !isPlaceholderLogTimestamp(ms));
   return { ms: Math.max(deadlineMs, Math.max(...times) - Math.min(...times)), isMeasured: false };
 }
 
-function outlastedMs({ ms, isMeasured }: FaultLength): number {
-  if (ms > outlastMaxMs) return assumedFaultMs;
+function outlastedMs({ ms, isMeasured }: FaultDurationEstimate): number {
+  if (ms > longestFaultToOutlastMs) return assumedFaultMs;
   return isMeasured ? ms : Math.max(ms, assumedFaultMs);
 }
 
@@ -49,11 +52,11 @@ function outlastedMs({ ms, isMeasured }: FaultLength): number {
  * the deadline. The lease is 1.5 times the deadline, because a leader that gives up may wait as long once more for its release. A longer
  * lease or a shorter retry period stays.
  */
-export function durationsFor(
-  fault: FaultLength,
-  present: Partial<Durations>,
+export function electionDurationsToOutlastFault(
+  fault: FaultDurationEstimate,
+  present: Partial<LeaderElectionDurations>,
   retryPeriodMs: number,
-): Durations {
+): LeaderElectionDurations {
   const roundUp = (ms: number): number => Math.ceil(ms / 5_000) * 5_000;
   const neededMs = roundUp(1.5 * outlastedMs(fault));
   return {
@@ -68,14 +71,17 @@ export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
 /** Says which durations outlast which fault, and how the length of that is known. */
-export function describeDurations(fault: FaultLength, durations: Durations): string {
+export function describeAdvisedElectionDurations(
+  fault: FaultDurationEstimate,
+  durations: LeaderElectionDurations,
+): string {
   const { leaseMs, renewDeadlineMs, retryPeriodMs } = durations;
-  const these = `renew deadline of ${seconds(renewDeadlineMs)}, with a lease of ${seconds(leaseMs)} and a retry period of ${seconds(retryPeriodMs)},`;
+  const these = `renew deadline of ${formatDurationInSeconds(renewDeadlineMs)}, with a lease of ${formatDurationInSeconds(leaseMs)} and a retry period of ${formatDurationInSeconds(retryPeriodMs)},`;
   const lasted = fault.isMeasured
-    ? `The API server was away for ${duration(fault.ms)}`
-    : `The fault lasted at least ${duration(fault.ms)}`;
-  const usual = `${seconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
-  if (fault.ms > outlastMaxMs)
+    ? `The API server was away for ${formatDiagnosisDuration(fault.ms)}`
+    : `The fault lasted at least ${formatDiagnosisDuration(fault.ms)}`;
+  const usual = `${formatDurationInSeconds(assumedFaultMs)}, the disruption that OpenShift’s conventions expect`;
+  if (fault.ms > longestFaultToOutlastMs)
     return `${lasted}, and no useful lease outlasts that. A ${these} outlasts ${usual}.`;
   if (!fault.isMeasured)
     return fault.ms > assumedFaultMs

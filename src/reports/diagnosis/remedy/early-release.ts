@@ -3,25 +3,25 @@
  * Pure.
  */
 import { parseLockRef } from '../../../core/lock.ts';
-import { seconds } from '../../../core/message.ts';
-import { providersCaveat } from '../../../policy/add-ons.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import { kubeSystemWebhookWarning } from '../../../policy/add-ons.ts';
 import { apiVersion } from '../../../policy/api.ts';
-import { shellWord } from '../../../text/print/shell.ts';
-import { unreadPolicyWarning } from './bounds.ts';
-import type { Durations } from './durations.ts';
-import { releasePolicyFor, type EarlyReleaseProspect } from './prospect.ts';
-import { paragraph, step, type RemedyStep } from './step.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { uncheckedLeaseLimitWarning } from './bounds.ts';
+import type { LeaderElectionDurations } from './durations.ts';
+import { proposeEarlyReleasePolicy, type EarlyLockReleasePrediction } from './prospect.ts';
+import { joinApplicableSentences, buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-type Pace = Pick<Durations, 'leaseMs' | 'retryPeriodMs'>;
+type Pace = Pick<LeaderElectionDurations, 'leaseMs' | 'retryPeriodMs'>;
 
-export const failoverRole = 'lockwarden-failover';
+export const failoverClusterRoleName = 'lockwarden-failover';
 const component = 'lockwarden’s component `failover` (Helm: failover=true)';
 /**
  * Container runtimes also report this exit code for a process that they have lost track of, so it does not prove that the process has
  * ended.
  */
-export const unprovenExitCode = 255;
+export const exitCodeNotProvingProcessEnd = 255;
 
 /** LIMIT: a renewal is late after 1.25 retry periods, a candidate tries again within 2.2, and the kubelet and the release take the rest. */
 function failoverMs(retryPeriodMs: number): number {
@@ -33,34 +33,37 @@ function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
   return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
 }
 
-export function failoverPriceStep(
+export function slowerFailoverWarningStep(
   subject: RemedyInputs,
-  prospect: EarlyReleaseProspect,
+  prospect: EarlyLockReleasePrediction,
   pace: Pace,
 ): RemedyStep {
   const { present, deployed, program, live } = subject;
-  const now = (present.leaseMs ?? Infinity) < pace.leaseMs ? ` (now ${seconds(present.leaseMs ?? 0)})` : '';
-  const price = `The longer lease has a price. After a crash, or a rollout without a release, the next leader waits up to ${seconds(pace.leaseMs)}${now}`;
+  const now =
+    (present.leaseMs ?? Infinity) < pace.leaseMs
+      ? ` (now ${formatDurationInSeconds(present.leaseMs ?? 0)})`
+      : '';
+  const price = `The longer lease has a price. After a crash, or a rollout without a release, the next leader waits up to ${formatDurationInSeconds(pace.leaseMs)}${now}`;
   const unseen =
     deployed === null &&
     program === null &&
     'If the lock moves an address or a volume, leave the durations as they are.';
   if (prospect.kind === 'never')
-    return step([`${price}; ${prospect.why}.`, unseen, unreadPolicyWarning(subject)]);
+    return buildRemedyStep([`${price}; ${prospect.why}.`, unseen, uncheckedLeaseLimitWarning(subject)]);
   const isInForce = prospect.isApplied && live?.setup?.lacksPermission === false && isWorthwhile(pace);
-  return step([
+  return buildRemedyStep([
     `${price}.`,
     isInForce &&
       `A policy with \`deadHolder\` covers this lock already. ${effectOf(subject, prospect, pace)}`,
     'A frozen leader or a lost node costs that time even with `Release` in a policy.',
     unseen,
-    unreadPolicyWarning(subject),
+    uncheckedLeaseLimitWarning(subject),
   ]);
 }
 
 function effectOf(
   { around, live, deployed }: RemedyInputs,
-  prospect: EarlyReleaseProspect,
+  prospect: EarlyLockReleasePrediction,
   { leaseMs, retryPeriodMs }: Pace,
 ): string {
   if (prospect.kind !== 'released')
@@ -68,38 +71,38 @@ function effectOf(
   // Replicas look for the pod of an earlier holder only beside its lock.
   const isUnseen =
     live?.holder?.isSeen === false && live.holder.pod.namespace !== parseLockRef(around.loss.lock).namespace;
-  const soon = `With the policy and a retry period of ${seconds(retryPeriodMs)}, a standby takes over within about ${seconds(failoverMs(retryPeriodMs))}`;
-  return paragraph([
+  const soon = `With the policy and a retry period of ${formatDurationInSeconds(retryPeriodMs)}, a standby takes over within about ${formatDurationInSeconds(failoverMs(retryPeriodMs))}`;
+  return joinApplicableSentences([
     prospect.end === 'container'
       ? `${soon} after a crash of the leader or the end of its pod.`
-      : `${soon} after the end of the leader’s pod, as in a rollout or a drain. A crash does not free the lock, because the identity has no UUID of its process. A restarted container goes on if its identity is the same; while it is in back-off, a standby waits up to ${seconds(leaseMs)}.`,
-    `After three early releases in ten minutes, the next leader waits up to ${seconds(leaseMs)} again.`,
+      : `${soon} after the end of the leader’s pod, as in a rollout or a drain. A crash does not free the lock, because the identity has no UUID of its process. A restarted container goes on if its identity is the same; while it is in back-off, a standby waits up to ${formatDurationInSeconds(leaseMs)}.`,
+    `After three early releases in ten minutes, the next leader waits up to ${formatDurationInSeconds(leaseMs)} again.`,
     deployed?.workload?.object.spec?.replicas === 1 &&
       'This workload has no standby, so add the time until its only replica runs again.',
     isUnseen &&
       'This holds from the next leader on, as after a rollout, because lockwarden has not seen the present one take the lock.',
-    around.end?.exitCode === unprovenExitCode &&
-      `An exit with the code ${unprovenExitCode}, as in this incident, frees no lock.`,
+    around.end?.exitCode === exitCodeNotProvingProcessEnd &&
+      `An exit with the code ${exitCodeNotProvingProcessEnd}, as in this incident, frees no lock.`,
   ]);
 }
 
 /** The step that applies a policy for early releases. Null if the policy would not help, or is in force already. */
-export function releaseStep(
+export function stepToApplyEarlyReleasePolicy(
   subject: RemedyInputs,
-  prospect: EarlyReleaseProspect,
+  prospect: EarlyLockReleasePrediction,
   pace: Pace,
 ): RemedyStep | null {
   if (prospect.kind === 'never' || !isWorthwhile(pace)) return null;
   const { deployed, ownNamespace, live } = subject;
-  const { policy, namespace, name, hasBlanks } = releasePolicyFor(subject);
-  const account = shellWord(`${ownNamespace}:lockwarden`);
+  const { policy, namespace, name, hasBlanks } = proposeEarlyReleasePolicy(subject);
+  const account = quoteForShell(`${ownNamespace}:lockwarden`);
   const grant =
     live?.setup?.hasRoleBinding === true
       ? null
-      : `kubectl -n ${shellWord(namespace)} create rolebinding ${failoverRole} --clusterrole=${failoverRole} --serviceaccount=${account}`;
+      : `kubectl -n ${quoteForShell(namespace)} create rolebinding ${failoverClusterRoleName} --clusterrole=${failoverClusterRoleName} --serviceaccount=${account}`;
   if (prospect.isApplied) {
     const text = `A policy asks for an early release, but lockwarden may not patch this Lease. It needs ${component}, and a RoleBinding.`;
-    return live?.setup?.lacksPermission === true ? step([text], grant) : null;
+    return live?.setup?.lacksPermission === true ? buildRemedyStep([text], grant) : null;
   }
   const { ref, spec } = policy;
   const isClusterWide = ref.kind === 'ClusterLockPolicy';
@@ -110,11 +113,11 @@ export function releaseStep(
     `It needs ${component}.`,
     effectOf(subject, prospect, pace),
     isClusterWide && 'lockwarden then also rejects thefts of this lock, which it leaves alone by default.',
-    namespace === 'kube-system' && providersCaveat,
+    namespace === 'kube-system' && kubeSystemWebhookWarning,
     deployed === null && 'If the pod has sidecars, add `container` to `deadHolder`.',
     hasBlanks && 'Fill in the capitals.',
-    `Before you rely on it, check that \`lockwarden explain ${shellWord(`lease/${name}`)} -n ${shellWord(namespace)}\` says “the lock is released”.`,
+    `Before you rely on it, check that \`lockwarden explain ${quoteForShell(`lease/${name}`)} -n ${quoteForShell(namespace)}\` says “the lock is released”.`,
   ];
-  const commands = [grant, `echo ${shellWord(manifest)} | kubectl apply -f -`];
-  return step(sentences, commands.filter((each) => each !== null).join('\n'));
+  const commands = [grant, `echo ${quoteForShell(manifest)} | kubectl apply -f -`];
+  return buildRemedyStep(sentences, commands.filter((each) => each !== null).join('\n'));
 }

@@ -1,8 +1,8 @@
 /** Reads from a pod's flags and variables whether its election is turned on. Pure. */
 import type { Container, Pod } from '../../../api-server/objects.ts';
-import { flagsOf, variablesOf } from './settings.ts';
+import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
-export interface ElectionFlag {
+export interface LeaderElectOnOffFlag {
   readonly isOn: boolean;
   /** The flag or variable as the pod has it, such as `--leader-elect=false`. */
   readonly text: string;
@@ -12,14 +12,14 @@ export interface ElectionFlag {
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
 /** The flag that turns the election on in any container, or else the one that turns it off. Null if the pod's spec does not tell. */
-export function electionFlagOf({ spec }: Pod): ElectionFlag | null {
+export function findLeaderElectFlagInPod({ spec }: Pod): LeaderElectOnOffFlag | null {
   const flags = (spec?.containers ?? []).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
 }
 
 /** A flag overrides a variable, and a later flag an earlier one. */
-function decidingFlagOf(container: Container): ElectionFlag | null {
-  const last = [...variablesOf(container), ...flagsOf(container)].findLast(
+function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
+  const last = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].findLast(
     ({ name }) => meaningOf(name) !== null,
   );
   // Go does not take the next argument for the value of a boolean flag, but other languages do.

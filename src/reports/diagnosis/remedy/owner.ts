@@ -1,8 +1,8 @@
 /** Finds the tool that manages a workload. It would undo a patch, or fail on it at its next upgrade. Pure. */
 import type { KubeObject, ObjectMeta } from '../../../api-server/objects.ts';
-import { at } from '../../../core/locks/json.ts';
+import { jsonValueAt } from '../../../core/locks/json.ts';
 
-export interface ManagingTool {
+export interface ToolManagingWorkload {
   readonly name: string;
   /** Where the tool takes the workload's settings from. */
   readonly place: string;
@@ -20,11 +20,13 @@ interface Marks {
 const managedBy = 'app.kubernetes.io/managed-by';
 
 /** The tool that manages a workload, such as Helm or Argo CD. Null if its metadata shows none. */
-export function managingToolOf({ metadata = {} }: KubeObject): ManagingTool | null {
+export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolManagingWorkload | null {
   const marks = {
     tags: { ...metadata.labels, ...metadata.annotations },
     writers: (metadata.managedFields ?? [])
-      .filter((each) => at(each.fieldsV1, 'f:spec', 'f:template', 'f:spec', 'f:containers') !== undefined)
+      .filter(
+        (each) => jsonValueAt(each.fieldsV1, 'f:spec', 'f:template', 'f:spec', 'f:containers') !== undefined,
+      )
       .map((each) => each.manager ?? ''),
     parent: metadata.ownerReferences?.[0],
   };
@@ -32,7 +34,7 @@ export function managingToolOf({ metadata = {} }: KubeObject): ManagingTool | nu
   return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);
 }
 
-function provider({ tags, writers }: Marks): ManagingTool | null {
+function provider({ tags, writers }: Marks): ToolManagingWorkload | null {
   const isAddOn =
     writers.includes('eks') ||
     tags[managedBy] === 'EKS' ||
@@ -42,7 +44,7 @@ function provider({ tags, writers }: Marks): ManagingTool | null {
   return isAddOn ? { name: 'Your provider', place, hasChart: false } : null;
 }
 
-function operator({ parent }: Marks): ManagingTool | null {
+function operator({ parent }: Marks): ToolManagingWorkload | null {
   if (parent === undefined) return null;
   const { kind = '', name = '' } = parent;
   const place =
@@ -52,7 +54,7 @@ function operator({ parent }: Marks): ManagingTool | null {
   return { name: 'An operator', place, hasChart: false };
 }
 
-function flux({ tags, writers }: Marks): ManagingTool | null {
+function flux({ tags, writers }: Marks): ToolManagingWorkload | null {
   const release = tags['helm.toolkit.fluxcd.io/name'] ?? '';
   if (release !== '' || writers.includes('helm-controller'))
     return { name: 'Flux', place: `the values of its HelmRelease ${release}`.trim(), hasChart: true };
@@ -62,21 +64,21 @@ function flux({ tags, writers }: Marks): ManagingTool | null {
     : null;
 }
 
-function argo({ tags, writers }: Marks): ManagingTool | null {
+function argo({ tags, writers }: Marks): ToolManagingWorkload | null {
   const id = (tags['argocd.argoproj.io/tracking-id'] ?? '') || (tags['argocd.argoproj.io/instance'] ?? '');
   if (id === '' && !writers.some((each) => each.startsWith('argocd'))) return null;
   const place = `the source of its Application ${id.split(':')[0] ?? ''}`.trim();
   return { name: 'Argo CD', place, hasChart: tags[managedBy] === 'Helm' };
 }
 
-function helm({ tags, writers }: Marks): ManagingTool | null {
+function helm({ tags, writers }: Marks): ToolManagingWorkload | null {
   const release = tags['meta.helm.sh/release-name'] ?? '';
   return release !== '' || tags[managedBy] === 'Helm' || writers.includes('helm')
     ? { name: 'Helm', place: `the values of its release ${release}`.trim(), hasChart: true }
     : null;
 }
 
-function otherTool({ tags, writers }: Marks): ManagingTool | null {
+function otherTool({ tags, writers }: Marks): ToolManagingWorkload | null {
   // kubebuilder's template has the label `kustomize`, which only renders manifests.
   const label = (tags[managedBy] ?? '').replace(/^(?:kustomize|kubectl).*/, '');
   const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
@@ -84,6 +86,6 @@ function otherTool({ tags, writers }: Marks): ManagingTool | null {
 }
 
 /** Whether the object is managed by server-side apply. The next apply of the old manifests would then conflict with a patch. */
-export function isAppliedOnServer(object: KubeObject | undefined): boolean {
+export function isManagedByServerSideApply(object: KubeObject | undefined): boolean {
   return object?.metadata?.managedFields?.some(({ operation }) => operation === 'Apply') ?? false;
 }

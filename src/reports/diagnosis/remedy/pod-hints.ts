@@ -1,39 +1,44 @@
 /** Advice from the pod of a candidate: its replicas, its CPU limit and its probes. Pure. */
-import { seconds } from '../../../core/message.ts';
-import { patchCommand, placeOfChange, runsAlone, type DeployedCandidate } from './deployed.ts';
-import type { Durations } from './durations.ts';
-import type { ElectingProgram } from './programs.ts';
-import { flagsOf } from './settings.ts';
-import { step, type RemedyStep } from './step.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import {
+  kubectlPatchContainerCommand,
+  adviceWhereToEditWorkload,
+  isSingleReplicaWithRecreate,
+  type CandidateWorkloadAndContainer,
+} from './deployed.ts';
+import type { LeaderElectionDurations } from './durations.ts';
+import type { KnownProgramElectionSettings } from './programs.ts';
+import { commandLineFlagsOfContainer } from './settings.ts';
+import { buildRemedyStep, type RemedyStep } from './step.ts';
 
 /** SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment */
-export const electionOffWarning =
+export const riskOfDisablingElectionWarning =
   'You would lose its protection against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
 
-export function electionOffSettingOf(
-  deployed: DeployedCandidate | null,
-  program: ElectingProgram | null,
+export function settingThatDisablesElection(
+  deployed: CandidateWorkloadAndContainer | null,
+  program: KnownProgramElectionSettings | null,
 ): string | null {
-  const flag = flagsOf(deployed?.container).find(
+  const flag = commandLineFlagsOfContainer(deployed?.container).find(
     ({ name, value }) => /^--?(?:enable-)?leader-elect(?:ion)?$/.test(name) && value !== 'false',
   );
   return flag === undefined ? (program?.off ?? null) : `${flag.name}=false`;
 }
 
-export function singleReplicaHint(
-  deployed: DeployedCandidate,
-  program: ElectingProgram | null,
+export function disableElectionForOneReplicaHint(
+  deployed: CandidateWorkloadAndContainer,
+  program: KnownProgramElectionSettings | null,
 ): RemedyStep | null {
-  if (!runsAlone(deployed)) return null;
-  const off = electionOffSettingOf(deployed, program);
-  const text = `With one replica and the strategy Recreate, you could turn the election off instead${off === null ? ', if the program has a setting for that' : ` (${off})`}. ${electionOffWarning}`;
+  if (!isSingleReplicaWithRecreate(deployed)) return null;
+  const off = settingThatDisablesElection(deployed, program);
+  const text = `With one replica and the strategy Recreate, you could turn the election off instead${off === null ? ', if the program has a setting for that' : ` (${off})`}. ${riskOfDisablingElectionWarning}`;
   return { text, command: null };
 }
 
 /** LIMIT: kubebuilder's template gives half a core. Below that, a burst of work can hold up a renewal for seconds. */
 const smallCores = 0.5;
 
-export function cpuHint({ container }: DeployedCandidate): RemedyStep | null {
+export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
   const limit = container?.resources?.limits?.['cpu'] ?? '';
   const cores = limit.endsWith('m') ? Number(limit.slice(0, -1)) / 1_000 : Number(limit);
   if (!(cores > 0 && cores < smallCores)) return null;
@@ -53,7 +58,11 @@ interface Probe {
 }
 
 /** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults) */
-function probeOf({ container }: DeployedCandidate, kind: 'startup' | 'liveness', leaseMs: number): Probe {
+function probeOf(
+  { container }: CandidateWorkloadAndContainer,
+  kind: 'startup' | 'liveness',
+  leaseMs: number,
+): Probe {
   const probe = container?.[`${kind}Probe`];
   const delayMs = 1_000 * (probe?.initialDelaySeconds ?? 0);
   const periodMs = 1_000 * (probe?.periodSeconds ?? 10);
@@ -65,8 +74,8 @@ function probeOf({ container }: DeployedCandidate, kind: 'startup' | 'liveness',
  * A warning about a probe that may kill a new process while it waits a whole lease for the lock. Most probes pass meanwhile, so a patch is
  * offered only if `hasKilled`.
  */
-export function probeHint(
-  deployed: DeployedCandidate,
+export function probeKillsWaitingCandidateHint(
+  deployed: CandidateWorkloadAndContainer,
   leaseMs: number,
   hasKilled: boolean,
 ): RemedyStep | null {
@@ -77,25 +86,27 @@ export function probeHint(
   if (kind === undefined) return null;
   const { delayMs, failingMs, threshold: value } = probeOf(deployed, kind, leaseMs);
   if (delayMs + failingMs > leaseMs) return null;
-  const text = `The ${kind} probe gives up after ${seconds(delayMs + failingMs)}, and a new process may wait ${seconds(leaseMs)} for the lock. If the probe passes only in the leader, it kills each candidate before it can win: then raise its failureThreshold to ${value}.`;
-  if (!hasKilled) return step([text]);
-  const command = patchCommand(deployed, [{ op: 'add', path: `${kind}Probe/failureThreshold`, value }]);
-  return step([text, placeOfChange(deployed)], command);
+  const text = `The ${kind} probe gives up after ${formatDurationInSeconds(delayMs + failingMs)}, and a new process may wait ${formatDurationInSeconds(leaseMs)} for the lock. If the probe passes only in the leader, it kills each candidate before it can win: then raise its failureThreshold to ${value}.`;
+  if (!hasKilled) return buildRemedyStep([text]);
+  const command = kubectlPatchContainerCommand(deployed, [
+    { op: 'add', path: `${kind}Probe/failureThreshold`, value },
+  ]);
+  return buildRemedyStep([text, adviceWhereToEditWorkload(deployed)], command);
 }
 
 /** A warning about a liveness probe that may fail in an outage. Longer durations are useless if the kubelet kills the leader first. */
-export function outageProbeHint(
-  deployed: DeployedCandidate,
-  program: ElectingProgram | null,
-  durations: Durations,
+export function livenessProbeFailsInOutageHint(
+  deployed: CandidateWorkloadAndContainer,
+  program: KnownProgramElectionSettings | null,
+  durations: LeaderElectionDurations,
 ): RemedyStep | null {
   const probe = deployed.container?.livenessProbe;
   // A TCP probe passes without an API server, because the port stays open.
   if (probe == null || probe.tcpSocket !== undefined) return null;
   const { failingMs, threshold } = probeOf(deployed, 'liveness', durations.leaseMs);
   if (failingMs >= durations.renewDeadlineMs) return null;
-  const kills = `the kubelet kills the leader after about ${seconds(failingMs)} of an outage, whatever its durations`;
-  return step([
+  const kills = `the kubelet kills the leader after about ${formatDurationInSeconds(failingMs)} of an outage, whatever its durations`;
+  return buildRemedyStep([
     program?.probeAsksApiServer === true
       ? `The liveness probe asks the API server, so ${kills}. Raise its failureThreshold to ${threshold} too, or else leave the durations as they are.`
       : `If the liveness probe depends on the API server, ${kills}: then raise its failureThreshold to ${threshold}.`,

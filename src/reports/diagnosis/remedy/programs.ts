@@ -1,12 +1,12 @@
 /** Where common programs and libraries take the durations of their election. Each name was read in the source that its entry gives. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { isIstioLock } from '../../../policy/built-in.ts';
-import type { Durations } from './durations.ts';
+import type { LeaderElectionDurations } from './durations.ts';
 
 /** The unit in which a program takes a duration. `duration` is Go's syntax, such as `90s`. */
 export type DurationUnit = 'duration' | 'seconds' | 'milliseconds';
 
-export interface ElectingProgram {
+export interface KnownProgramElectionSettings {
   readonly name: string;
   /** A program is recognised by the name of its lock, by its image, or by a client of logs/wordings.ts that only it uses. */
   readonly locks?: RegExp;
@@ -16,19 +16,19 @@ export interface ElectingProgram {
    * The names of the program's settings for each duration; empty if the durations are fixed. Flags begin with two dashes. The other names
    * are environment variables, unless `place` is set.
    */
-  readonly settings: Readonly<Partial<Record<keyof Durations, string>>>;
+  readonly settings: Readonly<Partial<Record<keyof LeaderElectionDurations, string>>>;
   /**
    * Says where the settings are, if they are neither flags nor variables. `variable` gives the value of a container's variable, or '' if
    * unknown.
    */
   readonly place?: (variable: (name: string) => string) => string;
   /** The values of the program's Helm chart for the same settings. */
-  readonly chart?: ElectingProgram['settings'];
+  readonly chart?: KnownProgramElectionSettings['settings'];
   readonly unit?: DurationUnit;
   /** The nearest durations that the program can have, if it derives some from the others. */
-  readonly fit?: (wanted: Durations) => Durations;
+  readonly fit?: (wanted: LeaderElectionDurations) => LeaderElectionDurations;
   /** Adds the durations that follow from the known ones. */
-  readonly derive?: (known: Partial<Durations>) => Partial<Durations>;
+  readonly derive?: (known: Partial<LeaderElectionDurations>) => Partial<LeaderElectionDurations>;
   /** Whether the program rejoins the election after a loss, at no further cost. By default, the evidence decides. */
   readonly shrugsOffLoss?: boolean;
   /** The damage that a lease longer than `overMs` does. */
@@ -45,26 +45,26 @@ const named = (
   leaseMs: string,
   renewDeadlineMs: string,
   retryPeriodMs: string,
-): ElectingProgram['settings'] => ({
+): KnownProgramElectionSettings['settings'] => ({
   leaseMs,
   renewDeadlineMs,
   retryPeriodMs,
 });
-const flags = (prefix: string): ElectingProgram['settings'] =>
+const flags = (prefix: string): KnownProgramElectionSettings['settings'] =>
   named(`--${prefix}-lease-duration`, `--${prefix}-renew-deadline`, `--${prefix}-retry-period`);
-const variables = (prefix: string, suffix = ''): ElectingProgram['settings'] =>
+const variables = (prefix: string, suffix = ''): KnownProgramElectionSettings['settings'] =>
   named(
     `${prefix}_LEASE_DURATION${suffix}`,
     `${prefix}_RENEW_DEADLINE${suffix}`,
     `${prefix}_RETRY_PERIOD${suffix}`,
   );
 
-function ofKyverno(retryPeriodMs: number): Durations {
+function ofKyverno(retryPeriodMs: number): LeaderElectionDurations {
   return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
 }
 
 /** SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go */
-const kyverno: ElectingProgram = {
+const kyverno: KnownProgramElectionSettings = {
   name: 'Kyverno',
   locks: /^kyverno-(?:background|cleanup|reports)-controller$/,
   settings: { retryPeriodMs: '--leaderElectionRetryPeriod' },
@@ -75,7 +75,7 @@ const kyverno: ElectingProgram = {
 };
 
 /** SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go */
-const istiod: ElectingProgram = {
+const istiod: KnownProgramElectionSettings = {
   name: 'istiod',
   settings: {},
   shrugsOffLoss: true,
@@ -90,7 +90,7 @@ const holdsAddress = {
   noRelease: 'its identity is the name of a node',
 };
 
-export const knownPrograms: readonly ElectingProgram[] = [
+export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSettings[] = [
   {
     // SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/options/leaderelectionconfig.go
     // SOURCE: https://github.com/k3s-io/k3s/blob/master/pkg/cli/cmds/server.go
@@ -287,15 +287,15 @@ export const knownPrograms: readonly ElectingProgram[] = [
   },
 ];
 
-export function programOf(
+export function identifyKnownProgram(
   described: string,
   client: string | undefined,
   image: string,
-): ElectingProgram | null {
+): KnownProgramElectionSettings | null {
   const lock = parseLockRef(described);
   if (isIstioLock(lock)) return istiod;
   return (
-    knownPrograms.find(
+    knownProgramsWithLeaderElection.find(
       (each) =>
         each.locks?.test(lock.name) === true ||
         each.images?.test(image) === true ||
@@ -308,7 +308,7 @@ const inGo = 'LeaseDuration, RenewDeadline and RetryPeriod';
 const inJava = 'leaseDuration, renewDeadline and retryPeriod';
 
 /** The options of the library behind each client of logs/wordings.ts. The sources are the files beside those that are named there. */
-export const libraryOptions: Readonly<Record<string, string>> = {
+export const durationOptionNamesByLibrary: Readonly<Record<string, string>> = {
   'client-go': `${inGo} in client-go and controller-runtime`,
   'controller-runtime, and the components of Kubernetes': `${inGo} in client-go and controller-runtime`,
   'the Python client': 'lease_duration, renew_deadline and retry_period in the Python client',
@@ -318,9 +318,9 @@ export const libraryOptions: Readonly<Record<string, string>> = {
   Camel: 'leaseDurationMillis, renewDeadlineMillis and retryPeriodMillis in Camel',
 };
 
-export function optionsOf(client: string | undefined): string {
-  return libraryOptions[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
+export function durationOptionNamesOfLibrary(client: string | undefined): string {
+  return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
 /** This client has no durations: its leader is the pod that the lock names, for as long as that pod is ready. */
-export const clientWithoutDurations = 'Spring Cloud Kubernetes';
+export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';

@@ -1,27 +1,27 @@
 /** Checks whether a policy would release this lock early, with the function that `explain` uses. Pure. */
 import { parseLockRef, type LockRef } from '../../../core/lock.ts';
-import { hasPodName } from '../../../core/pod-names.ts';
-import { recordOf } from '../../../core/stamps.ts';
+import { identityContainsPodName } from '../../../core/pod-names.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
 import {
-  failoverOutlookOf,
-  releasingEndOf,
-  type ReleasingEnd,
+  forecastFailoverIfHolderDies,
+  terminationNeededForRelease,
+  type TerminationNeededForRelease,
 } from '../../../enforcement/failover/outlook.ts';
 import { isControlPlaneLock } from '../../../policy/add-ons.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
-import type { DeadHolderSettings, PolicyObject } from '../../../policy/policy.ts';
+import type { DeadHolderSettings, UnvalidatedPolicy } from '../../../policy/policy.ts';
 import { PolicyStore } from '../../../policy/store.ts';
-import { isPartialName } from '../lock-names.ts';
+import { isLockNameIncomplete } from '../lock-names.ts';
 import { isStaticPod } from './deployed.ts';
-import type { LiveLock, RemedyInputs } from './subject.ts';
+import type { CurrentLockInCluster, RemedyInputs } from './subject.ts';
 
 /** Whether a policy would release the lock early. `why` is a clause of a sentence. `isApplied`: such a policy is in force already. */
-export type EarlyReleaseProspect =
+export type EarlyLockReleasePrediction =
   | { readonly kind: 'never'; readonly why: string }
   | { readonly kind: 'unknown'; readonly why: string; readonly isApplied: boolean }
-  | { readonly kind: 'released'; readonly end: ReleasingEnd; readonly isApplied: boolean };
+  | { readonly kind: 'released'; readonly end: TerminationNeededForRelease; readonly isApplied: boolean };
 
-export function prospectOf(subject: RemedyInputs): EarlyReleaseProspect {
+export function predictEarlyLockRelease(subject: RemedyInputs): EarlyLockReleasePrediction {
   const { around, live } = subject;
   const lock = parseLockRef(around.loss.lock);
   const why = lastingObstacle(lock, subject);
@@ -42,33 +42,33 @@ function lastingObstacle(lock: LockRef, { program, deployed, ownNamespace }: Rem
 
 function checked(
   lock: LockRef,
-  { state, olderKind, holder, setup }: LiveLock,
+  { state, olderKind, holder, setup }: CurrentLockInCluster,
   subject: RemedyInputs,
-): EarlyReleaseProspect {
+): EarlyLockReleasePrediction {
   const inForce = setup?.policies.resolve(lock)?.deadHolder;
   const isApplied = inForce !== undefined && releases(inForce);
-  const unknown = (why: string): EarlyReleaseProspect => ({ kind: 'unknown', why, isApplied });
-  const never = (why: string): EarlyReleaseProspect => ({
+  const unknown = (why: string): EarlyLockReleasePrediction => ({ kind: 'unknown', why, isApplied });
+  const never = (why: string): EarlyLockReleasePrediction => ({
     kind: 'never',
     why: `the lock is not released early: ${why}`,
   });
-  const identity = recordOf(state)?.holder ?? null;
+  const identity = lockRecordOf(state)?.holder ?? null;
   if (identity === null) return unknown('nobody holds the lock now');
   if (holder === null) return unknown('the pod of its holder was not found');
 
   const container = isApplied ? inForce.container : (subject.deployed?.container?.name ?? null);
   const { pod, report } = holder;
   const held = { kind: lock.kind, state, pod, report, olderKind, obstacle: setup?.obstacle ?? null };
-  const outlook = failoverOutlookOf({ ...held, deadHolder: { action: 'Release', container } });
+  const outlook = forecastFailoverIfHolderDies({ ...held, deadHolder: { action: 'Release', container } });
   if (outlook?.action === 'Wait') return never(outlook.why);
   if (setup === null) return unknown('the policies were not read');
   const rival = isApplied ? null : overruling(lock, setup.policies, subject);
   if (rival !== null) return never(`${rival} says so, and would overrule a new policy`);
-  if (!holder.isSeen && !hasPodName(identity, pod.name))
+  if (!holder.isSeen && !identityContainsPodName(identity, pod.name))
     return unknown('lockwarden has not seen a pod take it');
   if (container === null && report.containers.length > 1)
     return unknown('the policy must name the container that runs the election');
-  const end = releasingEndOf(report, state);
+  const end = terminationNeededForRelease(report, state);
   return end === null ? unknown('the clock of its holder is off') : { kind: 'released', end, isApplied };
 }
 
@@ -78,15 +78,15 @@ function releases({ action }: DeadHolderSettings): boolean {
 
 /** The policy that would win against the proposed one. */
 function overruling(lock: LockRef, policies: PolicyStore, subject: RemedyInputs): string | null {
-  const proposed = new PolicyStore(subject.ownNamespace).put(releasePolicyFor(subject).policy);
+  const proposed = new PolicyStore(subject.ownNamespace).put(proposeEarlyReleasePolicy(subject).policy);
   const effective = proposed.ok ? policies.resolverWith(proposed.policy)(lock) : null;
   return effective === null || releases(effective.deadHolder)
     ? null
     : (effective.sources.get('deadHolder') ?? null);
 }
 
-export interface ReleasePolicyProposal {
-  readonly policy: PolicyObject;
+export interface ProposedEarlyReleasePolicy {
+  readonly policy: UnvalidatedPolicy;
   /** The namespace and the name of the lock. */
   readonly namespace: string;
   readonly name: string;
@@ -94,11 +94,11 @@ export interface ReleasePolicyProposal {
 }
 
 /** The policy that releases only this lock. */
-export function releasePolicyFor({ around, deployed }: RemedyInputs): ReleasePolicyProposal {
+export function proposeEarlyReleasePolicy({ around, deployed }: RemedyInputs): ProposedEarlyReleasePolicy {
   const lock = parseLockRef(around.loss.lock);
   // The API server rejects these placeholders in capitals, so the policy cannot be applied before they are filled in.
-  const namespace = isPartialName(lock.namespace) ? 'NAMESPACE' : lock.namespace;
-  const name = isPartialName(lock.name) ? 'NAME' : lock.name;
+  const namespace = isLockNameIncomplete(lock.namespace) ? 'NAMESPACE' : lock.namespace;
+  const name = isLockNameIncomplete(lock.name) ? 'NAME' : lock.name;
   const isAmbiguous = deployed !== null && deployed.container === null;
   const container = isAmbiguous ? 'CONTAINER' : (deployed?.container?.name ?? '');
   const isClusterWide = isExcludedNamespace(namespace);
@@ -111,6 +111,6 @@ export function releasePolicyFor({ around, deployed }: RemedyInputs): ReleasePol
     match: { kinds: ['Lease'], ...(isClusterWide && { namespaces: [namespace] }), names: [name] },
     deadHolder: { action: 'Release', ...(container !== '' && { container }) },
   };
-  const hasBlanks = isAmbiguous || isPartialName(lock.namespace + lock.name);
+  const hasBlanks = isAmbiguous || isLockNameIncomplete(lock.namespace + lock.name);
   return { policy: { ref, generation: 1, spec }, namespace, name, hasBlanks };
 }

@@ -1,12 +1,20 @@
 /** The reasons not to lengthen a lease: it would do harm, the program does not need it, or it is long enough. Pure. */
-import { seconds } from '../../../core/message.ts';
-import { hasNodeName, hasPodName, hostInIdentity } from '../../../core/pod-names.ts';
-import { recordOf } from '../../../core/stamps.ts';
-import { hasOutlivedTerm, type LossCause } from '../evidence.ts';
+import { formatDurationInSeconds } from '../../../core/message.ts';
+import {
+  identityContainsNodeName,
+  identityContainsPodName,
+  hostInIdentity,
+} from '../../../core/pod-names.ts';
+import { lockRecordOf } from '../../../core/stamps.ts';
+import { hasGivenUpOnlyAfterTakeover, type LockLossCause } from '../evidence.ts';
 import { usualDeadlineMs } from '../timing.ts';
-import { isOwnedBy, isStaticPod } from './deployed.ts';
-import { ampleDeadlineMs, type Durations, type FaultLength } from './durations.ts';
-import { paragraph } from './step.ts';
+import { hasPodOwnerOfKind, isStaticPod } from './deployed.ts';
+import {
+  sufficientRenewDeadlineMs,
+  type LeaderElectionDurations,
+  type FaultDurationEstimate,
+} from './durations.ts';
+import { joinApplicableSentences } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
 const leave = 'Leave the durations as they are.';
@@ -17,22 +25,30 @@ const leave = 'Leave the durations as they are.';
 const leastMargin = 1.2;
 
 /** Why longer durations would do harm after this loss; null if nothing points to a freeze, or a fence rejects late writes. */
-export function whyLongerLeaseHarms(cause: LossCause, { around, live }: RemedyInputs): string | null {
+export function whyLongerLeaseRisksSplitBrain(
+  cause: LockLossCause,
+  { around, live }: RemedyInputs,
+): string | null {
   const { loss, leaseMs, failures, isAudited } = around;
   const hasTried = failures.length > 0 && (loss.gaveUpMs ?? Infinity) <= loss.atMs + leaseMs;
   const wasSilent = failures.length === 0 && isAudited;
   const mayBeFrozen =
-    cause === 'Unknown' ? hasOutlivedTerm(loss) || wasSilent : cause === 'HolderStalled' && !hasTried;
+    cause === 'Unknown'
+      ? hasGivenUpOnlyAfterTakeover(loss) || wasSilent
+      : cause === 'HolderStalled' && !hasTried;
   return mayBeFrozen && live?.isFenced !== true
     ? `${leave} A leader that was frozen works on without its lock until its renew deadline, so a longer deadline means a longer split brain.`
     : null;
 }
 
 /** Why this program is better off without the `needed` durations; null if it is not. */
-export function whyLongerLeaseIsUnsuited(subject: RemedyInputs, needed: Durations): string | null {
+export function whyProgramShouldKeepShortLease(
+  subject: RemedyInputs,
+  needed: LeaderElectionDurations,
+): string | null {
   const { program, deployed } = subject;
   const { harm } = program ?? {};
-  const cost = `A renew deadline of ${seconds(needed.renewDeadlineMs)} needs a lease of ${seconds(needed.leaseMs)}`;
+  const cost = `A renew deadline of ${formatDurationInSeconds(needed.renewDeadlineMs)} needs a lease of ${formatDurationInSeconds(needed.leaseMs)}`;
   const isRepaired = harm?.repairedImages?.test(deployed?.container?.image ?? '') === true;
   if (harm !== undefined && needed.leaseMs > harm.overMs && !isRepaired)
     return `${leave} ${cost}. ${harm.text}`;
@@ -54,20 +70,21 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
 }
 
 /** Whether the workload got a longer lease or deadline after the loss. */
-export function wasLengthened({ past, present }: RemedyInputs): boolean {
+export function wereDurationsRaisedSinceLoss({ past, present }: RemedyInputs): boolean {
   return (['leaseMs', 'renewDeadlineMs'] as const).some(
     (key) => (present[key] ?? 0) > (past[key] ?? Infinity),
   );
 }
 
 /** The renew deadline that the program has now. A lock does not store it, so it may be an estimate. */
-export function presentDeadlineMs(subject: RemedyInputs): number {
+export function currentRenewDeadlineMs(subject: RemedyInputs): number {
   const { present, settings, program, around } = subject;
   if (present.renewDeadlineMs !== undefined) return present.renewDeadlineMs;
   if (settings.leaseMs !== undefined && program?.settings.renewDeadlineMs !== undefined)
     return usualDeadlineMs;
   const { gaveUpMs, atMs, isLastRenewal } = around.loss;
-  const triedMs = gaveUpMs !== null && isLastRenewal && !wasLengthened(subject) ? gaveUpMs - atMs : Infinity;
+  const triedMs =
+    gaveUpMs !== null && isLastRenewal && !wereDurationsRaisedSinceLoss(subject) ? gaveUpMs - atMs : Infinity;
   return Math.min(triedMs, Math.floor((present.leaseMs ?? 0) / 1_500) * 1_000);
 }
 
@@ -75,32 +92,32 @@ export function presentDeadlineMs(subject: RemedyInputs): number {
  * Why the present durations are long enough; null if they are not. The estimate of a fault changes as its evidence expires, and a leader
  * that gives up has always met a fault as long as its deadline. Neither may make a remedy grow.
  */
-export function whyDurationsSuffice(
+export function whyCurrentDurationsSuffice(
   subject: RemedyInputs,
-  fault: FaultLength,
-  needed: Durations,
+  fault: FaultDurationEstimate,
+  needed: LeaderElectionDurations,
 ): string | null {
   const { leaseMs, renewDeadlineMs } = subject.present;
-  const deadlineMs = presentDeadlineMs(subject);
-  const isNew = wasLengthened(subject);
+  const deadlineMs = currentRenewDeadlineMs(subject);
+  const isNew = wereDurationsRaisedSinceLoss(subject);
   const enoughMs = Math.min(
     needed.renewDeadlineMs,
-    ampleDeadlineMs,
+    sufficientRenewDeadlineMs,
     isNew ? leastMargin * fault.ms : Infinity,
   );
   if (deadlineMs < enoughMs) return null;
-  const outlasted = `a fault of ${seconds(Math.floor(deadlineMs / 1_500) * 1_000)}`;
-  return paragraph([
+  const outlasted = `a fault of ${formatDurationInSeconds(Math.floor(deadlineMs / 1_500) * 1_000)}`;
+  return joinApplicableSentences([
     leave,
     renewDeadlineMs === undefined
-      ? `The lease is ${seconds(leaseMs ?? 0)}, which outlasts ${outlasted} if the renew deadline is about ${seconds(deadlineMs)}.`
-      : `The renew deadline is ${seconds(deadlineMs)}, which outlasts ${outlasted} if the program retries until that deadline.`,
+      ? `The lease is ${formatDurationInSeconds(leaseMs ?? 0)}, which outlasts ${outlasted} if the renew deadline is about ${formatDurationInSeconds(deadlineMs)}.`
+      : `The renew deadline is ${formatDurationInSeconds(deadlineMs)}, which outlasts ${outlasted} if the program retries until that deadline.`,
     isNew ? 'The workload got these durations after the incident.' : 'Repair a fault that lasts longer.',
   ]);
 }
 
 /** A warning for an unknown program that is tied to its node; null for the others. */
-export function nodeWarning(
+export function nodeBoundLeaderWarning(
   { program, deployed, around, live }: RemedyInputs,
   leaseMs: number,
 ): string | null {
@@ -108,16 +125,16 @@ export function nodeWarning(
   const { pod } = deployed;
   const namesNode = (holder: string | null = null): boolean =>
     holder !== null &&
-    hasNodeName(holder, pod.spec?.nodeName ?? '') &&
-    !hasPodName(holder, pod.metadata?.name ?? '');
+    identityContainsNodeName(holder, pod.spec?.nodeName ?? '') &&
+    !identityContainsPodName(holder, pod.metadata?.name ?? '');
   const sign = [
-    isOwnedBy(deployed, 'DaemonSet') && 'runs in a DaemonSet',
+    hasPodOwnerOfKind(deployed, 'DaemonSet') && 'runs in a DaemonSet',
     isStaticPod(deployed) && 'runs in a static pod',
     pod.spec?.hostNetwork === true && 'uses the host’s network',
-    (namesNode(around.loss.holder) || namesNode(recordOf(live?.state ?? null)?.holder)) &&
+    (namesNode(around.loss.holder) || namesNode(lockRecordOf(live?.state ?? null)?.holder)) &&
       'goes by the name of its node',
   ].find((each) => each !== false);
   return sign === undefined
     ? null
-    : `The leader ${sign}, so its lock may move an address or a volume. If it does, leave the durations as they are: that would stay on a dead node for ${seconds(leaseMs)}.`;
+    : `The leader ${sign}, so its lock may move an address or a volume. If it does, leave the durations as they are: that would stay on a dead node for ${formatDurationInSeconds(leaseMs)}.`;
 }

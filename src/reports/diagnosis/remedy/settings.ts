@@ -1,24 +1,33 @@
 /** Reads the durations of an election from the flags and variables of a container, and says how to change them. Pure. */
 import type { Container, Pod } from '../../../api-server/objects.ts';
-import { durationMs } from '../../../policy/duration.ts';
-import { shellWord } from '../../../text/print/shell.ts';
-import { kubectlFor, patchCommand, type ContainerChange, type DeployedCandidate } from './deployed.ts';
-import type { Durations } from './durations.ts';
-import type { ElectingProgram, DurationUnit } from './programs.ts';
+import { parseDurationToMs } from '../../../policy/duration.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import {
+  kubectlCommandForWorkload,
+  kubectlPatchContainerCommand,
+  type ContainerJsonPatchOperation,
+  type CandidateWorkloadAndContainer,
+} from './deployed.ts';
+import type { LeaderElectionDurations } from './durations.ts';
+import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
 
 /** A flag or a variable of a container. */
-export interface ContainerSetting {
+export interface ContainerFlagOrEnvVar {
   readonly name: string;
   readonly value: string;
   /** Where a flag's value is in `command` or `args`. One entry there may be a whole shell script. */
   readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
 }
 
-export type DurationSettings = Readonly<Partial<Record<keyof Durations, ContainerSetting>>>;
+export type ElectionDurationFlagsOrEnvVars = Readonly<
+  Partial<Record<keyof LeaderElectionDurations, ContainerFlagOrEnvVar>>
+>;
 
 const keys = ['leaseMs', 'renewDeadlineMs', 'retryPeriodMs'] as const;
 
-export function flagsOf(container: Container | null | undefined): readonly ContainerSetting[] {
+export function commandLineFlagsOfContainer(
+  container: Container | null | undefined,
+): readonly ContainerFlagOrEnvVar[] {
   const words = (['command', 'args'] as const).flatMap((list) =>
     (container?.[list] ?? []).map((text, index) => ({ path: `${list}/${index}`, text })),
   );
@@ -36,11 +45,13 @@ export function flagsOf(container: Container | null | undefined): readonly Conta
   );
 }
 
-export function variablesOf(container: Container | null | undefined): readonly ContainerSetting[] {
+export function envVarsOfContainer(
+  container: Container | null | undefined,
+): readonly ContainerFlagOrEnvVar[] {
   return container?.env?.map(({ name = '', value = '' }) => ({ name, value })) ?? [];
 }
 
-const meanings: Readonly<Record<keyof Durations, RegExp>> = {
+const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
   leaseMs: /leaseduration/,
   renewDeadlineMs: /renew(?:al)?(?:deadline|duration)/,
   retryPeriodMs: /retryperiod/,
@@ -52,27 +63,27 @@ const election = /leader|(?<!s)elect/i;
  * Whether a flag or variable sets the duration `key`. A program has other leases and retries too, so the name must mention the election, or
  * say nothing else.
  */
-function means(key: keyof Durations, name: string): boolean {
+function means(key: keyof LeaderElectionDurations, name: string): boolean {
   const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
   const rest = letters.replace(meanings[key], '');
   return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
 /** The flags and variables that set the durations of the election. The last one counts, and a flag beats a variable. */
-export function durationSettingsOf(
+export function findElectionDurationSettings(
   container: Container | null | undefined,
-  program: ElectingProgram | null,
-): DurationSettings {
-  const all = [...variablesOf(container), ...flagsOf(container)];
+  program: KnownProgramElectionSettings | null,
+): ElectionDurationFlagsOrEnvVars {
+  const all = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)];
   return program === null
     ? guessedSettings(all)
     : lastOfEach(all, (key, { name }) => name.replace(/^-+/, '--') === program.settings[key]);
 }
 
 function lastOfEach(
-  all: readonly ContainerSetting[],
-  isFor: (key: keyof Durations, setting: ContainerSetting) => boolean,
-): DurationSettings {
+  all: readonly ContainerFlagOrEnvVar[],
+  isFor: (key: keyof LeaderElectionDurations, setting: ContainerFlagOrEnvVar) => boolean,
+): ElectionDurationFlagsOrEnvVars {
   return Object.fromEntries(keys.map((key) => [key, all.findLast((each) => isFor(key, each))]));
 }
 
@@ -80,25 +91,26 @@ function lastOfEach(
  * Guesses the settings of an unknown program from their names. A plain name such as `--retry-period` may pace the program's work, which a
  * remedy must not change.
  */
-function guessedSettings(all: readonly ContainerSetting[]): DurationSettings {
+function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDurationFlagsOrEnvVars {
   const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
-  const mayBePlain = (key: keyof Durations): boolean => named.length < 2 && !named.includes(key);
+  const mayBePlain = (key: keyof LeaderElectionDurations): boolean =>
+    named.length < 2 && !named.includes(key);
   const settings = lastOfEach(
     all,
     (key, each) =>
       means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
   );
   // No elector starts with a retry period that is as long as its renew deadline.
-  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = presentDurations(settings);
+  const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
   return retryPeriodMs < renewDeadlineMs
     ? settings
     : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
 /** The name of the only container whose flags or variables mention an election. */
-export function electingContainerOf(pod: Pod): string | undefined {
+export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   const elects = (container: Container): boolean =>
-    [...variablesOf(container), ...flagsOf(container)].some(
+    [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
       ({ name }) => /leader.?elect/i.test(name) || means('leaseMs', name),
     );
   const [only, ...others] = pod.spec?.containers?.filter(elects) ?? [];
@@ -106,35 +118,37 @@ export function electingContainerOf(pod: Pod): string | undefined {
 }
 
 /** The unit of a setting's value. Null for a value that the pod takes from elsewhere, such as a ConfigMap. */
-function unitOf({ name, value }: ContainerSetting): DurationUnit | null {
-  if (durationMs(value) !== null) return 'duration';
+function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
+  if (parseDurationToMs(value) !== null) return 'duration';
   if (!/^\d+$/.test(value)) return null;
   return /(?:ms|millis\w*)$/i.test(name) || Number(value) >= 1_000 ? 'milliseconds' : 'seconds';
 }
 
-export function presentDurations(settings: DurationSettings): Partial<Durations> {
+export function parseConfiguredElectionDurations(
+  settings: ElectionDurationFlagsOrEnvVars,
+): Partial<LeaderElectionDurations> {
   const entries = keys.flatMap((key) => {
     const setting = settings[key];
     const unit = setting && unitOf(setting);
     if (setting === undefined || unit == null) return [];
-    const ms = durationMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
+    const ms = parseDurationToMs(setting.value) ?? Number(setting.value) * (unit === 'seconds' ? 1_000 : 1);
     return [[key, ms] as const];
   });
   return Object.fromEntries(entries);
 }
 
-export interface SettingChange {
+export interface FlagOrEnvVarChange {
   readonly name: string;
   readonly value: string;
-  readonly present: ContainerSetting | undefined;
+  readonly present: ContainerFlagOrEnvVar | undefined;
 }
 
 /** The settings to change for the given durations. Only names that the container or the table of programs has are used. */
-export function changesFor(
-  durations: Durations,
-  settings: DurationSettings,
-  program: ElectingProgram | null,
-): readonly SettingChange[] {
+export function settingChangesForDurations(
+  durations: LeaderElectionDurations,
+  settings: ElectionDurationFlagsOrEnvVars,
+  program: KnownProgramElectionSettings | null,
+): readonly FlagOrEnvVarChange[] {
   return keys.flatMap((key) => {
     const present = settings[key];
     const name = present?.name ?? program?.settings[key];
@@ -147,29 +161,32 @@ export function changesFor(
 }
 
 /** The commands that make the changes; null if they must be made by hand. */
-export function changeCommand(deployed: DeployedCandidate, changes: readonly SettingChange[]): string | null {
+export function kubectlCommandsToChangeSettings(
+  deployed: CandidateWorkloadAndContainer,
+  changes: readonly FlagOrEnvVarChange[],
+): string | null {
   const { flags = [], variables = [] } = Object.groupBy(changes, ({ name }) =>
     name.startsWith('-') ? 'flags' : 'variables',
   );
   const patch = flagChanges(deployed.container, flags);
-  const setEnv = kubectlFor(deployed, 'set env');
+  const setEnv = kubectlCommandForWorkload(deployed, 'set env');
   if (patch === null || setEnv === null) return null;
-  const assignments = variables.map(({ name, value }) => shellWord(`${name}=${value}`));
-  const container = shellWord(deployed.container?.name ?? '');
+  const assignments = variables.map(({ name, value }) => quoteForShell(`${name}=${value}`));
+  const container = quoteForShell(deployed.container?.name ?? '');
   return [
-    ...(flags.length === 0 ? [] : [patchCommand(deployed, patch)]),
+    ...(flags.length === 0 ? [] : [kubectlPatchContainerCommand(deployed, patch)]),
     ...(variables.length === 0 ? [] : [`${setEnv} -c ${container} ${assignments.join(' ')}`]),
   ].join('\n');
 }
 
 function flagChanges(
   container: Container | null,
-  flags: readonly SettingChange[],
-): readonly ContainerChange[] | null {
+  flags: readonly FlagOrEnvVarChange[],
+): readonly ContainerJsonPatchOperation[] | null {
   const words = new Map<string, string>();
   const added: string[] = [];
   // Values are replaced from the end of each argument, so that the offsets before them stay valid.
-  const offsetOf = ({ present }: SettingChange): number => present?.word?.offset ?? 0;
+  const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
   for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
     if (present?.word === undefined) added.push(`${name}=${value}`);
     else {

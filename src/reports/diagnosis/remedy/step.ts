@@ -10,10 +10,10 @@ export interface RemedyStep {
 type Sentences = readonly (string | false | null | undefined)[];
 
 /** Joins the sentences that apply. */
-export function paragraph(sentences: Sentences): string {
+export function joinApplicableSentences(sentences: Sentences): string {
   return sentences.filter((each) => typeof each === 'string').join(' ');
 }
 
-export function step(sentences: Sentences, command: string | null = null): RemedyStep {
-  return { text: paragraph(sentences), command };
+export function buildRemedyStep(sentences: Sentences, command: string | null = null): RemedyStep {
+  return { text: joinApplicableSentences(sentences), command };
 }

@@ -1,17 +1,20 @@
 /** Describes a time in which two pods worked at once: its evidence, and its cure. Pure. */
 import { parseLockRef } from '../../../core/lock.ts';
-import { identityPattern, workloadsOf } from '../../../enforcement/fence/pods.ts';
+import {
+  workloadHolderIdentityPattern,
+  possibleWorkloadNamesOfPod,
+} from '../../../enforcement/fence/pods.ts';
 import { isExcludedNamespace } from '../../../policy/built-in.ts';
-import { shellWord } from '../../../text/print/shell.ts';
-import { counted, instantText, listed } from '../../../text/print/words.ts';
-import { ownIdentityAdvice } from '../advice.ts';
+import { quoteForShell } from '../../../text/print/shell.ts';
+import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
+import { uniqueIdentityAdvice } from '../advice.ts';
 import { truncatedIdentity } from '../evidence.ts';
-import type { WorkOverlap, OverlapCause } from './overlaps.ts';
-import type { PodTerm } from './role.ts';
+import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
+import type { LeadershipTermOfPod } from './role.ts';
 
 /** A time in which two pods worked at once, as the JSON of `diagnose` has it. Times are RFC 3339. */
-export interface ConcurrentWork {
-  readonly cause: OverlapCause['cause'];
+export interface ConcurrentPodWritesReport {
+  readonly cause: ConcurrentPodWritesCause['cause'];
   readonly isTwoLeaders: boolean;
   /** Whether a fence has rejected every change that a former holder tried after its term. */
   readonly isFenced: boolean;
@@ -26,7 +29,10 @@ export interface ConcurrentWork {
 }
 
 /** Puts an overlap into words. `hasLeases` tells whether the audit log has a write to any Lease. */
-export function concurrentWorkOf(overlap: WorkOverlap, hasLeases: boolean): ConcurrentWork {
+export function describeConcurrentPodWrites(
+  overlap: ConcurrentPodWritesPeriod,
+  hasLeases: boolean,
+): ConcurrentPodWritesReport {
   const { sign, writer, pods, objects, fromMs, toMs } = overlap;
   const doubt = sign.cause === 'NoElection' ? doubtOf(overlap, hasLeases) : null;
   const [locks, writes] = [doubt?.evidence ?? lockEvidence(sign), writeEvidence(overlap)];
@@ -45,12 +51,15 @@ export function concurrentWorkOf(overlap: WorkOverlap, hasLeases: boolean): Conc
   };
 }
 
-function isFenced({ late }: WorkOverlap): boolean {
+function isFenced({ late }: ConcurrentPodWritesPeriod): boolean {
   return late.rejected > 0 && late.stored === 0;
 }
 
 /** Why the log may hide an election; null if it would show one. */
-function doubtOf({ writer }: WorkOverlap, hasLeases: boolean): Record<'evidence' | 'advice', string> | null {
+function doubtOf(
+  { writer }: ConcurrentPodWritesPeriod,
+  hasLeases: boolean,
+): Record<'evidence' | 'advice', string> | null {
   const [lock] = writer.locks.length === 0 ? writer.possibleLocks.names : [];
   if (lock !== undefined)
     return {
@@ -66,14 +75,24 @@ function doubtOf({ writer }: WorkOverlap, hasLeases: boolean): Record<'evidence'
   };
 }
 
-function writeEvidence({ sign, pods, objects, turns, late, impersonated }: WorkOverlap): readonly string[] {
+function writeEvidence({
+  sign,
+  pods,
+  objects,
+  turns,
+  late,
+  impersonated,
+}: ConcurrentPodWritesPeriod): readonly string[] {
   const isFormer = sign.cause === 'FormerLeader';
-  const stored = `The log has ${counted(late.stored, 'late write')}.`;
-  const did = late.stored > 0 ? `wrote ${listed(objects)}. ${stored}` : `tried to change ${listed(objects)}.`;
+  const stored = `The log has ${countWithNoun(late.stored, 'late write')}.`;
+  const did =
+    late.stored > 0
+      ? `wrote ${joinAsEnglishList(objects)}. ${stored}`
+      : `tried to change ${joinAsEnglishList(objects)}.`;
   return [
     isFormer && `After that, ${nameOf(sign.terms[0])} still ${did}`,
     turns > 0 &&
-      `The pods ${listed(pods)} took ${counted(turns, 'turn')} in writing objects such as ${listed(objects)}.`,
+      `The pods ${joinAsEnglishList(pods)} took ${countWithNoun(turns, 'turn')} in writing objects such as ${joinAsEnglishList(objects)}.`,
     !isFormer &&
       late.stored > 0 &&
       `One pod went on writing after its renewals had stopped, or were rejected. ${stored}`,
@@ -81,18 +100,18 @@ function writeEvidence({ sign, pods, objects, turns, late, impersonated }: WorkO
       impersonated !== null &&
       `Writes were made by impersonation, as ${impersonated}, which no fence covers.`,
     late.rejected > 0 &&
-      `The fence rejected ${counted(late.rejected, late.stored > 0 ? 'other late change' : 'late change')}.`,
+      `The fence rejected ${countWithNoun(late.rejected, late.stored > 0 ? 'other late change' : 'late change')}.`,
     late.unchanged > 0 &&
-      `${counted(late.unchanged, 'update')} of the same resources passed. A fence allows that only if nothing changes, or if it does not select the object.`,
+      `${countWithNoun(late.unchanged, 'update')} of the same resources passed. A fence allows that only if nothing changes, or if it does not select the object.`,
   ].filter((each) => each !== false);
 }
 
-function lockEvidence({ cause, terms }: OverlapCause): string {
+function lockEvidence({ cause, terms }: ConcurrentPodWritesCause): string {
   switch (cause) {
     case 'FormerLeader':
-      return `The pod ${nameOf(terms[0])} last wrote ${terms[0].lock} at ${instantText(terms[0].renewedMs)}, and the pod ${nameOf(terms[1])} took it at ${instantText(terms[1].fromMs)}.`;
+      return `The pod ${nameOf(terms[0])} last wrote ${terms[0].lock} at ${formatRfc3339Seconds(terms[0].renewedMs)}, and the pod ${nameOf(terms[1])} took it at ${formatRfc3339Seconds(terms[1].fromMs)}.`;
     case 'SharedIdentity': {
-      const both = `${listed(terms.map(nameOf))} both renewed ${terms[0].lock}`;
+      const both = `${joinAsEnglishList(terms.map(nameOf))} both renewed ${terms[0].lock}`;
       const identity = truncatedIdentity(terms[0].record?.holder ?? null);
       return identity === null
         ? `${both}. The log lacks its content, so check that this Lease is an election, and not a heartbeat that the pods share on purpose.`
@@ -109,7 +128,7 @@ function lockEvidence({ cause, terms }: OverlapCause): string {
   }
 }
 
-function adviceOf(overlap: WorkOverlap): string {
+function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
   const { cause, terms, isTwoLeaders } = overlap.sign;
   const stop = 'Make the program stop its work before it gives up the lock, and exit when it loses it.';
   if (isFenced(overlap)) return `Keep the fence. It does not cover work outside the Kubernetes API. ${stop}`;
@@ -120,49 +139,52 @@ function adviceOf(overlap: WorkOverlap): string {
     'Turn the election on in every pod. The program’s --help names the flag, which is often --leader-elect or --enable-leader-election.';
   switch (cause) {
     case 'FormerLeader':
-      return `${unless('its container had restarted, and standbys write these objects too')}${stop}${haveOneIdentity(...terms) ? ` ${ownIdentityAdvice}` : fenceFor(terms[0], overlap)}`;
+      return `${unless('its container had restarted, and standbys write these objects too')}${stop}${haveOneIdentity(...terms) ? ` ${uniqueIdentityAdvice}` : fenceFor(terms[0], overlap)}`;
     case 'SharedIdentity':
-      return `${ownIdentityAdvice} Until then, the policy policies/one-pod-per-identity lets only the first pod keep the lock.`;
+      return `${uniqueIdentityAdvice} Until then, the policy policies/one-pod-per-identity lets only the first pod keep the lock.`;
     case 'TwoLocks':
       return `${unless('the pods are shards that share these objects on purpose')}Give all pods one lock name, in one namespace. To rename a lock, stop the old pods before the new ones start, as the strategy Recreate does.`;
     case 'StandbyWorks':
       return `${unless(onPurpose)}${flag} Start the work only after the pod has won.${fenceFor(terms[0], overlap)}`;
     case 'Unknown':
-      return `See whether ${getCommand(terms[0].lock)} shows an acquireTime. If so, it is an election. ${ownIdentityAdvice}`;
+      return `See whether ${getCommand(terms[0].lock)} shows an acquireTime. If so, it is an election. ${uniqueIdentityAdvice}`;
     case 'NoElection':
       return `${unless(onPurpose)}${flag} If the program has none, run one replica with the strategy Recreate.`;
   }
 }
 
 /** Whether two terms have the same identity. A fence cannot tell their pods apart. */
-function haveOneIdentity(a: PodTerm, b: PodTerm): boolean {
+function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
   return a.record !== null && a.record.holder === b.record?.holder;
 }
 
 /** The sentence that advises a fence; empty if none would help. It names `fence suggest` only for a lock that this command accepts. */
 function fenceFor(
-  term: PodTerm,
-  { writer: { fencedMs }, impersonated, hasSeveralLocks }: WorkOverlap,
+  term: LeadershipTermOfPod,
+  { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,
 ): string {
   const { kind, namespace, name } = parseLockRef(term.lock);
-  const [workload] = workloadsOf(term.writer.name);
+  const [workload] = possibleWorkloadNamesOfPod(term.writer.name);
   if (impersonated !== null) return '';
   if (fencedMs !== null)
-    return ` A fence rejected a write of this ServiceAccount at ${instantText(fencedMs)}, but not these: check that it is in Deny, and covers them.`;
+    return ` A fence rejected a write of this ServiceAccount at ${formatRfc3339Seconds(fencedMs)}, but not these: check that it is in Deny, and covers them.`;
   if (kind !== 'Lease' || namespace !== term.writer.namespace || isExcludedNamespace(namespace)) return '';
   const identity = term.record?.holder ?? null;
-  if (workload === undefined || (identity !== null && !new RegExp(identityPattern(workload)).test(identity)))
+  if (
+    workload === undefined ||
+    (identity !== null && !new RegExp(workloadHolderIdentityPattern(workload)).test(identity))
+  )
     return '';
   const effect = `${identity === null ? 'If the holder’s identity begins with its pod’s name, a' : 'A'} fence makes the API server reject such writes`;
   if (hasSeveralLocks) return ` ${effect}. Write it by hand, because these pods hold several locks.`;
-  return ` ${effect}: \`lockwarden fence suggest ${shellWord(`lease/${name}`)} -n ${shellWord(namespace)} --audit-log FILE\`.`;
+  return ` ${effect}: \`lockwarden fence suggest ${quoteForShell(`lease/${name}`)} -n ${quoteForShell(namespace)} --audit-log FILE\`.`;
 }
 
 function getCommand(lock: string): string {
   const { kind, namespace, name } = parseLockRef(lock);
-  return `\`kubectl get ${shellWord(`${kind.toLowerCase()}/${name}`)} -n ${shellWord(namespace)} -o yaml\``;
+  return `\`kubectl get ${quoteForShell(`${kind.toLowerCase()}/${name}`)} -n ${quoteForShell(namespace)} -o yaml\``;
 }
 
-function nameOf({ writer }: PodTerm): string {
+function nameOf({ writer }: LeadershipTermOfPod): string {
   return `${writer.namespace}/${writer.name}`;
 }

@@ -3,31 +3,31 @@
  * a former holder still wrote. The locks tell the cause. Some programs write from all replicas on purpose, so the signs alone never mean
  * two leaders. Pure.
  */
-import { areReplicas, hasPodName } from '../../../core/pod-names.ts';
+import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
 import { describeResource } from '../../../enforcement/fence/resources.ts';
-import type { TokenPod } from '../../history/event.ts';
-import { areSimultaneous } from '../../history/term.ts';
-import { setNewest } from '../../records/lru.ts';
-import type { Loss } from '../evidence.ts';
-import { isLockRenamed, type HolderSuccession } from '../renamed.ts';
+import type { PodBoundToToken } from '../../history/event.ts';
+import { doLeadershipTermsOverlap } from '../../history/term.ts';
+import { setInLruMap } from '../../records/lru.ts';
+import type { LockLoss } from '../evidence.ts';
+import { wasLockRenamedByRollout, type HolderPodWithPredecessors } from '../renamed.ts';
 import { usualDeadlineMs } from '../timing.ts';
-import { PossibleLocks } from './possible-locks.ts';
-import type { PodRequest, PodTerm, PodRole } from './role.ts';
+import { LockLikeObjectDetector } from './possible-locks.ts';
+import type { PodRequestInAuditLog, LeadershipTermOfPod, PodElectionRole } from './role.ts';
 
 /** A cause, with the terms that show it. `Unknown`: the pods patch one Lease of unknown content. */
-export type OverlapCause = { readonly isTwoLeaders: boolean } & (
+export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
   | {
       readonly cause: 'FormerLeader' | 'TwoLocks' | 'SharedIdentity';
-      readonly terms: readonly [PodTerm, PodTerm];
+      readonly terms: readonly [LeadershipTermOfPod, LeadershipTermOfPod];
     }
-  | { readonly cause: 'StandbyWorks' | 'Unknown'; readonly terms: readonly [PodTerm] }
+  | { readonly cause: 'StandbyWorks' | 'Unknown'; readonly terms: readonly [LeadershipTermOfPod] }
   | { readonly cause: 'NoElection'; readonly terms: readonly [] }
 );
 
-export interface WorkOverlap {
-  readonly writer: AuditedUser;
+export interface ConcurrentPodWritesPeriod {
+  readonly writer: UserWritesInAuditLog;
   /** The first sign of two leaders, or else the first sign. */
-  sign: OverlapCause;
+  sign: ConcurrentPodWritesCause;
   /** `NAMESPACE/NAME`. The pods of `sign` come first. */
   pods: readonly string[];
   objects: readonly string[];
@@ -44,11 +44,11 @@ export interface WorkOverlap {
 }
 
 /** What the audit log shows of one user's writes. */
-export interface AuditedUser {
+export interface UserWritesInAuditLog {
   readonly user: string;
   locks: readonly string[];
   /** The objects that may be the user's locks. They are followed only as long as the user has written no known lock. */
-  readonly possibleLocks: PossibleLocks;
+  readonly possibleLocks: LockLikeObjectDetector;
   /** The number of the user's stored writes to objects other than locks, if their tokens name a pod. */
   writes: number;
   hasPodNames: boolean;
@@ -61,24 +61,24 @@ export interface AuditedUser {
 type WrittenBy = Record<'holder' | 'standby', boolean>;
 
 interface Write {
-  readonly pod: TokenPod;
+  readonly pod: PodBoundToToken;
   readonly atMs: number;
-  readonly held: PodRole['held'];
+  readonly held: PodElectionRole['held'];
   readonly isLate: boolean;
 }
 
 /** A write that is being compared, with all that is known of it. */
 interface Work extends Write {
-  readonly writer: AuditedUser;
-  readonly request: PodRequest;
-  readonly role: PodRole;
+  readonly writer: UserWritesInAuditLog;
+  readonly request: PodRequestInAuditLog;
+  readonly role: PodElectionRole;
   readonly objectName: string;
 }
 
 interface WrittenObject extends WrittenBy {
   /** The last write of each pod, oldest first. */
   writes: readonly Write[];
-  turns: Partial<Record<OverlapCause['cause'], number>>;
+  turns: Partial<Record<ConcurrentPodWritesCause['cause'], number>>;
 }
 
 /** LIMIT: most controllers go over their objects at least this often. */
@@ -96,29 +96,31 @@ const objectsNamed = 3;
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
-export function mayBeWork(target: Omit<PodRequest['target'], 'namespace' | 'name'>): boolean {
+export function mayBeLeaderOnlyWrite(
+  target: Omit<PodRequestInAuditLog['target'], 'namespace' | 'name'>,
+): boolean {
   return (
     target.resource !== '' && !noWork.test(`${target.apiGroup}/${target.resource}/${target.subresource}`)
   );
 }
 
-export class WorkOverlaps {
-  readonly found: WorkOverlap[] = [];
-  readonly writers = new Map<string, AuditedUser>();
+export class ConcurrentPodWritesDetector {
+  readonly found: ConcurrentPodWritesPeriod[] = [];
+  readonly writers = new Map<string, UserWritesInAuditLog>();
   /** Whether a limit on memory may have hidden something. */
   isCut = false;
   readonly #objects = new Map<string, WrittenObject>();
-  readonly #latest = new Map<string, WorkOverlap>();
+  readonly #latest = new Map<string, ConcurrentPodWritesPeriod>();
 
   /** Takes the requests in time order. */
-  add(request: PodRequest, roleOf: () => PodRole): void {
+  add(request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
     const { pod, lock, target, result, arrivedMs: atMs } = request;
     if (!request.isWrite || request.isDryRun || (result !== 'succeeded' && result !== 'fenced')) return;
-    if (lock === null && !mayBeWork(target)) return;
+    if (lock === null && !mayBeLeaderOnlyWrite(target)) return;
     const writer = this.#writerOf(request);
     if (lock !== null) writer.locks = withItems(writer.locks, [lock], podsMax);
     // A pod may write an object that is named after it, such as its own Pod, whether it leads or not.
-    if (lock !== null || pod === null || hasPodName(target.name, pod.name)) return;
+    if (lock !== null || pod === null || identityContainsPodName(target.name, pod.name)) return;
     const role = roleOf();
     const { held, lost } = role;
     const objectName = objectNameOf(target);
@@ -134,7 +136,7 @@ export class WorkOverlaps {
   }
 
   /** Whether the pod that lost a lock went on with a leader's work. A loss is dated at the holder's last renewal, or a little beside it. */
-  hasWorkedOn({ lock, atMs }: Loss): boolean {
+  hasWorkedOn({ lock, atMs }: LockLoss): boolean {
     return this.found.some(
       ({ sign: { cause, terms, isTwoLeaders } }) =>
         cause === 'FormerLeader' &&
@@ -145,17 +147,17 @@ export class WorkOverlaps {
     );
   }
 
-  #writerOf({ user, pod }: PodRequest): AuditedUser {
+  #writerOf({ user, pod }: PodRequestInAuditLog): UserWritesInAuditLog {
     const writer = this.writers.get(user) ?? {
       user,
       locks: [],
-      possibleLocks: new PossibleLocks(),
+      possibleLocks: new LockLikeObjectDetector(),
       writes: 0,
       hasPodNames: false,
       fencedMs: null,
       resources: new Map(),
     };
-    if (setNewest(this.writers, user, writer, writersMax) !== undefined) this.isCut = true;
+    if (setInLruMap(this.writers, user, writer, writersMax) !== undefined) this.isCut = true;
     writer.hasPodNames ||= pod !== null;
     return writer;
   }
@@ -166,7 +168,7 @@ export class WorkOverlaps {
     if (writer.locks.length === 0) writer.possibleLocks.add(request);
     const resourceName = describeResource(request.target.apiGroup, request.target.resource);
     const resource = writer.resources.get(resourceName) ?? { holder: false, standby: false };
-    setNewest(writer.resources, resourceName, resource, resourcesMax);
+    setInLruMap(writer.resources, resourceName, resource, resourcesMax);
     // The sidecars of one pod share its token. Each may have its own election, and they work on the same objects.
     const object = this.#objectOf(`${writer.user} ${request.program} ${work.objectName}`, atMs);
     const other = request.target.name === '' ? null : takeTurn(object, { pod, atMs, held, isLate });
@@ -199,8 +201,8 @@ export class WorkOverlaps {
 
   #late(
     work: Work,
-    lost: NonNullable<PodRole['lost']>,
-    fate: keyof WorkOverlap['late'],
+    lost: NonNullable<PodElectionRole['lost']>,
+    fate: keyof ConcurrentPodWritesPeriod['late'],
     isTwoLeaders: boolean,
   ): void {
     const terms = [lost.term, lost.successor] as const;
@@ -222,12 +224,17 @@ export class WorkOverlaps {
 
   #objectOf(key: string, atMs: number): WrittenObject {
     const object = this.#objects.get(key) ?? { writes: [], turns: {}, holder: false, standby: false };
-    const forgotten = setNewest(this.#objects, key, object, objectsMax);
+    const forgotten = setInLruMap(this.#objects, key, object, objectsMax);
     if (atMs - (forgotten?.writes.at(-1)?.atMs ?? -Infinity) < pauseMaxMs) this.isCut = true;
     return object;
   }
 
-  #note(work: Work, sign: OverlapCause, writers: readonly TokenPod[], atMs: number): WorkOverlap {
+  #note(
+    work: Work,
+    sign: ConcurrentPodWritesCause,
+    writers: readonly PodBoundToToken[],
+    atMs: number,
+  ): ConcurrentPodWritesPeriod {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
@@ -235,7 +242,7 @@ export class WorkOverlaps {
     const goesOn =
       last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && subjects.length === 0));
     const overlap = goesOn ? last : overlapOf(work, sign, atMs);
-    setNewest(this.#latest, key, overlap, writersMax);
+    setInLruMap(this.#latest, key, overlap, writersMax);
     const pods = writers.map(({ namespace, name }) => `${namespace}/${name}`);
     if (sign.isTwoLeaders && !overlap.sign.isTwoLeaders)
       Object.assign(overlap, { sign, pods: withItems(pods, overlap.pods, podsMax) });
@@ -244,7 +251,7 @@ export class WorkOverlaps {
     return overlap;
   }
 
-  #report(overlap: WorkOverlap): void {
+  #report(overlap: ConcurrentPodWritesPeriod): void {
     if (overlap.isReported) return;
     overlap.isReported = true;
     if (this.found.length < overlapsMax) this.found.push(overlap);
@@ -253,13 +260,19 @@ export class WorkOverlaps {
 }
 
 /** The parts of the key that tells overlaps with the same cause apart. Each lost term is an overlap of its own. */
-function subjectsOf({ cause, terms, isTwoLeaders }: OverlapCause): readonly (string | number)[] {
+function subjectsOf({ cause, terms, isTwoLeaders }: ConcurrentPodWritesCause): readonly (string | number)[] {
   if (cause === 'FormerLeader') return [terms[0].lock, terms[0].writer.id, terms[0].seenMs];
   return isTwoLeaders ? terms.map(({ lock }) => lock).sort() : [];
 }
 
-function overlapOf({ writer, pod, role }: Work, sign: OverlapCause, atMs: number): WorkOverlap {
-  const open = role.terms.filter((term) => term.endedMs === Infinity && areReplicas(term.writer, pod));
+function overlapOf(
+  { writer, pod, role }: Work,
+  sign: ConcurrentPodWritesCause,
+  atMs: number,
+): ConcurrentPodWritesPeriod {
+  const open = role.terms.filter(
+    (term) => term.endedMs === Infinity && arePodsOfSameWorkload(term.writer, pod),
+  );
   return {
     writer,
     sign,
@@ -275,22 +288,22 @@ function overlapOf({ writer, pod, role }: Work, sign: OverlapCause, atMs: number
   };
 }
 
-function objectNameOf({ apiGroup, resource, namespace, name }: PodRequest['target']): string {
+function objectNameOf({ apiGroup, resource, namespace, name }: PodRequestInAuditLog['target']): string {
   return `${describeResource(apiGroup, resource)}${name === '' ? '' : `/${name}`}${namespace === '' ? '' : ` in ${namespace}`}`;
 }
 
-function nameObject(overlap: WorkOverlap, { objectName, request }: Work): void {
+function nameObject(overlap: ConcurrentPodWritesPeriod, { objectName, request }: Work): void {
   overlap.objects = withItems(overlap.objects, [objectName], objectsNamed);
   overlap.impersonated ??= request.impersonated;
 }
 
 /** Whether a term certainly lasted until `untilMs`. Without request bodies, the holder's last write may have been a release. */
-function isKnownToLast({ record, renewedMs, endedMs }: PodTerm, untilMs: number): boolean {
+function isKnownToLast({ record, renewedMs, endedMs }: LeadershipTermOfPod, untilMs: number): boolean {
   return untilMs <= (record === null ? renewedMs : endedMs);
 }
 
-function areShared(a: PodTerm, b: PodTerm): boolean {
-  return a.isShared && b.isShared && areSimultaneous(a, b);
+function areShared(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
+  return a.isShared && b.isShared && doLeadershipTermsOverlap(a, b);
 }
 
 /** Adds a write. If its pod has come back after another pod's write, returns that other write. */
@@ -307,7 +320,7 @@ function takeTurn(object: WrittenObject, write: Write): Write | null {
  * Why two pods wrote one object in turn. Null if each wrote in its own term of one lock, as after a handover, or if it is too early to
  * tell.
  */
-function signOfTurn(first: Write, second: Work): OverlapCause | null {
+function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null {
   const common = first.held.flatMap((a) =>
     second.held.filter((b) => a.lock === b.lock).map((b) => [a, b] as const),
   );
@@ -329,13 +342,16 @@ function signOfTurn(first: Write, second: Work): OverlapCause | null {
 }
 
 function haveRenamedLock(first: Write, second: Work): boolean {
-  const successionOf = ({ pod, held }: Write): HolderSuccession => ({
+  const successionOf = ({ pod, held }: Write): HolderPodWithPredecessors => ({
     pod: pod.name,
     earlierPods: second.role.terms
       .filter(({ lock, seenMs }) => held.some((term) => term.lock === lock && seenMs < term.seenMs))
       .map(({ writer }) => writer.name),
   });
-  return areReplicas(first.pod, second.pod) && isLockRenamed(successionOf(first), successionOf(second));
+  return (
+    arePodsOfSameWorkload(first.pod, second.pod) &&
+    wasLockRenamedByRollout(successionOf(first), successionOf(second))
+  );
 }
 
 function withItems(list: readonly string[], items: readonly string[], max: number): readonly string[] {

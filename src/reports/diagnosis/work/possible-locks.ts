@@ -2,34 +2,41 @@
  * Finds the objects whose content the audit log lacks, and that are written like a lock: by one pod at a time, at a steady pace. A
  * ConfigMap with a program's status looks the same, so such an object never counts as a lock. Pure.
  */
-import { next, noHistory, type TermHistory } from '../../history/history.ts';
-import { renewalIntervalMs, type LockTerm } from '../../history/term.ts';
-import { setNewest } from '../../records/lru.ts';
-import type { PodRequest } from './role.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../history/history.ts';
+import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term.ts';
+import { setInLruMap } from '../../records/lru.ts';
+import type { PodRequestInAuditLog } from './role.ts';
 
 /** LIMIT: a lock is renewed before its program has written so many other objects of these kinds. */
 const objectsMax = 64;
 /** LIMIT: electors pause equally long after each renewal. Work seldom has three gaps within a quarter of their median. */
 const [steadyGapsMin, jitter] = [3, 0.25];
 
-export class PossibleLocks {
-  readonly #objects = new Map<string, { history: TermHistory; isSteady: boolean; isShared: boolean }>();
+export class LockLikeObjectDetector {
+  readonly #objects = new Map<
+    string,
+    { history: LockLeadershipHistory; isSteady: boolean; isShared: boolean }
+  >();
 
   get names(): readonly string[] {
     return [...this.#objects].filter(([, each]) => each.isSteady && !each.isShared).map(([name]) => name);
   }
 
   /** Takes the stored writes of one user, in time order. */
-  add({ possibleLock, user, pod, doneMs: atMs }: PodRequest): void {
+  add({ possibleLock, user, pod, doneMs: atMs }: PodRequestInAuditLog): void {
     if (possibleLock === null || pod === null) return;
     const object = this.#objects.get(possibleLock) ?? {
-      history: noHistory,
+      history: emptyLeadershipHistory,
       isSteady: false,
       isShared: false,
     };
-    setNewest(this.#objects, possibleLock, object, objectsMax);
+    setInLruMap(this.#objects, possibleLock, object, objectsMax);
     const client = { user, pod, address: '', agent: '' };
-    object.history = next(object.history, {
+    object.history = applyWriteToLeadershipHistory(object.history, {
       did: 'wrote',
       record: null,
       atMs,
@@ -43,7 +50,7 @@ export class PossibleLocks {
   }
 }
 
-function isSteady(term: LockTerm): boolean {
-  const usualMs = renewalIntervalMs(term) ?? 0;
+function isSteady(term: LeadershipTerm): boolean {
+  const usualMs = medianRenewalIntervalMs(term) ?? 0;
   return term.gapsMs.filter((gapMs) => Math.abs(gapMs - usualMs) < jitter * usualMs).length >= steadyGapsMin;
 }

@@ -1,15 +1,15 @@
 /** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
-import { areReplicas, hasPodName } from '../../../core/pod-names.ts';
-import type { TokenPod } from '../../history/event.ts';
-import { leadingWritesMin } from '../../history/contest.ts';
-import { mayBeHeartbeat, toleranceMs, type LockTerm } from '../../history/term.ts';
-import { areOtherRevisions } from '../abandoned.ts';
+import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
+import type { PodBoundToToken } from '../../history/event.ts';
+import { minWritesToCountAsLeader } from '../../history/contest.ts';
+import { mayBeSharedLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';
+import { arePodsOfDifferentReplicaSets } from '../abandoned.ts';
 
 /** A request in an audit log. Times are Unix milliseconds. */
-export interface PodRequest {
+export interface PodRequestInAuditLog {
   readonly user: string;
   /** The pod that sent the request. Null if the token names no pod. */
-  readonly pod: TokenPod | null;
+  readonly pod: PodBoundToToken | null;
   /** The user that the pod has impersonated. Admission sees only that one. */
   readonly impersonated: string | null;
   /** The beginning of the user agent, which is usually the name of the binary. */
@@ -30,23 +30,23 @@ export interface PodRequest {
 }
 
 /** A term of an election, with the pod whose token has renewed it. */
-export interface PodTerm extends LockTerm {
+export interface LeadershipTermOfPod extends LeadershipTerm {
   readonly lock: string;
-  readonly writer: TokenPod;
+  readonly writer: PodBoundToToken;
 }
 
-export interface PodRole {
+export interface PodElectionRole {
   /** The terms of the locks that the pod or its user has written. */
-  readonly terms: readonly PodTerm[];
+  readonly terms: readonly LeadershipTermOfPod[];
   /** `own` has the pod's terms until the request, and `held` those of them that had not ended. */
-  readonly own: readonly PodTerm[];
-  readonly held: readonly PodTerm[];
+  readonly own: readonly LeadershipTermOfPod[];
+  readonly held: readonly LeadershipTermOfPod[];
   /** Set for a former holder: it holds no lock of an election, and another pod has the one that it held. */
-  readonly lost: { readonly term: PodTerm; readonly successor: PodTerm } | null;
+  readonly lost: { readonly term: LeadershipTermOfPod; readonly successor: LeadershipTermOfPod } | null;
   /** The term of a pod of the same workload that led then, or was about to win. A pod without `held` and `lost` is then a standby. */
-  readonly leader: PodTerm | null;
+  readonly leader: LeadershipTermOfPod | null;
   /** A Lease of unknown content that the pod patched in turn with another: a shared identity, or a heartbeat that they share on purpose. */
-  readonly patched: PodTerm | null;
+  readonly patched: LeadershipTermOfPod | null;
   /** When a fence last rejected the pod's write to this resource in this namespace. Minus infinity if none did. */
   readonly fencedMs: number;
 }
@@ -55,30 +55,36 @@ export interface PodRole {
  * A term with the pod that wrote it. Null without a pod, and for a heartbeat, which has no acquire time. Some home-made elections have none
  * either, but they name their pod.
  */
-export function podTermOf(lock: string, term: LockTerm): PodTerm | null {
+export function leadershipTermWithPod(lock: string, term: LeadershipTerm): LeadershipTermOfPod | null {
   const { record, client } = term;
   if (client?.pod == null || term.leaseMs === Infinity) return null;
-  const mayBeElection = record?.acquireTime !== null || hasPodName(record.holder ?? '', client.pod.name);
+  const mayBeElection =
+    record?.acquireTime !== null || identityContainsPodName(record.holder ?? '', client.pod.name);
   return mayBeElection ? { ...term, lock, writer: client.pod } : null;
 }
 
-export function roleOf({ pod, arrivedMs }: PodRequest, all: readonly PodTerm[], fencedMs: number): PodRole {
+export function podElectionRoleAtRequest(
+  { pod, arrivedMs }: PodRequestInAuditLog,
+  all: readonly LeadershipTermOfPod[],
+  fencedMs: number,
+): PodElectionRole {
   // The tolerance is for requests that were under way at a handover, and for the clocks of several API servers.
-  const isHeld = (term: PodTerm): boolean => isHeldAt(term, arrivedMs, toleranceMs);
-  const isOwn = (term: PodTerm): boolean => term.writer.id === pod?.id;
+  const isHeld = (term: LeadershipTermOfPod): boolean => isHeldAt(term, arrivedMs, leaseExpiryToleranceMs);
+  const isOwn = (term: LeadershipTermOfPod): boolean => term.writer.id === pod?.id;
   const { terms = [], doubtful = [] } = Object.groupBy(all, (term) =>
-    term.isShared && mayBeHeartbeat(term) ? 'doubtful' : 'terms',
+    term.isShared && mayBeSharedLivenessLease(term) ? 'doubtful' : 'terms',
   );
-  const own = terms.filter((term) => isOwn(term) && term.fromMs - toleranceMs <= arrivedMs);
+  const own = terms.filter((term) => isOwn(term) && term.fromMs - leaseExpiryToleranceMs <= arrivedMs);
   const held = own.filter(isHeld);
   const others = terms.filter((term) => !isOwn(term) && term.fromMs <= arrivedMs && isHeld(term));
   const losses = own.flatMap((term) => {
     const successor = others.findLast(({ lock }) => lock === term.lock);
-    const hasLost = successor !== undefined && term.writes >= leadingWritesMin && !held.includes(term);
+    const hasLost =
+      successor !== undefined && term.writes >= minWritesToCountAsLeader && !held.includes(term);
     return hasLost ? { term, successor } : [];
   });
   // A Lease that is named after its pod shows only that the pod is alive.
-  const leads = held.some((term) => !hasPodName(term.lock, term.writer.name));
+  const leads = held.some((term) => !identityContainsPodName(term.lock, term.writer.name));
   const lost = leads ? null : (losses.at(-1) ?? null);
   const leader = pod && leaderAt(terms, pod, arrivedMs);
   return { terms, own, held, lost, leader, patched: doubtful.findLast(isOwn) ?? null, fencedMs };
@@ -88,14 +94,18 @@ export function roleOf({ pod, arrivedMs }: PodRequest, all: readonly PodTerm[], 
  * The term of the pod's workload that ran at `atMs`, or was about to begin. A later term of another revision does not count, because that
  * rollout may have turned the election on.
  */
-function leaderAt(terms: readonly PodTerm[], pod: TokenPod, atMs: number): PodTerm | null {
-  const ofWorkload = terms.filter(({ writer }) => writer.id === pod.id || areReplicas(writer, pod));
-  const winsSoon = ({ fromMs, leaseMs, writer }: PodTerm): boolean =>
-    atMs < fromMs && fromMs < atMs + leaseMs && !areOtherRevisions(writer.name, pod.name);
+function leaderAt(
+  terms: readonly LeadershipTermOfPod[],
+  pod: PodBoundToToken,
+  atMs: number,
+): LeadershipTermOfPod | null {
+  const ofWorkload = terms.filter(({ writer }) => writer.id === pod.id || arePodsOfSameWorkload(writer, pod));
+  const winsSoon = ({ fromMs, leaseMs, writer }: LeadershipTermOfPod): boolean =>
+    atMs < fromMs && fromMs < atMs + leaseMs && !arePodsOfDifferentReplicaSets(writer.name, pod.name);
   const leader = ofWorkload.findLast((term) => term.fromMs <= atMs && isHeldAt(term, atMs, 0));
   return leader ?? ofWorkload.find(winsSoon) ?? null;
 }
 
-function isHeldAt({ endedMs, renewedMs, leaseMs }: LockTerm, atMs: number, graceMs: number): boolean {
+function isHeldAt({ endedMs, renewedMs, leaseMs }: LeadershipTerm, atMs: number, graceMs: number): boolean {
   return atMs <= Math.min(endedMs + graceMs, renewedMs + leaseMs);
 }

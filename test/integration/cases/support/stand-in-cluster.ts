@@ -5,9 +5,9 @@ import { expect, vi } from 'vitest';
 
 import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
-import type { Reason } from '../../../../src/core/reasons.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { failureOf, microTime, Namespace } from '../../../unit/api-server/support/cluster.ts';
 import type { InProcessServer } from '../../support/in-process-server.ts';
 import { installStandIn, ownNamespace } from '../../support/stand-in.ts';
@@ -31,7 +31,7 @@ export function startStandInCluster(
 async function startStandIn(kubeconfig: string): Promise<InProcessServer> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
   const store = new PolicyStore(ownNamespace);
-  await installStandIn(client, standInScope(store, ownNamespace));
+  await installStandIn(client, standInScopeFromPolicies(store, ownNamespace));
   const probes = new Namespace(client, 'default');
   await vi.waitUntil(() => isStandInActive(probes), { timeout: 30_000, interval: 100 });
   return {
@@ -71,7 +71,7 @@ class StandInLock extends TestLock {
     const stored = await this.stored();
     const answer = await write();
     expect(answer.status, `${rule}: ${messageOf(answer)}`).toBe(403);
-    expect(isRejectedByStandIn(answer, rule.split(' ')[1] as Reason), messageOf(answer)).toBe(true);
+    expect(isRejectedByStandIn(answer, rule.split(' ')[1] as ViolationReason), messageOf(answer)).toBe(true);
     expect(await this.stored()).toEqual(stored);
   }
 

@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { expect, vi } from 'vitest';
 
-import type { RuleClause } from '../../../../src/core/decision.ts';
+import type { SpecClauseId } from '../../../../src/core/decision.ts';
 import type { LockKind, LockRef } from '../../../../src/core/lock.ts';
-import { reasons, type Reason } from '../../../../src/core/reasons.ts';
+import { violationReasonDescriptions, type ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import type { ObservedLock } from '../../../../src/enforcement/judge/lock-table.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
@@ -17,7 +17,7 @@ import { leaderAnnotation, type Plural } from '../../../unit/api-server/support/
 import { messageOf, type Answer, type Place, type Writer } from './writer.ts';
 
 /** A rule as messages name it: clause and reason. */
-export type Rule = `${RuleClause} ${Reason}`;
+export type Rule = `${SpecClauseId} ${ViolationReason}`;
 
 /** The expected result of an allowed write. */
 export interface Expected {
@@ -52,18 +52,20 @@ const kinds: Readonly<Record<Plural, LockKind>> = {
 };
 
 /** The most frequent rejections are shorter than the description of their reason. */
-const shortened: Partial<Record<Reason, RegExp>> = {
+const shortened: Partial<Record<ViolationReason, RegExp>> = {
   PrematureTakeover: /: another identity takes the lock too early\b/u,
   PrematureRecreation: /: it was (?:deleted|released or cut short) while held\b/u,
 };
 
 /** A rejection describes its reason, unless only the rule's name fits into its 240 characters. */
-function expectDescribed(message: string, reason: Reason): void {
+function expectDescribed(message: string, reason: ViolationReason): void {
   const { length } = message.replace(/^.*? denied the request: /u, '');
-  const wasLeftOut = !message.includes(reasons[reason]) && length + reasons[reason].length + 2 > 240;
+  const wasLeftOut =
+    !message.includes(violationReasonDescriptions[reason]) &&
+    length + violationReasonDescriptions[reason].length + 2 > 240;
   if (shortened[reason] !== undefined) expect(message).toMatch(shortened[reason]);
   else if (wasLeftOut) expect(length).toBeLessThanOrEqual(240);
-  else expect(message).toContain(`: ${reasons[reason]}`);
+  else expect(message).toContain(`: ${violationReasonDescriptions[reason]}`);
 }
 
 export class TestLock implements Place {
@@ -112,7 +114,7 @@ export class TestLock implements Place {
 
   /** The write is rejected for this one reason, changes nothing, and leaves one line in the log, unless it only repeats one. */
   async rejects(write: () => Promise<Answer>, rule: Rule): Promise<void> {
-    const [clause, reason] = rule.split(' ') as [RuleClause, Reason];
+    const [clause, reason] = rule.split(' ') as [SpecClauseId, ViolationReason];
     await this.#untilCached();
     const stored = await this.stored();
     const logged = this.rejections().length;
@@ -149,7 +151,7 @@ export class TestLock implements Place {
     const lock = { kind: kinds[this.plural], namespace: this.namespace, name: this.name };
     const stored = readLock(lock.kind, (await this.stored()) ?? {});
     const isShown = (): boolean => (this.#ports.shown(lock)?.state.version ?? 0) >= (stored.version ?? 0);
-    if (recordOf(stored)?.holder != null)
+    if (lockRecordOf(stored)?.holder != null)
       await vi.waitUntil(isShown, { timeout: timeoutMs, interval: pollMs });
     this.#knownAt = performance.now();
   }
@@ -195,7 +197,7 @@ export class TestLock implements Place {
  * Whether the stand-in rejected for this reason. NB: the clause is not compared. Depending on the second in which the
  * requester's own stamp falls, the stand-in sees two changed entries (U19) or one (U18).
  */
-export function isRejectedByStandIn(answer: Answer, reason: Reason): boolean {
+export function isRejectedByStandIn(answer: Answer, reason: ViolationReason): boolean {
   return new RegExp(`\\[lockwarden U\\d+ ${reason}, switch\\]$`, 'u').test(messageOf(answer));
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { podConfig } from '../../../../src/api-server/login/client-node.ts';
+import { loadInClusterConfig } from '../../../../src/api-server/login/client-node.ts';
 import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { LockwardenError } from '../../../../src/runtime/errors.ts';
 import { startFakeApiServer, type Asked } from '../support/fake-api-server.ts';
@@ -235,7 +235,9 @@ test('an invalid proxy from the environment is rejected without showing its pass
 });
 
 test('an explicit server overrides the pod’s environment', () => {
-  expect(podConfig('https://10.0.0.2:6443').getCurrentCluster()?.server).toBe('https://10.0.0.2:6443');
+  expect(loadInClusterConfig('https://10.0.0.2:6443').getCurrentCluster()?.server).toBe(
+    'https://10.0.0.2:6443',
+  );
 });
 
 describe('a request', () => {

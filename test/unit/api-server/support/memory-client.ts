@@ -4,7 +4,7 @@
  */
 import { PassThrough } from 'node:stream';
 import type { KubeClient, KubeRequest } from '../../../../src/api-server/client.ts';
-import { errorOfStatus, KubeError } from '../../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus, KubeError } from '../../../../src/api-server/errors.ts';
 import type { Asked } from './fake-api-server.ts';
 
 export type MemoryRequest = Pick<Asked, 'method' | 'url' | 'body' | 'reply' | 'stream'>;
@@ -42,7 +42,7 @@ export function memoryClient(answer: (asked: MemoryRequest) => void): MemoryClie
           reply: (status, sent) => {
             signal?.removeEventListener('abort', close);
             if (status < 300) resolve({ status, body: copyOf(sent) });
-            else reject(errorOfStatus(status, sent));
+            else reject(kubeErrorFromStatus(status, sent));
           },
           stream: () => {
             resolve({ status: 200, body: null });

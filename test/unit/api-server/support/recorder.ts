@@ -2,7 +2,7 @@
 import type { Logger } from '../../../../src/runtime/ports.ts';
 import type { KubeObject } from '../../../../src/api-server/objects.ts';
 import type { WatchedObject } from '../../../../src/api-server/resource.ts';
-import type { WatchSink } from '../../../../src/api-server/watch.ts';
+import type { WatchEventHandler } from '../../../../src/api-server/watch.ts';
 
 /** A list that can be waited on. */
 export class Recorded {
@@ -26,7 +26,7 @@ export class Recorded {
 }
 
 /** A sink that writes down its calls: `added ns/a@5`. */
-export class RecordingSink extends Recorded implements WatchSink<KubeObject> {
+export class RecordingSink extends Recorded implements WatchEventHandler<KubeObject> {
   restored(version: string): void {
     this.add(`restored ${version}`);
   }

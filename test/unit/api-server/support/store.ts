@@ -1,7 +1,7 @@
 /** The webhook configuration in the model of an API server, with ways to reject and delay writes to it. */
 import {
   configurationName,
-  configurationPath,
+  ownWebhookConfigurationApiPath,
 } from '../../../../src/enforcement/cel/webhook-configuration.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ServedModel } from '../../../simulation/api-server/http.ts';
@@ -29,13 +29,13 @@ export class Store {
   }
 
   get object(): JsonObject | null {
-    return this.#model.objects.get(configurationPath) ?? null;
+    return this.#model.objects.get(ownWebhookConfigurationApiPath) ?? null;
   }
 
   /** Somebody else writes or deletes. */
   set(object: JsonObject | null): void {
     const metadata = { ...objectAt(object, 'metadata'), name: configurationName };
-    if (object === null) this.#model.objects.delete(configurationPath);
+    if (object === null) this.#model.objects.delete(ownWebhookConfigurationApiPath);
     else this.#model.api.store({ ...object, kind: 'ValidatingWebhookConfiguration', metadata });
   }
 

@@ -6,26 +6,26 @@
  * else has overwritten, and entries from before a recovery in which no call could succeed anyway.
  */
 import {
-  bundleFor,
-  offerOf,
-  secretData,
-  type AuthorityState,
+  caBundleOfSecretState,
+  certificatesInCaSecret,
+  encodeCaSecretData,
+  type CaSecretState,
 } from '../../../../src/certificates/authority-state.ts';
-import { isPublished, splitBundle } from '../../../../src/certificates/bundle.ts';
+import { isCaInEveryBundle, splitBundle } from '../../../../src/certificates/bundle.ts';
 import { carryOutRotationStep } from '../../../../src/certificates/carry-out.ts';
-import type { Leaf } from '../../../../src/certificates/certificate.ts';
-import { chooseLeaf } from '../../../../src/certificates/choose-leaf.ts';
-import { newLeaf } from '../../../../src/certificates/leaf.ts';
+import type { LeafCertificate } from '../../../../src/certificates/certificate.ts';
+import { chooseServingCertificate } from '../../../../src/certificates/choose-leaf.ts';
+import { issueLeafWithIntermediates } from '../../../../src/certificates/leaf.ts';
 import type { Lifetimes } from '../../../../src/certificates/lifetimes.ts';
 import {
   planRotation,
   type RotationAction,
-  type AuthorityFacts,
+  type RotationPlanInput,
   type RotationPlan,
   type RotationRequest,
 } from '../../../../src/certificates/plan.ts';
-import { readAuthority } from '../../../../src/certificates/read-authority.ts';
-import { whyNotServable } from '../../../../src/certificates/verify.ts';
+import { parseCaSecret } from '../../../../src/certificates/read-authority.ts';
+import { whyLeafWouldBeRejected } from '../../../../src/certificates/verify.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { ApiServer, type Caller } from '../../../simulation/api-server/api-server.ts';
 import { collectionPath } from '../../../simulation/api-server/resources.ts';
@@ -60,7 +60,7 @@ export type Event =
 export interface Parts {
   readonly plan: typeof planRotation;
   readonly carryOut: typeof carryOutRotationStep;
-  readonly chooseLeaf: typeof chooseLeaf;
+  readonly chooseLeaf: typeof chooseServingCertificate;
 }
 
 interface Version {
@@ -72,7 +72,7 @@ interface Version {
 
 interface Replica {
   readonly name: string;
-  served: Leaf | null;
+  served: LeafCertificate | null;
   downUntilMs: number;
   lagUntilMs: number;
   secret: Secret | null;
@@ -102,7 +102,7 @@ export class ClusterModel {
   #leaderFrom = t0;
   #dieAfter: number | null = null;
   #seen: { bundles: string; sinceMs: number } | null = null;
-  #lastFacts: { facts: AuthorityFacts; version: string | null } | null = null;
+  #lastFacts: { facts: RotationPlanInput; version: string | null } | null = null;
   #request: RotationRequest | null = null;
   /** Versions before this one are excused. */
   #floor = 0;
@@ -114,7 +114,12 @@ export class ClusterModel {
   constructor(parts: Partial<Parts> = {}, strict = true) {
     this.#api.store({ kind: 'Namespace', metadata: { name: secretRef.namespace } });
     this.#strict = strict;
-    this.#parts = { plan: planRotation, carryOut: carryOutRotationStep, chooseLeaf, ...parts };
+    this.#parts = {
+      plan: planRotation,
+      carryOut: carryOutRotationStep,
+      chooseLeaf: chooseServingCertificate,
+      ...parts,
+    };
     this.#replicas = ['a', 'b', 'c'].map((name) => ({
       name,
       served: null,
@@ -221,9 +226,12 @@ export class ClusterModel {
     }
     const { bundles, bundleSinceMs, served, secret } = replica;
     const facts = { bundles: bundles ?? [], bundleSinceMs, hosts, nowMs, replicas: [], lifetimes: quick };
-    const offer = offerOf(readAuthority(secret?.data ?? {}, nowMs), nowMs);
+    const offer = certificatesInCaSecret(parseCaSecret(secret?.data ?? {}, nowMs), nowMs);
     const { leaf, issuer } = this.#parts.chooseLeaf(offer, served, facts);
-    replica.served = issuer === null ? leaf : await newLeaf(issuer, offer.leaf?.intermediates ?? [], facts);
+    replica.served =
+      issuer === null
+        ? leaf
+        : await issueLeafWithIntermediates(issuer, offer.leaf?.intermediates ?? [], facts);
   }
 
   async #lead(stale: boolean): Promise<void> {
@@ -249,19 +257,19 @@ export class ClusterModel {
     // Whoever leads registers, once there is something to call.
     const { authority } = this.#facts();
     if (this.#versions.length === 0 && authority.kind === 'state' && leader.served !== null) {
-      const bundle = bundleFor(authority.state, this.nowMs);
+      const bundle = caBundleOfSecretState(authority.state, this.nowMs);
       this.#configure([bundle, bundle], [true, true]);
     }
   }
 
-  #facts(): AuthorityFacts {
+  #facts(): RotationPlanInput {
     const { nowMs } = this;
     const bundles = this.#versions.at(-1)?.bundles ?? [];
     const text = JSON.stringify(bundles);
     if (this.#seen?.bundles !== text) this.#seen = { bundles: text, sinceMs: nowMs };
     return {
       nowMs,
-      authority: readAuthority(this.#secret?.data ?? {}, nowMs),
+      authority: parseCaSecret(this.#secret?.data ?? {}, nowMs),
       bundles,
       bundleSinceMs: this.#seen.sinceMs,
       replicas: this.#replicas
@@ -273,7 +281,7 @@ export class ClusterModel {
     };
   }
 
-  async #write(action: RotationAction, facts: AuthorityFacts, version: string | null): Promise<void> {
+  async #write(action: RotationAction, facts: RotationPlanInput, version: string | null): Promise<void> {
     if (action.writes === 'bundle') {
       // An entry at a time: the leader may die between two.
       const last = this.#versions.at(-1);
@@ -288,7 +296,7 @@ export class ClusterModel {
     const state = facts.authority.kind === 'state' ? facts.authority.state : null;
     const terms = { nowMs: this.nowMs, hosts, lifetimes: quick };
     const after = await this.#parts.carryOut(action, state, terms);
-    if (!(await this.#writeSecret(secretData(after), version))) return;
+    if (!(await this.#writeSecret(encodeCaSecretData(after), version))) return;
     const recovery =
       action.serveAtOnce === true ||
       (action.kind === 'switch' && / would not have failed|no call can fail/.test(action.why));
@@ -313,14 +321,15 @@ export class ClusterModel {
 
   #configure(bundles: readonly string[], ours: readonly boolean[]): void {
     this.#versions.push({ bundles, atMs: this.nowMs, ours });
-    const reading = readAuthority(this.#secret?.data ?? {}, this.nowMs);
+    const reading = parseCaSecret(this.#secret?.data ?? {}, this.nowMs);
     if (reading.kind === 'state') this.#settleFloor(reading.state);
   }
 
-  #settleFloor(state: AuthorityState): void {
+  #settleFloor(state: CaSecretState): void {
     const bundles = this.#versions.at(-1)?.bundles;
     if (this.#floor !== Number.POSITIVE_INFINITY || bundles === undefined) return;
-    if (isPublished(bundles, bundleFor(state, this.nowMs))) this.#floor = this.#versions.length - 1;
+    if (isCaInEveryBundle(bundles, caBundleOfSecretState(state, this.nowMs)))
+      this.#floor = this.#versions.length - 1;
   }
 
   #changeLeader(): void {
@@ -352,7 +361,7 @@ export class ClusterModel {
   #check(): void {
     for (const { name, served, downUntilMs } of this.#replicas) {
       if (served === null || downUntilMs > this.nowMs) continue;
-      const late = whyNotServable(served, null, { hosts, nowMs: this.nowMs });
+      const late = whyLeafWouldBeRejected(served, null, { hosts, nowMs: this.nowMs });
       if (late !== null) throw new Error(`${name} serves at ${this.#age()}: ${late}`);
       for (const server of this.#strict ? apiServers : []) {
         const index = this.#view(server);
@@ -374,8 +383,8 @@ export class ClusterModel {
     }
   }
 
-  #problem(served: Leaf, bundlePem: string): string | null {
-    return whyNotServable(served, bundlePem, { hosts, nowMs: this.nowMs });
+  #problem(served: LeafCertificate, bundlePem: string): string | null {
+    return whyLeafWouldBeRejected(served, bundlePem, { hosts, nowMs: this.nowMs });
   }
 
   #age(): string {

@@ -1,10 +1,14 @@
 /** States of a rotation, and facts about them. */
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { bundleFor, offerOf, type AuthorityState } from '../../../../src/certificates/authority-state.ts';
+import {
+  caBundleOfSecretState,
+  certificatesInCaSecret,
+  type CaSecretState,
+} from '../../../../src/certificates/authority-state.ts';
 import { carryOutRotationStep } from '../../../../src/certificates/carry-out.ts';
 import { defaultLifetimes } from '../../../../src/certificates/lifetimes.ts';
-import type { AuthorityFacts, SecretAction } from '../../../../src/certificates/plan.ts';
-import type { CertificateOffer } from '../../../../src/certificates/source.ts';
+import type { RotationPlanInput, CaSecretWriteAction } from '../../../../src/certificates/plan.ts';
+import type { CertificateSourceContent } from '../../../../src/certificates/source.ts';
 
 export const second = 1000;
 export const hour = 3600 * second;
@@ -14,32 +18,32 @@ export const hosts = ['lockwarden.lockwarden-system.svc', '127.0.0.1'];
 export const lifetimes = defaultLifetimes;
 
 export function step(
-  state: AuthorityState | null,
-  kind: SecretAction['kind'],
+  state: CaSecretState | null,
+  kind: CaSecretWriteAction['kind'],
   nowMs: number,
-  extra: Partial<SecretAction & Parameters<typeof carryOutRotationStep>[2]> = {},
-): Promise<AuthorityState> {
+  extra: Partial<CaSecretWriteAction & Parameters<typeof carryOutRotationStep>[2]> = {},
+): Promise<CaSecretState> {
   const action = { writes: 'secret', kind, why: 'test', serveAtOnce: true, ...extra } as const;
   return carryOutRotationStep(action, state, { nowMs, hosts, lifetimes, ...extra });
 }
 
 /** A new, confirmed CA. */
-export async function stable(nowMs = t0, own = lifetimes): Promise<AuthorityState> {
+export async function stable(nowMs = t0, own = lifetimes): Promise<CaSecretState> {
   return step(await step(null, 'create', nowMs, { lifetimes: own }), 'confirm', nowMs);
 }
 
-export async function rotated(state: AuthorityState, nowMs = t0): Promise<AuthorityState> {
+export async function rotated(state: CaSecretState, nowMs = t0): Promise<CaSecretState> {
   return step(await step(state, 'prepare', nowMs), 'switch', nowMs);
 }
 
-export const bundle = (...states: AuthorityState[]): string =>
-  states.map((each) => bundleFor(each, t0)).join('');
+export const bundle = (...states: CaSecretState[]): string =>
+  states.map((each) => caBundleOfSecretState(each, t0)).join('');
 
-export const offer = (state: AuthorityState, nowMs = t0): CertificateOffer =>
-  offerOf({ kind: 'state', state }, nowMs);
+export const offer = (state: CaSecretState, nowMs = t0): CertificateSourceContent =>
+  certificatesInCaSecret({ kind: 'state', state }, nowMs);
 
 /** Replicas `a`, `b` and `c` that serve the leaves of these states. */
-export function serving(...states: (AuthorityState | null)[]): Pick<AuthorityFacts, 'replicas'> {
+export function serving(...states: (CaSecretState | null)[]): Pick<RotationPlanInput, 'replicas'> {
   const leaves = states.map((state) => state?.leaf?.certificate.fingerprint ?? null);
   return { replicas: leaves.map((servesLeaf, index) => ({ name: 'abc'.charAt(index), servesLeaf })) };
 }
@@ -55,14 +59,14 @@ export function configuration(...bundles: readonly string[]): JsonObject {
 
 /** By default, `state` was published an hour ago and three replicas serve its leaf. */
 export function factsOf(
-  state: AuthorityState,
+  state: CaSecretState,
   nowMs: number,
-  changed: Partial<AuthorityFacts> = {},
-): AuthorityFacts {
+  changed: Partial<RotationPlanInput> = {},
+): RotationPlanInput {
   return {
     nowMs,
     authority: { kind: 'state', state },
-    bundles: [bundleFor(state, nowMs), bundleFor(state, nowMs)],
+    bundles: [caBundleOfSecretState(state, nowMs), caBundleOfSecretState(state, nowMs)],
     bundleSinceMs: nowMs - hour,
     hosts,
     lifetimes,

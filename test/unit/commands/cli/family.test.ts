@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { CliCommand } from '../../../../src/commands/cli/command.ts';
-import { buildProgram } from '../../../../src/commands/cli/program.ts';
+import { buildCommandTree } from '../../../../src/commands/cli/program.ts';
 import { main } from '../../../../src/commands/main.ts';
 import { clusterPerTest, type Cluster } from '../inspect/support/cluster.ts';
 
@@ -10,7 +10,7 @@ function commandsOf(command: CliCommand): readonly CliCommand[] {
   return [command, ...command.commands.filter((each) => each instanceof CliCommand).flatMap(commandsOf)];
 }
 
-const commands = commandsOf(buildProgram('1.2.3')).map((each) => [each.fullName, each] as const);
+const commands = commandsOf(buildCommandTree('1.2.3')).map((each) => [each.fullName, each] as const);
 
 describe('help fits 100 columns', () =>
   it.each(commands)('%s', (_name, command) => {

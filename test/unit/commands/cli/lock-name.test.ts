@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
-import { lockAndConfig, parseLock } from '../../../../src/commands/cli/lock-name.ts';
+import { parseLockAndLoadKubeconfig, parseLockArgument } from '../../../../src/commands/cli/lock-name.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 
 let folder: string;
@@ -31,7 +31,7 @@ describe('the lock of a command', () => {
     ['cm/x', undefined, undefined, 'ConfigMap team x'],
   ])('%s %s, with -n %s, is %s', (lock, name, namespace, expected) => {
     const options = { kubeconfig, lock, ...(name && { name }), ...(namespace && { namespace }) };
-    const { kind, namespace: found, name: own } = lockAndConfig(options).lock;
+    const { kind, namespace: found, name: own } = parseLockAndLoadKubeconfig(options).lock;
     expect(`${kind} ${found} ${own}`).toBe(expected);
   });
 
@@ -44,11 +44,17 @@ describe('the lock of a command', () => {
     ['lease/team/orders', 'other', /is not in namespace `other`/],
     ['lease/Team/orders', undefined, /--namespace does not take `Team`/],
   ])('is not %s with -n %s', (lock, namespace, why) =>
-    expect(() => lockAndConfig({ kubeconfig, lock, ...(namespace && { namespace }) })).toThrow(why),
+    expect(() => parseLockAndLoadKubeconfig({ kubeconfig, lock, ...(namespace && { namespace }) })).toThrow(
+      why,
+    ),
   );
 });
 
 it('a name alone leaves the kind open', () => {
-  expect(parseLock('orders', undefined)).toEqual({ kind: null, namespace: null, name: 'orders' });
-  expect(parseLock('lease/orders', 'team')).toEqual({ kind: 'Lease', namespace: 'team', name: 'orders' });
+  expect(parseLockArgument('orders', undefined)).toEqual({ kind: null, namespace: null, name: 'orders' });
+  expect(parseLockArgument('lease/orders', 'team')).toEqual({
+    kind: 'Lease',
+    namespace: 'team',
+    name: 'orders',
+  });
 });

@@ -1,16 +1,16 @@
 /** How the commands read a cluster: each object once, with the permissions of one namespace, and despite requests that fail. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { objectPath } from '../../../../src/api-server/paths.ts';
-import { explain } from '../../../../src/commands/cli/explain/explain.ts';
-import { locks } from '../../../../src/commands/cli/locks/locks.ts';
-import { preflight } from '../../../../src/commands/cli/preflight/preflight.ts';
-import { processReviewIo } from '../../../../src/commands/cli/shared/review-io.ts';
-import { status } from '../../../../src/commands/cli/status/status.ts';
-import { locksPage } from '../../../../src/commands/cli/ui/page.ts';
-import { LockStore } from '../../../../src/commands/history/lock-store.ts';
-import { LiveLocks, type PageContent } from '../../../../src/commands/inspect/ui/live-locks.ts';
+import { runExplainCommand } from '../../../../src/commands/cli/explain/explain.ts';
+import { runLocksCommand } from '../../../../src/commands/cli/locks/locks.ts';
+import { runPreflightCommand } from '../../../../src/commands/cli/preflight/preflight.ts';
+import { processIoForReviewCommand } from '../../../../src/commands/cli/shared/review-io.ts';
+import { runStatusCommand } from '../../../../src/commands/cli/status/status.ts';
+import { renderLockListPage } from '../../../../src/commands/cli/ui/page.ts';
+import { LockHistoryStore } from '../../../../src/commands/history/lock-store.ts';
+import { LiveUiDataSource, type UiPageContent } from '../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { suspensionPlace } from '../../../../src/enforcement/judge/suspension.ts';
+import { suspensionRoleBindingPlace } from '../../../../src/enforcement/judge/suspension.ts';
 import { patience } from '../../../support/patience.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { lease, orders, t0 } from '../history/support/leases.ts';
@@ -42,21 +42,31 @@ type Output = 'table' | 'json';
 
 const commands = {
   status: (output: Output, wait = false) =>
-    resultOf((io) => status({ kubeconfig, namespace: ownNamespace, output, wait, timeout: '5m' }, io), {
-      clock,
-    }),
+    resultOf(
+      (io) => runStatusCommand({ kubeconfig, namespace: ownNamespace, output, wait, timeout: '5m' }, io),
+      {
+        clock,
+      },
+    ),
   locks: (output: Output | 'wide') =>
-    resultOf((io) => locks({ ...common, allNamespaces: false, watch: false, output, sortBy: 'name' }, io), {
-      clock,
-    }),
+    resultOf(
+      (io) => runLocksCommand({ ...common, allNamespaces: false, watch: false, output, sortBy: 'name' }, io),
+      {
+        clock,
+      },
+    ),
   explain: (output: Output | 'wide') =>
-    resultOf((io) => explain({ ...common, lock: 'lease/orders', output }, io), { clock }),
+    resultOf((io) => runExplainCommand({ ...common, lock: 'lease/orders', output }, io), { clock }),
 } satisfies Record<string, (output: Output) => Promise<Result>>;
 const names = ['status', 'locks', 'explain'] as const;
 
-async function openPage(): Promise<LiveLocks> {
+async function openPage(): Promise<LiveUiDataSource> {
   const options = { ...common, namespace: 'team', files: [], sinceMs: 0, cluster: true, previous: false };
-  const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
+  const live = await LiveUiDataSource.start(options, {
+    ...processIoForReviewCommand(),
+    clock,
+    onCaveat: () => undefined,
+  });
   onTestFinished(() => live.stop());
   return live;
 }
@@ -108,7 +118,7 @@ it('all commands tell of a write that has bypassed lockwarden', async () => {
 
 it('neither `locks` nor `explain` promises an early release while lockwarden is suspended', async () => {
   releaseEarly();
-  cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} });
+  cluster.objects.set(objectPath(suspensionRoleBindingPlace(ownNamespace)), { metadata: {} });
   const ifHolderDies = { action: 'Wait', why: 'lockwarden is suspended' };
   expect(JSON.parse((await commands.locks('json')).text)).toMatchObject({ locks: [{ ifHolderDies }] });
   expect(JSON.parse((await commands.explain('json')).text)).toMatchObject({ ifHolderDies });
@@ -156,7 +166,7 @@ describe('a request that fails', () => {
       fail(() => true);
     };
     const options = { ...common, namespace: 'team', for: '1m', output: 'table' } as const;
-    const { text } = await resultOf((io) => preflight(options, io), { clock, interrupted });
+    const { text } = await resultOf((io) => runPreflightCommand(options, io), { clock, interrupted });
     expect(text).toMatch(/lease\/team\/orders[^]*etcd is slow/);
   });
 
@@ -188,7 +198,7 @@ it('`locks` calls no lock unguarded while a policy that may cover it is unread',
     return true;
   };
   const options = { ...common, allNamespaces: true, watch: false, sortBy: 'name' } as const;
-  const { text } = await resultOf((io) => locks({ ...options, output: 'json' }, io), { clock });
+  const { text } = await resultOf((io) => runLocksCommand({ ...options, output: 'json' }, io), { clock });
   expect(JSON.parse(text)).toHaveProperty(
     'locks.0',
     expect.objectContaining({ name: 'scheduler', findings: [], arePoliciesKnown: false }),
@@ -207,7 +217,7 @@ describe('`explain`', () => {
 
   it('fails for a namespace that does not exist', async () => {
     const options = { ...common, lock: 'lease/taem/orders', output: 'table' } as const;
-    await expect(resultOf((io) => explain(options, io))).rejects.toThrow('`taem` does not exist');
+    await expect(resultOf((io) => runExplainCommand(options, io))).rejects.toThrow('`taem` does not exist');
   });
 });
 
@@ -235,7 +245,7 @@ describe('the admin of one namespace', () => {
       status: await commands.status('table'),
       locks: await commands.locks('table'),
       explain: await commands.explain('table'),
-      preflight: await resultOf((io) => preflight(options, io), { clock, interrupted }),
+      preflight: await resultOf((io) => runPreflightCommand(options, io), { clock, interrupted }),
     };
     const texts = Object.entries(results).map(([name, { exitCode, text, errors }]) => {
       const all = text + (name === 'preflight' ? '' : errors);
@@ -255,7 +265,7 @@ describe('the admin of one namespace', () => {
       const content = await live.content();
       expect(content.locks).toMatchObject([{ name: 'orders', row: { protection: null } }]);
       expect(content.caveats).toEqual([expect.stringMatching(/^not everything is known: .*\bpods\b/)]);
-      expect(locksPage(content, new URLSearchParams()).match(/jane/g)).toHaveLength(1);
+      expect(renderLockListPage(content, new URLSearchParams()).match(/jane/g)).toHaveLength(1);
     }, patience);
   });
 
@@ -278,7 +288,7 @@ describe('the admin of one namespace', () => {
 describe('the page', () => {
   const renewal = (atMs: number) => lease(orders, { holder, renewedAgoMs: -atMs, version: 100 + atMs });
 
-  async function contentAt(live: LiveLocks, atMs: number): Promise<PageContent> {
+  async function contentAt(live: LiveUiDataSource, atMs: number): Promise<UiPageContent> {
     nowMs = atMs;
     return live.content();
   }
@@ -288,7 +298,7 @@ describe('the page', () => {
     const live = await openPage();
     await vi.waitUntil(() => cluster.watches.has(leases), patience);
     const watch = cluster.watches.get(leases)!;
-    const wrote = vi.spyOn(LockStore.prototype, 'wrote');
+    const wrote = vi.spyOn(LockHistoryStore.prototype, 'wrote');
     onTestFinished(() => wrote.mockRestore());
     let isDown = false;
     fail(() => isDown);
@@ -301,7 +311,9 @@ describe('the page', () => {
     const during = await contentAt(live, nowMs + 60_000);
     expect(during.locks).toMatchObject([{ row: { lease: 'live', findings: [] } }]);
     expect(during.protection.verdict.answer).toBe('not known');
-    expect(locksPage(during, new URLSearchParams())).toContain('class="lost">no connection to the cluster');
+    expect(renderLockListPage(during, new URLSearchParams())).toContain(
+      'class="lost">no connection to the cluster',
+    );
 
     isDown = false;
     for (let atMs = 4_000; atMs <= nowMs; atMs += 2_000) watch.event('MODIFIED', renewal(atMs));

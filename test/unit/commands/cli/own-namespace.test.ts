@@ -1,15 +1,15 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../../src/api-server/paths.ts';
-import { bindingPlace } from '../../../../src/commands/inspect/cluster/own-namespace.ts';
+import { clusterRoleBindingApiLocation } from '../../../../src/commands/inspect/cluster/own-namespace.ts';
 import { CliCommand } from '../../../../src/commands/cli/command.ts';
-import { buildProgram } from '../../../../src/commands/cli/program.ts';
+import { buildCommandTree } from '../../../../src/commands/cli/program.ts';
 import { clusterPerTest, type Cluster } from '../inspect/support/cluster.ts';
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
   cluster = started;
   const subjects = [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'platform' }];
-  cluster.objects.set(objectPath(bindingPlace), { subjects });
+  cluster.objects.set(objectPath(clusterRoleBindingApiLocation), { subjects });
 });
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -26,7 +26,7 @@ async function optionsOf(line: string): Promise<object> {
     command.runs(() => Promise.resolve(record));
     for (const each of command.commands) if (each instanceof CliCommand) replaceAction(each);
   };
-  const program = buildProgram('1.2.3');
+  const program = buildCommandTree('1.2.3');
   replaceAction(program);
   await program.parseAsync(line.split(' '), { from: 'user' });
   return options;

@@ -2,13 +2,13 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { CliCommand } from '../../../../src/commands/cli/command.ts';
-import { buildProgram } from '../../../../src/commands/cli/program.ts';
+import { buildCommandTree } from '../../../../src/commands/cli/program.ts';
 import { findingCodes } from '../../../../src/commands/history/finding-codes.ts';
 import { main } from '../../../../src/commands/main.ts';
 
 /** `given` is what the command's action would receive, or null if none would run. */
 async function parse(...args: string[]): Promise<{ given: object | null; text: string; error: unknown }> {
-  const program = buildProgram('1.2.3');
+  const program = buildCommandTree('1.2.3');
   let given: object | null = null;
   let text = '';
   const write = (part: string): void => {
@@ -177,7 +177,7 @@ describe('help', () => {
   });
 
   it('has examples for every command', async () => {
-    const names = buildProgram('').commands.map((command) => command.name());
+    const names = buildCommandTree('').commands.map((command) => command.name());
     for (const name of names.filter((each) => !['complete', 'version'].includes(each)))
       expect((await parse(name, '--help')).text, name).toContain('Examples:');
   });

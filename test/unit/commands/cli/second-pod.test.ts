@@ -1,14 +1,17 @@
 /** The rejection of a second pod is what a policy asks for, so no command treats it as a fault. */
 import { expect, it } from 'vitest';
-import { diagnose } from '../../../../src/commands/cli/diagnose/diagnose.ts';
-import { locks } from '../../../../src/commands/cli/locks/locks.ts';
-import { reviewShow } from '../../../../src/commands/cli/review/show.ts';
-import { processReviewIo, sourceIoOf } from '../../../../src/commands/cli/shared/review-io.ts';
-import { status } from '../../../../src/commands/cli/status/status.ts';
+import { runDiagnoseCommand } from '../../../../src/commands/cli/diagnose/diagnose.ts';
+import { runLocksCommand } from '../../../../src/commands/cli/locks/locks.ts';
+import { runReviewShowCommand } from '../../../../src/commands/cli/review/show.ts';
+import {
+  processIoForReviewCommand,
+  ioForReadingLogSources,
+} from '../../../../src/commands/cli/shared/review-io.ts';
+import { runStatusCommand } from '../../../../src/commands/cli/status/status.ts';
 import { ViolationCounts } from '../../../../src/commands/history/verdicts.ts';
-import { mayEnforce } from '../../../../src/commands/inspect/review/may-enforce.ts';
+import { checkEnforcementReadiness } from '../../../../src/commands/inspect/review/may-enforce.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
-import { microTime } from '../../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { diagnosed, klog } from '../../reports/diagnosis/support.ts';
 import { t0 } from '../history/support/leases.ts';
@@ -29,7 +32,7 @@ const { kubeconfig } = clusterPerTest((started) => {
     metadata: { ...metadataOf('orders.1'), namespace: 'team', annotations },
     reason: 'SharedIdentity',
     involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
-    eventTime: microTime(t0 - 20_000),
+    eventTime: formatMicroTime(t0 - 20_000),
   };
   cluster.lists.set('/api/v1/namespaces/team/events', [event]);
 });
@@ -51,10 +54,16 @@ it.each([
 ])('`review` advises no exception for %j', async (fields) => {
   const files = [fileOf(`${rejectionLine('11:00:00', fields)}\n`)];
   const sources = { ...common, files, cluster: false, previous: false, sinceMs: 0 };
-  const answer = await mayEnforce(sources, { ...sourceIoOf(processReviewIo()), onCaveat: () => undefined });
+  const answer = await checkEnforcementReadiness(sources, {
+    ...ioForReadingLogSources(processIoForReviewCommand()),
+    onCaveat: () => undefined,
+  });
   expect(answer).toMatchObject({ refused: [], policies: '' });
   const { text } = await resultOf((io) =>
-    reviewShow({ ...sources, uid: 'review', output: 'text' }, { ...processReviewIo(), ...io }),
+    runReviewShowCommand(
+      { ...sources, uid: 'review', output: 'text' },
+      { ...processIoForReviewCommand(), ...io },
+    ),
   );
   expect(text).toContain('This rejection is wanted');
   expect(text).not.toMatch(/exempt|enforcement: Warn/);
@@ -80,7 +89,9 @@ it('the log of a rejected standby shows no incident, and names its lock', () => 
 });
 
 it('`diagnose` reports the Event of a shared identity', async () => {
-  const { text } = await resultOf((io) => diagnose({ ...common, log: [], auditLog: [], output: 'text' }, io));
+  const { text } = await resultOf((io) =>
+    runDiagnoseCommand({ ...common, log: [], auditLog: [], output: 'text' }, io),
+  );
   expect(text).toMatch(/^SharedIdentity: lease\/team\/orders\n.*\n.*2 processes seem to renew it/m);
 });
 
@@ -90,7 +101,7 @@ it.each([false, true])('`locks` says that the policy is in force (for a tenant: 
   cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockpolicies', [policy]);
   if (isTenant) beTenant();
   const { text } = await resultOf((io) =>
-    locks({ ...common, watch: false, output: 'table', sortBy: 'name' }, io),
+    runLocksCommand({ ...common, watch: false, output: 'table', sortBy: 'name' }, io),
   );
   expect(text).toMatch(/shared-identity: .*is in force.*within a minute/);
   expect(text).not.toMatch(/kind: LockPolicy|--watch: shared-identity/);
@@ -99,7 +110,7 @@ it.each([false, true])('`locks` says that the policy is in force (for a tenant: 
 it('`status` shows a tenant the locks of the namespace that -n names', async () => {
   beTenant();
   const { text } = await resultOf((io) =>
-    status({ kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5m' }, io),
+    runStatusCommand({ kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5m' }, io),
   );
   expect(text).toMatch(/^Protection is not known: you may not read[^]*lease\/orders shared-identity/);
   expect(text).not.toMatch(/does not answer|move the program/);

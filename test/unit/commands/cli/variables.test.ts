@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { buildProgram } from '../../../../src/commands/cli/program.ts';
+import { buildCommandTree } from '../../../../src/commands/cli/program.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -19,5 +19,7 @@ it.each([
   vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   vi.stubEnv('LOCKWARDEN_KUBECONFIG', 'nowhere');
   vi.stubEnv(`LOCKWARDEN_${name}`, value);
-  await expect(buildProgram('1.2.3').parseAsync(line.split(' '), { from: 'user' })).rejects.toThrow(message);
+  await expect(buildCommandTree('1.2.3').parseAsync(line.split(' '), { from: 'user' })).rejects.toThrow(
+    message,
+  );
 });

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { checkedEvent, type AuditEvent } from '../../../../src/commands/history/audit-check.ts';
-import { unchecked } from '../../../../src/core/locks/json.ts';
+import { validateAuditEventFields, type AuditEvent } from '../../../../src/commands/history/audit-check.ts';
+import { asUnchecked } from '../../../../src/core/locks/json.ts';
 
-const empty = checkedEvent({});
+const empty = validateAuditEventFields({});
 
 it.each([[null], [true], [[7]], [{ toString: 1, valueOf: 1 }]])(
   'reads fields of the wrong type, such as %j, as empty',
@@ -10,14 +10,14 @@ it.each([[null], [true], [[7]], [{ toString: 1, valueOf: 1 }]])(
     const objectRef = { name: value, resource: value };
     const user = { username: value, groups: value };
     const event = { verb: value, sourceIPs: value, user, objectRef, responseStatus: { code: value } };
-    expect(checkedEvent(event)).toEqual(empty);
+    expect(validateAuditEventFields(event)).toEqual(empty);
   },
 );
 
 it.each([[null], [7], ['text'], [['list']]])('reads %j in place of any object as empty', (value) => {
   const keys = ['user', 'impersonatedUser', 'objectRef', 'responseStatus', 'requestObject', 'annotations'];
-  const event = unchecked<AuditEvent>(Object.fromEntries(keys.map((key) => [key, value])));
-  expect(checkedEvent(event)).toEqual(empty);
+  const event = asUnchecked<AuditEvent>(Object.fromEntries(keys.map((key) => [key, value])));
+  expect(validateAuditEventFields(event)).toEqual(empty);
 });
 
 it('makes an event that survives being sorted as text', () => {
@@ -25,7 +25,7 @@ it('makes an event that survives being sorted as text', () => {
 });
 
 it('has the names of unchecked fields checked by the compiler', () => {
-  const event = unchecked<AuditEvent>({ objectRef: { name: 'orders' } });
+  const event = asUnchecked<AuditEvent>({ objectRef: { name: 'orders' } });
   // @ts-expect-error The field is called `name`.
   expect([event.objectRef?.name, event.objectRef?.nmae]).toEqual(['orders', undefined]);
 });

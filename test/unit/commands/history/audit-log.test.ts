@@ -4,15 +4,15 @@ import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fenceRejectionSuffix } from '../../../../src/enforcement/fence/expressions.ts';
 import {
-  eventsOfUser,
-  lockAndPodEvents,
+  auditFilterForUser,
+  lockWriteAndPodDeletionFilter,
   type EventFilter,
 } from '../../../../src/commands/history/audit-filters.ts';
-import { outlineOf } from '../../../../src/commands/history/audit-line.ts';
+import { scanAuditLineKeyFields } from '../../../../src/commands/history/audit-line.ts';
 import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
-import type { AuditEntry } from '../../../../src/commands/history/audit-order.ts';
-import { AuditReader, ReadCounts } from '../../../../src/commands/history/audit-reader.ts';
-import type { Piece } from '../../../../src/text/input/piece.ts';
+import type { AuditEventOrUnparsedLine } from '../../../../src/commands/history/audit-order.ts';
+import { AuditReader, AuditLogReadStatistics } from '../../../../src/commands/history/audit-reader.ts';
+import type { LogLineOrJsonObject } from '../../../../src/text/input/piece.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from './support/audit-events.ts';
 import type { AuditEvent } from '../../../../src/commands/history/audit-check.ts';
@@ -22,8 +22,8 @@ afterEach(() => void vi.restoreAllMocks());
 const events = [...withTheft('go-lease').map(eventOf), ...eventsOf('go-lease').slice(0, 8)];
 const [first] = events as [JsonObject];
 
-async function read(text: string, filter: EventFilter = lockAndPodEvents) {
-  const [seen, counts] = [[] as AuditEvent[], new ReadCounts()];
+async function read(text: string, filter: EventFilter = lockWriteAndPodDeletionFilter) {
+  const [seen, counts] = [[] as AuditEvent[], new AuditLogReadStatistics()];
   const source = { files: ['-'], stdin: () => Readable.from([Buffer.from(text)]) };
   const error = await readAuditLogs(source, filter, (event) => seen.push(event), counts).then(
     () => null,
@@ -33,7 +33,7 @@ async function read(text: string, filter: EventFilter = lockAndPodEvents) {
 }
 
 async function readTolerantly(text: string, filter: EventFilter) {
-  function tolerantly(this: AuditReader, piece: Piece): readonly AuditEntry[] {
+  function tolerantly(this: AuditReader, piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
     return this.eventsIn(piece);
   }
   const spy = vi.spyOn(AuditReader.prototype, 'entriesIn').mockImplementation(tolerantly);
@@ -89,7 +89,7 @@ const lines = fc.oneof(
 
 describe('the short way', () => {
   it('gives the same events, counts and caveats as the tolerant reader', async () => {
-    const filters = fc.constantFrom(lockAndPodEvents, eventsOfUser('eve'));
+    const filters = fc.constantFrom(lockWriteAndPodDeletionFilter, auditFilterForUser('eve'));
     const logs = fc.array(lines, { maxLength: 30, size: 'max' });
     const property = fc.asyncProperty(
       logs,
@@ -123,8 +123,8 @@ describe('the short way', () => {
 
   it('is not taken by half an event with the next one on its line', () => {
     const [other, write] = [{ ...first, objectRef: pod }, first].map((event) => JSON.stringify(event));
-    expect(outlineOf(other!)).toMatchObject({ resource: 'pods' });
-    expect(outlineOf(`${other!.slice(0, -200)}${write!}`)).toBeNull();
+    expect(scanAuditLineKeyFields(other!)).toMatchObject({ resource: 'pods' });
+    expect(scanAuditLineKeyFields(`${other!.slice(0, -200)}${write!}`)).toBeNull();
   });
 });
 
@@ -139,6 +139,10 @@ describe('a log without objects', () => {
       yield* Readable.from([chunk, chunk, chunk, chunk]) as AsyncIterable<Buffer>;
       expect(onMetadataOnly).toHaveBeenCalledTimes(times);
     }
-    await readAuditLogs({ files: ['-'], stdin, onMetadataOnly }, lockAndPodEvents, () => undefined);
+    await readAuditLogs(
+      { files: ['-'], stdin, onMetadataOnly },
+      lockWriteAndPodDeletionFilter,
+      () => undefined,
+    );
   });
 });

@@ -1,14 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { lockAndWorkEvents } from '../../../../src/commands/history/audit-filters.ts';
+import { lockAndControllerWriteFilter } from '../../../../src/commands/history/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
-import { PodAudit } from '../../../../src/commands/history/audit-pods.ts';
+import { AuditLogPodRequestReader } from '../../../../src/commands/history/audit-pods.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { testIo } from '../cli/support/io.ts';
 import { a, b, c, Scene } from '../inspect/diagnose/support/scene.ts';
 import type { AuditEvent } from '../../../../src/commands/history/audit-check.ts';
 
 function read(input: string, onEvent: (event: AuditEvent) => void): Promise<unknown> {
-  return readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, lockAndWorkEvents, onEvent);
+  return readAuditLogs(
+    { files: ['-'], stdin: testIo({ input }).stdin },
+    lockAndControllerWriteFilter,
+    onEvent,
+  );
 }
 
 describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
@@ -22,7 +26,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
       .works(b, [200, 200], { code: 500 })
       .works(c, [400, 400]);
     const seen: string[] = [];
-    const audit = new PodAudit(({ pod, lock, result }, roleOf) => {
+    const audit = new AuditLogPodRequestReader(({ pod, lock, result }, roleOf) => {
       const { held, lost, leader } = roleOf();
       const role = held.length > 0 ? 'holder' : lost ? 'former holder' : leader ? 'standby' : 'alone';
       if (lock === null) seen.push(`${pod?.name ?? ''} ${result} as ${role}`);

@@ -7,11 +7,11 @@ import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { AuditEvent } from '../../../../src/commands/history/audit-check.ts';
-import { lockAndPodEvents } from '../../../../src/commands/history/audit-filters.ts';
+import { lockWriteAndPodDeletionFilter } from '../../../../src/commands/history/audit-filters.ts';
 import { readAuditLogs } from '../../../../src/commands/history/audit-log.ts';
-import { maxLineDisorderIn } from '../../../../src/commands/history/audit-scan.ts';
+import { maxLinesOutOfTimeOrder } from '../../../../src/commands/history/audit-scan.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { microTime } from '../../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { eventOf, linesOf, withTheft } from './support/audit-events.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'scan-'));
@@ -19,7 +19,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const events = withTheft('go-lease').map(eventOf);
 const [first] = events as [JsonObject];
-const timeAt = (ms: number): string => microTime(Date.UTC(2026, 2) + ms);
+const timeAt = (ms: number): string => formatMicroTime(Date.UTC(2026, 2) + ms);
 const at = (...times: readonly number[]): string =>
   linesOf(times.map((ms) => ({ ...first, auditID: `at-${ms}`, stageTimestamp: timeAt(ms) })));
 const upTo = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
@@ -33,14 +33,18 @@ function saved(...contents: readonly (string | Buffer)[]): string[] {
 }
 
 const reachOf = (files: readonly string[]) =>
-  maxLineDisorderIn(files.map((path) => ({ path, size: statSync(path).size })));
+  maxLinesOutOfTimeOrder(files.map((path) => ({ path, size: statSync(path).size })));
 
 async function read(files: readonly string[], onEvent?: () => void) {
   const seen: AuditEvent[] = [];
-  const counts = await readAuditLogs({ files, stdin: () => Readable.from([]) }, lockAndPodEvents, (event) => {
-    seen.push(event);
-    onEvent?.();
-  });
+  const counts = await readAuditLogs(
+    { files, stdin: () => Readable.from([]) },
+    lockWriteAndPodDeletionFilter,
+    (event) => {
+      seen.push(event);
+      onEvent?.();
+    },
+  );
   return { seen, counts, span: counts.span };
 }
 

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import type { Requester } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { foreseenFindings } from '../../../../src/commands/history/lock-findings.ts';
+import { electionRiskFindings } from '../../../../src/commands/history/lock-findings.ts';
 import type { LockHistory } from '../../../../src/commands/history/lock-history.ts';
-import { LockStore } from '../../../../src/commands/history/lock-store.ts';
-import { unknownRequester, watchedWrite } from '../../../../src/commands/history/seen-write.ts';
+import { LockHistoryStore } from '../../../../src/commands/history/lock-store.ts';
+import { unknownRequester, lockWriteFromWatchEvent } from '../../../../src/commands/history/seen-write.ts';
 import { isObject, textAt } from '../../../../src/core/locks/json.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { lease, orders, type Written } from './support/leases.ts';
@@ -19,7 +19,7 @@ interface Renewal extends Written {
 }
 
 function historyAfter(renewals: readonly (number | Renewal)[], lock = orders): LockHistory {
-  const locks = new LockStore();
+  const locks = new LockHistoryStore();
   let atMs = 137;
   for (const [index, each] of [0, ...renewals].entries()) {
     const {
@@ -42,13 +42,14 @@ function historyAfter(renewals: readonly (number | Renewal)[], lock = orders): L
     const request =
       pod === undefined ? null : { auditId: '', requester, agent: '', basedOn: '', dryRun: false };
     if (index === 0 || isListed === true) locks.found(lock, object, monotonicMs(atMs));
-    else locks.wrote({ ...watchedWrite(lock, 'UPDATE', object, monotonicMs(atMs + lagMs)), request });
+    else
+      locks.wrote({ ...lockWriteFromWatchEvent(lock, 'UPDATE', object, monotonicMs(atMs + lagMs)), request });
   }
   return locks.open(lock);
 }
 
 function findingsAfter(renewals: readonly (number | Renewal)[], lock = orders): readonly string[] {
-  return foreseenFindings(historyAfter(renewals, lock), 'lockwarden-system').map(
+  return electionRiskFindings(historyAfter(renewals, lock), 'lockwarden-system').map(
     ({ code, message }) => `${code}: ${message}`,
   );
 }
@@ -171,12 +172,12 @@ describe('a shared identity', () => {
 });
 
 it.each(recordings())('the recording %s has neither', (name) => {
-  const locks = new LockStore();
+  const locks = new LockHistoryStore();
   for (const { atMs, stored, request } of writesOf(name)) {
     const kind = textAt(request.object, 'kind') as typeof orders.kind;
     if (stored && isObject(request.object))
-      locks.wrote(watchedWrite({ ...orders, kind }, 'UPDATE', request.object, monotonicMs(atMs)));
+      locks.wrote(lockWriteFromWatchEvent({ ...orders, kind }, 'UPDATE', request.object, monotonicMs(atMs)));
   }
   expect([...locks.all()].some(({ renewals }) => renewals.count > 3)).toBe(true);
-  expect([...locks.all()].flatMap((each) => foreseenFindings(each, 'lockwarden-system'))).toEqual([]);
+  expect([...locks.all()].flatMap((each) => electionRiskFindings(each, 'lockwarden-system'))).toEqual([]);
 });

@@ -1,11 +1,11 @@
 /** The commands judge with a replica's table, so they see what a replica sees beside a lock. */
 import { expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { ReadCounts } from '../../../../src/commands/history/audit-reader.ts';
+import { AuditLogReadStatistics } from '../../../../src/commands/history/audit-reader.ts';
 import { replayReport } from '../../../../src/commands/history/replay-report.ts';
-import { watchedWrite } from '../../../../src/commands/history/seen-write.ts';
+import { lockWriteFromWatchEvent } from '../../../../src/commands/history/seen-write.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
-import { secondTime } from '../../../../src/core/locks/recorded-time.ts';
+import { formatMetaV1Time } from '../../../../src/core/locks/recorded-time.ts';
 import { lease, orders, t0 } from './support/leases.ts';
 import { newHistory } from './support/reports.ts';
 
@@ -14,16 +14,18 @@ function warnsOfOtherKind(holder: string, afterMs: number): boolean {
   const history = newHistory();
   const start = monotonicMs(0);
   history.locks.addClockSample({ sentAt: start, receivedAt: start, dateMs: t0 });
-  const record = { holderIdentity: 'old', leaseDurationSeconds: 15, renewTime: secondTime(t0) };
+  const record = { holderIdentity: 'old', leaseDurationSeconds: 15, renewTime: formatMetaV1Time(t0) };
   const fieldsV1 = { 'f:metadata': { 'f:annotations': { [`f:${leaderAnnotation}`]: {} } } };
   const metadata = {
     annotations: { [leaderAnnotation]: JSON.stringify(record) },
-    managedFields: [{ manager: 'elector', time: secondTime(t0), fieldsV1 }],
+    managedFields: [{ manager: 'elector', time: formatMetaV1Time(t0), fieldsV1 }],
   };
-  history.wrote(watchedWrite({ ...orders, kind: 'ConfigMap' }, 'CREATE', { metadata }, start));
+  history.wrote(lockWriteFromWatchEvent({ ...orders, kind: 'ConfigMap' }, 'CREATE', { metadata }, start));
   const created = lease(orders, { holder, renewedAgoMs: -afterMs, createdAgoMs: -afterMs });
-  history.wrote(watchedWrite(orders, 'CREATE', created, monotonicMs(afterMs)));
-  return JSON.stringify(replayReport(history, [], new ReadCounts())).includes('"LockOfAnotherKind"');
+  history.wrote(lockWriteFromWatchEvent(orders, 'CREATE', created, monotonicMs(afterMs)));
+  return JSON.stringify(replayReport(history, [], new AuditLogReadStatistics())).includes(
+    '"LockOfAnotherKind"',
+  );
 }
 
 it.each([

@@ -1,7 +1,7 @@
 /** Preflight reports about the writes of real clients, with and without thefts. */
 import { describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { LockReport } from '../../../../src/commands/history/lock-report.ts';
+import type { PreflightLockReport } from '../../../../src/commands/history/lock-report.ts';
 import type { PreflightReport } from '../../../../src/commands/history/preflight-report.ts';
 import { lint } from '../../../../src/policy/lint/lint.ts';
 import { recordings, writesOf, type RecordedWrite } from '../../../support/recordings.ts';
@@ -22,7 +22,7 @@ function bothReports(writes: readonly RecordedWrite[], yaml = ''): [PreflightRep
   return [auditReport(writes.map(eventOf), newHistory(yaml)), watchReport(writes, newHistory(yaml))];
 }
 
-function onlyLock({ locks }: PreflightReport): LockReport {
+function onlyLock({ locks }: PreflightReport): PreflightLockReport {
   expect(locks).toHaveLength(1);
   return locks[0]!;
 }

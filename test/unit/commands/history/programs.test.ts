@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { LockKind } from '../../../../src/core/lock.ts';
-import { at, objectAt, textAt } from '../../../../src/core/locks/json.ts';
-import { readLeaselessLock, type LeaselessProgram } from '../../../../src/core/locks/leaseless.ts';
+import { jsonValueAt, objectAt, textAt } from '../../../../src/core/locks/json.ts';
+import { readDurationlessLock, type DurationlessLockProgram } from '../../../../src/core/locks/leaseless.ts';
 import { storedRecordOf } from '../../../../src/core/locks/lock-object.ts';
 import { eve, replaced, type AuditEvent } from './support/audit-events.ts';
 import { auditReport, newHistory, clusterPolicy } from './support/reports.ts';
@@ -22,7 +22,7 @@ const withLease = [
   'kubernetes-asyncio',
 ];
 
-const withoutLease: Readonly<Record<string, LeaselessProgram>> = {
+const withoutLease: Readonly<Record<string, DurationlessLockProgram>> = {
   'camel-configmap': 'Apache Camel',
   'operator-lib': 'operator-lib',
   opentofu: 'Terraform or OpenTofu',
@@ -46,7 +46,9 @@ function eventsOf(name: string): readonly AuditEvent[] {
 
 function holderOf(event: AuditEvent | undefined): string {
   const object = objectAt(event, 'responseObject');
-  return storedRecordOf(at(object, 'spec') === undefined ? 'ConfigMap' : 'Lease', object)?.holder ?? '';
+  return (
+    storedRecordOf(jsonValueAt(object, 'spec') === undefined ? 'ConfigMap' : 'Lease', object)?.holder ?? ''
+  );
 }
 
 /** Somebody else takes the lock in place of its last renewal. */
@@ -84,10 +86,10 @@ it('the API server’s own handovers cause no warning', () =>
 describe.each(Object.entries(withoutLease))('the lock of %s', (name, program) => {
   const objects = eventsOf(name)
     .map((event) => objectAt(event, 'responseObject'))
-    .filter((object) => at(object, 'metadata', 'uid') !== undefined);
+    .filter((object) => jsonValueAt(object, 'metadata', 'uid') !== undefined);
 
   it('is recognised after each write, with its holders', () => {
-    const found = objects.map((object) => readLeaselessLock(textAt(object, 'kind') as LockKind, object));
+    const found = objects.map((object) => readDurationlessLock(textAt(object, 'kind') as LockKind, object));
     expect(new Set(found.map((each) => each?.program))).toEqual(new Set([program]));
     expect(
       new Set(found.flatMap((each) => each?.holders.map(({ identity }) => identity))).size,

@@ -7,7 +7,7 @@ import { rejectionRecordSchema } from '../../../../src/reports/records/record-sc
 import { recordings } from '../../../support/recordings.ts';
 import { eve, eventOf, eventsOf, replaced, withTheft, withUpdate } from './support/audit-events.ts';
 import { auditReport, clusterPolicy, newHistory, replayed } from './support/reports.ts';
-import { probeIdentity } from '../../../../src/core/canary.ts';
+import { dryRunHolderIdentity } from '../../../../src/core/canary.ts';
 
 const honest = eventsOf('go-lease');
 const stolen = withTheft('go-lease').map(eventOf);
@@ -62,7 +62,7 @@ describe('a theft', () => {
 
   it('is left out if it is a dry run of `resume`, but not if a thief only borrows that name', () => {
     const theft = JSON.parse(
-      JSON.stringify(stolen.at(-1)).replaceAll(/(?<="holderIdentity":")[^"]*/g, probeIdentity),
+      JSON.stringify(stolen.at(-1)).replaceAll(/(?<="holderIdentity":")[^"]*/g, dryRunHolderIdentity),
     ) as JsonObject;
     const probe = { ...theft, requestURI: '/x?dryRun=All' };
     expect(replayed(stolen.with(-1, probe)).wouldBe).toMatchObject({ refused: 0 });

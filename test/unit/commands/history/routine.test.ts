@@ -1,14 +1,14 @@
 /** `replay` takes a short way for routine renewals. Nothing may depend on which way a write took. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { History } from '../../../../src/commands/history/history.ts';
+import type { PastWriteChecker } from '../../../../src/commands/history/history.ts';
 import { writesOf, type RecordedWrite } from '../../../support/recordings.ts';
 import { eventOf, eventsOf, microTime, type AuditEvent } from './support/audit-events.ts';
 import { lease, orders, t0, type Written } from './support/leases.ts';
 import { clusterPolicy, newHistory, replayed } from './support/reports.ts';
 
 /** The report, and the memory that the next write would be judged with. */
-function outcomeOf(events: readonly AuditEvent[], history: History) {
+function outcomeOf(events: readonly AuditEvent[], history: PastWriteChecker) {
   return {
     report: replayed(events, history),
     memories: [...history.locks.all()].map(({ memory }) => memory),
@@ -19,7 +19,7 @@ function outcomeOf(events: readonly AuditEvent[], history: History) {
 function compareWays(events: readonly AuditEvent[], policy = ''): number {
   const [short, full] = [newHistory(policy, { onlyViolations: true }), newHistory(policy)];
   expect(outcomeOf(events, short)).toEqual(outcomeOf(events, full));
-  const writesIn = ({ locks }: History): number =>
+  const writesIn = ({ locks }: PastWriteChecker): number =>
     [...locks.all()].reduce((sum, { writes }) => sum + writes, 0);
   return writesIn(full) - writesIn(short);
 }

@@ -2,29 +2,32 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import {
-  clientFormOf,
-  type ClientForm,
-  type ClientTraits,
+  detectElectionClientLibrary,
+  type DetectedElectionClient,
+  type ElectionClientEvidence,
 } from '../../../../src/commands/history/client-form.ts';
-import { ClockOffset, offsetSample } from '../../../../src/commands/history/clock-offset.ts';
+import {
+  HolderClockOffsetEstimator,
+  clockOffsetFromOneRenewal,
+} from '../../../../src/commands/history/clock-offset.ts';
 
 describe('the clock offset', () => {
   const time = (raw: string, ms: number | null) => ({ raw, at: ms === null ? null : serverMs(ms) });
 
   it('is a second wide by one renewal, and two by a time in whole seconds', () => {
     const readAt = { min: 10_000, max: 11_000 };
-    expect(offsetSample(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
-    expect(offsetSample(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
-    expect(offsetSample(time('x', null), readAt)).toBeNull();
+    expect(clockOffsetFromOneRenewal(time('x.000001Z', 13_500), readAt)).toEqual({ min: 2_500, max: 3_500 });
+    expect(clockOffsetFromOneRenewal(time('xZ', 13_000), readAt)).toEqual({ min: 2_000, max: 4_000 });
+    expect(clockOffsetFromOneRenewal(time('x', null), readAt)).toBeNull();
   });
 
   it('is narrowed by renewals that agree, and starts again with another holder', () => {
-    const offset = new ClockOffset();
+    const offset = new HolderClockOffsetEstimator();
     expect(offset.bounds()).toBeNull();
     offset.renewed('a', { min: 0, max: 1_000 });
     offset.renewed('a', { min: 600, max: 1_600 });
@@ -34,7 +37,7 @@ describe('the clock offset', () => {
   });
 
   it('is not moved by one slow request, and follows a clock that was set', () => {
-    const offset = new ClockOffset();
+    const offset = new HolderClockOffsetEstimator();
     offset.renewed('a', { min: 0, max: 1_000 });
     offset.renewed('a', { min: -5_000, max: -4_000 });
     expect(offset.bounds()).toEqual({ min: -5_000, max: 1_000 });
@@ -56,9 +59,19 @@ describe('the client', () => {
     leaseTransitions: 3,
   };
 
-  function formOf(object: JsonObject, traits: Partial<ClientTraits> = {}): ClientForm | null {
-    const record = recordOf(readLock(traits.lock?.kind ?? 'Lease', object))!;
-    return clientFormOf({ lock, object, record, agents: [], onlyMilliseconds: false, ...traits });
+  function formOf(
+    object: JsonObject,
+    traits: Partial<ElectionClientEvidence> = {},
+  ): DetectedElectionClient | null {
+    const record = lockRecordOf(readLock(traits.lock?.kind ?? 'Lease', object))!;
+    return detectElectionClientLibrary({
+      lock,
+      object,
+      record,
+      agents: [],
+      onlyMilliseconds: false,
+      ...traits,
+    });
   }
 
   it.each([

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
   ApiServerModel,
   type SimulatedCaller,
-  type Responses,
+  type WebhookResponses,
 } from '../../../../src/commands/policy-tests/model/api-server.ts';
 import { mergePatch } from '../../../../src/core/locks/merge-patch.ts';
 import type { WriteResponse } from '../../../../src/commands/policy-tests/outcome.ts';
@@ -12,7 +12,7 @@ import type { WriteResponse } from '../../../../src/commands/policy-tests/outcom
 const caller: SimulatedCaller = { userInfo: { username: 'jane' }, fieldManager: 'kubectl' };
 
 let nowMs: number;
-let responses: Responses;
+let responses: WebhookResponses;
 let reviews: JsonObject[];
 let events: [type: string, object: JsonObject][];
 let server: ApiServerModel;
@@ -46,7 +46,7 @@ const lease = (spec: JsonObject = {}, metadata: JsonObject = {}): JsonObject => 
   spec,
 });
 const renewTime = '2026-01-01T00:00:00.000000Z';
-const rejection: Responses[number] = {
+const rejection: WebhookResponses[number] = {
   uid: '1',
   allowed: false,
   status: { status: 'Failure', message: 'no', reason: 'Forbidden', code: 403 },

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { test, type TestOptions } from '../../../../src/commands/cli/policies/test.ts';
-import { LiveRunner } from '../../../../src/commands/policy-tests/live/run.ts';
+import { runTestCommand, type TestCommandOptions } from '../../../../src/commands/cli/policies/test.ts';
+import { LiveSuiteRunner } from '../../../../src/commands/policy-tests/live/run.ts';
 import { configFor } from '../../api-server/support/fake-api-server.ts';
 import { read, root } from '../../../project/style/tree.ts';
 import { clock, folder, header, policy, put, timeline, removeSuiteFiles } from './suites.ts';
@@ -25,7 +25,7 @@ tests:
 `;
 const failing = good.replace('{ deny: PrematureTakeover }', 'allow');
 
-const plain: TestOptions = { paths: [], output: 'tree', watch: false, cluster: false, scale: '1' };
+const plain: TestCommandOptions = { paths: [], output: 'tree', watch: false, cluster: false, scale: '1' };
 
 interface Output {
   code?: number;
@@ -37,14 +37,14 @@ interface Output {
 let output: Output;
 
 async function run(
-  options: Partial<TestOptions>,
+  options: Partial<TestCommandOptions>,
   { stdin = '', isTTY = false, env = {}, signal = new AbortController().signal } = {},
 ): Promise<Output> {
   output = { stdout: '', stderr: '' };
   const stdout = { isTTY, write: (text: string) => (output.stdout += text) };
   const stderr = { write: (text: string) => (output.stderr += text) };
   const io = { stdin: Readable.from([stdin]), stdout, stderr, env, clock, signal };
-  output.code = await test({ ...plain, paths: [folder], ...options }, io);
+  output.code = await runTestCommand({ ...plain, paths: [folder], ...options }, io);
   return output;
 }
 
@@ -156,7 +156,7 @@ describe('lockwarden test', () => {
     expect(stdout.includes('\u001b[')).toBe(isColoured);
   });
 
-  it.each<[Partial<TestOptions>, RegExp]>([
+  it.each<[Partial<TestCommandOptions>, RegExp]>([
     [{ paths: ['/nowhere/x'] }, /^`\/nowhere\/x` does not exist/],
     [{ paths: [join(folder, 'other')] }, /^there is no suite in `/],
     [{ run: '(' }, /^--run does not take `\(`: /],
@@ -294,7 +294,7 @@ it('on a cluster, a file that cannot be read does not keep the other suites from
   put('orders.locktest.yaml', good);
   await symlink('missing', join(folder, 'broken.locktest.yaml'));
   const kubeconfig = put('kubeconfig', configFor('https://127.0.0.1:1').exportConfig());
-  const runner = vi.spyOn(LiveRunner.prototype, 'run').mockResolvedValue([]);
+  const runner = vi.spyOn(LiveSuiteRunner.prototype, 'run').mockResolvedValue([]);
   onTestFinished(() => runner.mockRestore());
   const { code, stdout } = await run({ cluster: true, kubeconfig, output: 'junit' });
   expect([code, runner.mock.calls[0]?.[0].length]).toEqual([2, 1]);

@@ -1,8 +1,11 @@
 import { expect, it } from 'vitest';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import { affectsLock, confinedPolicies } from '../../../../src/commands/policy-tests/live/confine.ts';
+import {
+  policyAffectsLock,
+  narrowPoliciesToTestLocks,
+} from '../../../../src/commands/policy-tests/live/confine.ts';
 import { parsePolicy, type Policy } from '../../../../src/policy/policy.ts';
-import { nameLabel } from '../../../../src/policy/selector.ts';
+import { namespaceNameLabel } from '../../../../src/policy/selector.ts';
 
 function policyOf(name: string, spec: object, namespace = ''): Policy {
   const kind = namespace === '' ? 'ClusterLockPolicy' : 'LockPolicy';
@@ -24,11 +27,13 @@ function affectedBy(policies: readonly Policy[], installed: readonly Policy[] = 
   const surroundings = {
     locks: [lockOf('shop/tested')],
     existing: ['shop', 'sho', 'shop-2', ...crowd],
-    labelsOf: (name: string) => ({ [nameLabel]: name, tier: 'prod' }),
+    labelsOf: (name: string) => ({ [namespaceNameLabel]: name, tier: 'prod' }),
     installed,
   };
-  const narrow = confinedPolicies(policies, surroundings);
-  return locks.filter((lock) => narrow.some((policy) => affectsLock(policy, lockOf(lock), surroundings)));
+  const narrow = narrowPoliciesToTestLocks(policies, surroundings);
+  return locks.filter((lock) =>
+    narrow.some((policy) => policyAffectsLock(policy, lockOf(lock), surroundings)),
+  );
 }
 
 const all = policyOf('all', {});

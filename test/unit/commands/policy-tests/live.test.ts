@@ -5,10 +5,10 @@ import type { SuiteResult } from '../../../../src/commands/policy-tests/result.t
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import { LiveActors } from '../../../../src/commands/policy-tests/live/actors.ts';
 import { LiveCluster } from '../../../../src/commands/policy-tests/live/cluster.ts';
-import { CreatedObjects } from '../../../../src/commands/policy-tests/live/created.ts';
-import { TestMarks } from '../../../../src/commands/policy-tests/live/marks.ts';
-import { LiveRunner } from '../../../../src/commands/policy-tests/live/run.ts';
-import { Session } from '../../../../src/commands/policy-tests/live/session.ts';
+import { CreatedObjectTracker } from '../../../../src/commands/policy-tests/live/created.ts';
+import { TestLockMarkerLabels } from '../../../../src/commands/policy-tests/live/marks.ts';
+import { LiveSuiteRunner } from '../../../../src/commands/policy-tests/live/run.ts';
+import { TestClusterConnection } from '../../../../src/commands/policy-tests/live/session.ts';
 import {
   configFor,
   failure,
@@ -49,14 +49,14 @@ async function answer(...statuses: readonly number[]): Promise<readonly unknown[
 }
 
 function run(...texts: readonly string[]): Promise<readonly SuiteResult[]> {
-  const session = new Session(configFor(server.url), clock, new AbortController().signal);
+  const session = new TestClusterConnection(configFor(server.url), clock, new AbortController().signal);
   vi.spyOn(session, 'measureTime').mockResolvedValue();
   vi.spyOn(session, 'sleep').mockResolvedValue();
   vi.spyOn(session, 'nowMs').mockReturnValue(Date.parse(now));
-  const marking = vi.spyOn(TestMarks.prototype, 'add').mockResolvedValue(true);
+  const marking = vi.spyOn(TestLockMarkerLabels.prototype, 'add').mockResolvedValue(true);
   onTestFinished(() => marking.mockRestore());
   const installation = { namespace: 'own', obstacle: null, isStarting: false, isAuditOnly: false };
-  return new LiveRunner(session, { progress: vi.fn(), intervalMs: 1_000 }, () =>
+  return new LiveSuiteRunner(session, { progress: vi.fn(), intervalMs: 1_000 }, () =>
     Promise.resolve(installation),
   ).run(texts.map(suiteOf), 1);
 }
@@ -175,7 +175,7 @@ tests: [{ name: t, steps: [{ actor: frozen, action: freeze }, { actor: leader, a
 });
 
 it('deletes only what it may have created, the newest first, and reports leftovers', async () => {
-  const created = new CreatedObjects(server.client);
+  const created = new CreatedObjectTracker(server.client);
   const taken = new KubeError('already-exists', 'it exists', { status: 409 });
   const rejected = new KubeError('forbidden', 'no', { status: 403 });
   const lost = new KubeError('unreachable', 'the connection was reset');

@@ -1,7 +1,7 @@
 /** The expectations follow the sources of apimachinery; test/integration compares the model with a real API server. */
 import { expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { managedFieldsFor } from '../../../../src/commands/policy-tests/model/managed-fields.ts';
+import { managedFieldsAfterWrite } from '../../../../src/commands/policy-tests/model/managed-fields.ts';
 
 const apiVersion = 'coordination.k8s.io/v1';
 const writer = { manager: 'w', apiVersion, nowMs: Date.parse('2026-01-01T00:00:40.999Z') };
@@ -19,7 +19,7 @@ function entry(manager: string, second: number, ...fields: readonly string[]): J
 it('stamps a creation in whole seconds, rounded down', () => {
   const object = { ...lease({ a: 1 }), metadata: { name: 'x', labels: { app: 'x' } } };
   const fieldsV1 = { 'f:metadata': { 'f:labels': { '.': {}, 'f:app': {} } }, 'f:spec': { 'f:a': {} } };
-  expect(managedFieldsFor(null, object, writer)).toEqual([{ ...entry('w', 40), fieldsV1 }]);
+  expect(managedFieldsAfterWrite(null, object, writer)).toEqual([{ ...entry('w', 40), fieldsV1 }]);
 });
 
 const spec = { a: 1, b: 1, c: 1 };
@@ -43,17 +43,17 @@ it.each([
   ],
   ['ignores an invalid list', lease(spec, [{ ...entry('x', 20, 'a'), operation: 'Steal' }]), stamps],
 ])('an update %s', (_, next, expected) => {
-  expect(managedFieldsFor(lease(spec, stamps), next, writer)).toEqual(expected);
+  expect(managedFieldsAfterWrite(lease(spec, stamps), next, writer)).toEqual(expected);
 });
 
 it('never starts tracking after the creation', () => {
-  expect(managedFieldsFor(null, lease({}), writer)).toEqual([]);
-  expect(managedFieldsFor(lease({ a: 0 }), lease(spec), writer)).toEqual([]);
+  expect(managedFieldsAfterWrite(null, lease({}), writer)).toEqual([]);
+  expect(managedFieldsAfterWrite(lease({ a: 0 }), lease(spec), writer)).toEqual([]);
 });
 
 it('merges the oldest updaters beyond ten', () => {
   const updates = Array.from({ length: 12 }, (_, index) => entry(`m${index}`, 10 + index, `f${index}`));
   const applied = { ...entry('z', 10, 'z'), operation: 'Apply' };
-  const result = managedFieldsFor(lease(spec, [...updates, applied]), lease(spec), writer);
+  const result = managedFieldsAfterWrite(lease(spec, [...updates, applied]), lease(spec), writer);
   expect(result).toEqual([applied, entry('ancient-changes', 12, 'f0', 'f1', 'f2'), ...updates.slice(3)]);
 });

@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { jsonReportOf } from '../../../../src/commands/policy-tests/report/json.ts';
 import { junitReportOf } from '../../../../src/commands/policy-tests/report/junit.ts';
 import { treeReportOf } from '../../../../src/commands/policy-tests/report/tree.ts';
-import { runOffline } from '../../../../src/commands/policy-tests/offline/run.ts';
-import { painter } from '../../../../src/text/print/terminal.ts';
+import { runSuiteOffline } from '../../../../src/commands/policy-tests/offline/run.ts';
+import { createTextStyler } from '../../../../src/text/print/terminal.ts';
 import { clock, suiteOf, removeSuiteFiles } from './suites.ts';
 
 afterEach(removeSuiteFiles);
@@ -29,14 +29,14 @@ tests:
 `,
 );
 
-const results = [await runOffline({ ...suite, path: '/suites/orders.locktest.yaml' }, clock)];
+const results = [await runSuiteOffline({ ...suite, path: '/suites/orders.locktest.yaml' }, clock)];
 
 const sentence =
   'lease/locktest/lock: a live lock is deleted by another than its holder; held by `a` for 15 s at a time; last renewed 0.3 s ago (as lockwarden observed); expires in at most 15 s; [lockwarden D4 LiveLockDeleted, clusterlockpolicy/p]';
 
 describe('a report', () => {
   it('is a tree for people, with expected and actual results', () =>
-    expect(treeReportOf(results, 12, painter(false))).toBe(`3 failed, 1 passed in 12 ms
+    expect(treeReportOf(results, 12, createTextStyler(false))).toBe(`3 failed, 1 passed in 12 ms
 
 orders /suites/orders.locktest.yaml
 ├─ ok an early takeover is rejected (clusterlockpolicy/p)
@@ -63,7 +63,7 @@ Some FAILED. Next: correct the policy or the expectation; --run NAME repeats one
 `));
 
   it('is coloured on request', () => {
-    const tree = treeReportOf(results, 1_250, painter(true));
+    const tree = treeReportOf(results, 1_250, createTextStyler(true));
     expect(tree).toContain('\u001b[31mFAILED\u001b[39m');
     expect(tree).toContain('\u001b[31m3 failed\u001b[39m, 1 passed in 1.3 s');
   });
@@ -145,7 +145,7 @@ describe('text of users', () => {
 
   it.each([
     ['JUnit', junitReportOf(hostile, 1)],
-    ['the tree', treeReportOf(hostile, 1, painter(false))],
+    ['the tree', treeReportOf(hostile, 1, createTextStyler(false))],
   ])('starts no command of a CI system in %s', (_, report) =>
     expect(report).not.toMatch(/^\s*::|##(?:vso)?\[/m),
   );

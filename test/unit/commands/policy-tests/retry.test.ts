@@ -2,7 +2,7 @@ import { afterEach, expect, it } from 'vitest';
 import {
   runWithRetries,
   type TestAttempt,
-  type LiveResult,
+  type LiveTestResult,
 } from '../../../../src/commands/policy-tests/live/retry.ts';
 import { resultOf, timeline, removeSuiteFiles } from './suites.ts';
 
@@ -11,7 +11,7 @@ afterEach(removeSuiteFiles);
 const tooSlow =
   'the cluster is too slow for this test: a write was answered 812 ms after its time, and it was played 3 times';
 
-it.each<[string, Partial<LiveResult>, number[], string | null]>([
+it.each<[string, Partial<LiveTestResult>, number[], string | null]>([
   ['does not retry a failure on time', { delayMs: 500 }, [0.5], null],
   ['does not retry a late success', { passed: true }, [0.5], null],
   ['retries a late failure more slowly', {}, [0.5, 0.75, 1], tooSlow],
@@ -19,7 +19,7 @@ it.each<[string, Partial<LiveResult>, number[], string | null]>([
 ])('%s', async (_, changes, expectedScales, why) => {
   const failure = await resultOf(timeline(['5s b takeOver allow']));
   const scales: number[] = [];
-  const run = ([attempt]: readonly TestAttempt[]): Promise<LiveResult[]> => {
+  const run = ([attempt]: readonly TestAttempt[]): Promise<LiveTestResult[]> => {
     scales.push(attempt!.scale);
     return Promise.resolve([{ ...failure, ...attempt, delayMs: 812.4, ...changes }]);
   };

@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { OfflineCluster } from '../../../../src/commands/policy-tests/offline/cluster.ts';
-import { fittingScale } from '../../../../src/commands/policy-tests/offline/run.ts';
-import { Player } from '../../../../src/commands/policy-tests/play.ts';
+import { smallestPassingTimeScale } from '../../../../src/commands/policy-tests/offline/run.ts';
+import { TestStepRunner } from '../../../../src/commands/policy-tests/play.ts';
 import { premature, suiteOf, timeline, removeSuiteFiles } from './suites.ts';
 
 afterEach(removeSuiteFiles);
@@ -12,7 +12,7 @@ it('scales times, clock offsets and leases, the latter in whole seconds', async 
   const suite = suiteOf(`${text}actors: { a: { clock: -20s }, b: { leaseDuration: 30s } }`);
   const cluster = new OfflineCluster(suite.tests[0]!.lock, suite, { phaseMs: 0, delaysMs: [0] });
   const write = vi.spyOn(cluster, 'write');
-  await new Player(suite.tests[0]!, cluster, 0.25).play();
+  await new TestStepRunner(suite.tests[0]!, cluster, 0.25).play();
   expect(write.mock.calls.map(([, request]) => request)).toMatchObject([
     { body: { spec: { leaseDurationSeconds: 4, renewTime: '2025-12-31T23:59:55.000000Z' } } },
     { body: { spec: { leaseDurationSeconds: 1, renewTime: '2025-12-31T23:59:58.750000Z' } } },
@@ -37,7 +37,7 @@ it.each([
   ['is 1 if the policy’s own durations matter', [late], '{ leaseDuration: { min: 15s } }', 0.2, [1, 1]],
 ])('the fitting scale %s', async (_, steps, spec, requested, [min, max]) => {
   const suite = suiteOf(timeline(steps, { spec }));
-  const scale = await fittingScale(suite.tests[0]!, suite, requested);
+  const scale = await smallestPassingTimeScale(suite.tests[0]!, suite, requested);
   expect(scale).toBeGreaterThanOrEqual(min!);
   expect(scale).toBeLessThanOrEqual(max!);
 });

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { monotonicMs, type MonotonicMs } from '../../../../src/core/time.ts';
-import { runOffline } from '../../../../src/commands/policy-tests/offline/run.ts';
+import { runSuiteOffline } from '../../../../src/commands/policy-tests/offline/run.ts';
 import type { TestResult } from '../../../../src/commands/policy-tests/result.ts';
 import { readSuite, type Suite } from '../../../../src/commands/policy-tests/suite.ts';
 
@@ -40,7 +40,7 @@ export function faultsIn(text: string): readonly string[] {
 }
 
 export async function resultOf(text: string): Promise<TestResult> {
-  return (await runOffline(suiteOf(text), clock)).tests[0]!;
+  return (await runSuiteOffline(suiteOf(text), clock)).tests[0]!;
 }
 
 export function policy(spec: string, name = 'p', kind = 'ClusterLockPolicy'): string {

@@ -1,7 +1,7 @@
 /** The model's choice of webhooks. test/integration tests the same expressions on a real API server. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
-import { conditionHolds } from '../../../../src/commands/policy-tests/model/expressions.ts';
+import { evaluateCelCondition } from '../../../../src/commands/policy-tests/model/expressions.ts';
 import { matchingWebhooks } from '../../../../src/commands/policy-tests/model/webhooks.ts';
 import { policy, suiteOf, removeSuiteFiles } from './suites.ts';
 
@@ -66,8 +66,8 @@ describe('an expression', () => {
     ['object.?metadata.?x == object.?metadata.?y', true],
     ['object.?metadata.?a == object.?metadata.?y', false],
     ['oldObject == null', true],
-  ])('%s is %s', (expression, value) => expect(conditionHolds(expression, variables)).toBe(value));
+  ])('%s is %s', (expression, value) => expect(evaluateCelCondition(expression, variables)).toBe(value));
 
   it('that is of another type is a defect', () =>
-    expect(() => conditionHolds("'a'", variables)).toThrow('not of type bool'));
+    expect(() => evaluateCelCondition("'a'", variables)).toThrow('not of type bool'));
 });

@@ -1,7 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { createComponent, type ControlPlaneComponent } from '../../../../src/commands/sandbox/component.ts';
+import {
+  createControlPlaneComponent,
+  type ControlPlaneComponent,
+} from '../../../../src/commands/sandbox/component.ts';
 import { Machine } from './machine.ts';
 import { patience } from '../../../support/patience.ts';
 
@@ -19,7 +22,14 @@ const pid = (): number => Number(machine.read('pid'));
 const expectEnded = (): void => expect(() => process.kill(pid(), 0)).toThrow('ESRCH');
 
 function componentOf(command: string, isReady = () => Promise.resolve(pid() > 0)): ControlPlaneComponent {
-  return createComponent({ name: 'server', command, args: [], cwd: machine.home, env: machine.env, isReady });
+  return createControlPlaneComponent({
+    name: 'server',
+    command,
+    args: [],
+    cwd: machine.home,
+    env: machine.env,
+    isReady,
+  });
 }
 
 describe('a component', () => {

@@ -9,7 +9,7 @@ import type { AddressInfo, Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import tls from 'node:tls';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { ensureControlPlane } from '../../../../src/commands/sandbox/control-plane-binaries.ts';
+import { ensureControlPlaneBinaries } from '../../../../src/commands/sandbox/control-plane-binaries.ts';
 import { LoadBalancer } from '../../../support/load-balancer.ts';
 import { issueServingCertificate } from '../../../support/serving-certificate.ts';
 import { Machine, versionScript } from './machine.ts';
@@ -52,7 +52,13 @@ function ensure({
     connectTimeoutMs,
     stallTimeoutMs,
   };
-  return ensureControlPlane({ env: machine.env, progress: machine.progress, source, signal, needsNewest });
+  return ensureControlPlaneBinaries({
+    env: machine.env,
+    progress: machine.progress,
+    source,
+    signal,
+    needsNewest,
+  });
 }
 
 async function expectFailure(code: string, message: string | RegExp): Promise<void> {

@@ -5,8 +5,8 @@ import {
   envtestVersion,
   etcdVersion,
   kubernetesVersion,
-  moduleFolder,
-  oldestGo,
+  goModuleFolder,
+  minimumGoVersion,
 } from '../../../../src/commands/sandbox/pins.ts';
 
 it.each([
@@ -16,16 +16,16 @@ it.each([
   'the module that builds %s requires the pinned version and has its digest',
   async (name, required) => {
     const [mod, sum] = await Promise.all(
-      ['go.mod', 'go.sum'].map((file) => readFile(join(moduleFolder(name), file), 'utf8')),
+      ['go.mod', 'go.sum'].map((file) => readFile(join(goModuleFolder(name), file), 'utf8')),
     );
     expect(mod).toContain(`\t${required} // indirect\n`);
-    expect(mod).toContain(`go ${oldestGo.major}.${oldestGo.minor}.0\n`);
+    expect(mod).toContain(`go ${minimumGoVersion.major}.${minimumGoVersion.minor}.0\n`);
     expect(sum).toContain(`${required} h1:`);
   },
 );
 
 it('every staging module of Kubernetes is replaced by the release that belongs to the pinned version', async () => {
-  const mod = await readFile(join(moduleFolder('kube-apiserver'), 'go.mod'), 'utf8');
+  const mod = await readFile(join(goModuleFolder('kube-apiserver'), 'go.mod'), 'utf8');
   const [, , patch] = kubernetesVersion.split('.');
   const [, minor] = kubernetesVersion.split('.');
   const replaced = [...mod.matchAll(/^\t(k8s\.io\/\S+) => (\S+) v(\S+)$/gm)];

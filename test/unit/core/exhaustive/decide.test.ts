@@ -3,15 +3,15 @@
  */
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import type { Facts, RenewalObservation } from '../../../../src/core/facts.ts';
+import type { DecisionFacts, RenewalObservation } from '../../../../src/core/facts.ts';
 import type { LockState, LockWrite, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { entry, facts, lock, pod, record, stored, t0, user, withEntries } from '../../../support/locks.ts';
 import { expected, type Carried, type Case } from './model.ts';
 
 function observed(age: Case['age'], state: LockState | null): RenewalObservation {
-  const leaseMs = (state === null ? null : recordOf(state)?.leaseDurationMs) ?? 15_000;
+  const leaseMs = (state === null ? null : lockRecordOf(state)?.leaseDurationMs) ?? 15_000;
   const bounds = {
     live: { min: 2000, max: 2000 },
     doubt: { min: 2000, max: 60_000 },
@@ -54,7 +54,7 @@ function carry(carried: Carried, holder: string, renewed: number): LockState | n
 
 /** The stamps as the API server would leave them, then tampered with as the case says. */
 function stampsAfter(c: Case, after: LockState, before: LockState | null): LockState {
-  const [then, now] = [before === null ? null : recordOf(before), recordOf(after)];
+  const [then, now] = [before === null ? null : lockRecordOf(before), lockRecordOf(after)];
   const renews = now?.renewTime != null && now.renewTime.raw !== then?.renewTime?.raw;
   const takes = now?.holder != null && now.holder !== then?.holder;
   const kept = (before?.stamps.entries ?? []).map((each) => ({
@@ -81,7 +81,7 @@ const holders: Partial<Record<Case['requester'], string>> = {
   appointed: `a_${uuid}`,
 };
 
-function requesterOf(c: Case): { requester: Requester; bindings: Partial<Facts['bindings']> } {
+function requesterOf(c: Case): { requester: Requester; bindings: Partial<DecisionFacts['bindings']> } {
   const holderPod = { namespace: 'team', name: 'a', uid: 'a' };
   switch (c.requester) {
     case 'own':
@@ -125,7 +125,7 @@ function requesterOf(c: Case): { requester: Requester; bindings: Partial<Facts['
   }
 }
 
-function inputOf(c: Case): { write: LockWrite; known: Facts } {
+function inputOf(c: Case): { write: LockWrite; known: DecisionFacts } {
   const holder = holders[c.requester] ?? 'a';
   const before = carry(c.before, holder, recordedAt);
   const newlyRenewedAt = c.clock === 'right' ? renewedAt : renewedAt - behindMs;

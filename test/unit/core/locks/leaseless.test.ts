@@ -3,10 +3,10 @@ import type { LockKind } from '../../../../src/core/lock.ts';
 import { leaderAnnotation } from '../../../../src/core/locks/annotation.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  endOfPod,
-  readLeaselessLock,
-  leaselessRemedy,
-  mayBeLeaseless,
+  podTerminationKindOf,
+  readDurationlessLock,
+  adviceForDeadHolder,
+  mayBeDurationlessLock,
 } from '../../../../src/core/locks/leaseless.ts';
 import { leaseless, objectIn, pod } from '../../../support/leaseless.ts';
 
@@ -19,7 +19,7 @@ const withKey = (key: string) => ({
 
 describe('a lock without lease semantics', () => {
   it('may have a holder for each role', () =>
-    expect(readLeaselessLock('ConfigMap', leaseless.camel)).toEqual({
+    expect(readDurationlessLock('ConfigMap', leaseless.camel)).toEqual({
       program: 'Apache Camel',
       holders: [
         { identity: 'a-0', role: 'orders', podName: 'a-0' },
@@ -28,10 +28,12 @@ describe('a lock without lease semantics', () => {
     }));
 
   it('is found by the keys in its metadata, if somebody has created it without the labels', () =>
-    expect(mayBeLeaseless('ConfigMap', objectIn('leaders', withKey('leader.id.orders')))).toBe(true));
+    expect(mayBeDurationlessLock('ConfigMap', objectIn('leaders', withKey('leader.id.orders')))).toBe(true));
 
   it('is Pekko’s by the form of its record, whatever its user agent is', () =>
-    expect(readLeaselessLock('Lease', { ...leaseless.pekko, metadata: {} })?.program).toBe('Pekko or Akka'));
+    expect(readDurationlessLock('Lease', { ...leaseless.pekko, metadata: {} })?.program).toBe(
+      'Pekko or Akka',
+    ));
 
   it.each<[string, LockKind, JsonObject]>([
     ['a pod’s ConfigMap with data', 'ConfigMap', objectIn('x-lock', ownedBy('Pod'), { data: { a: '' } })],
@@ -56,15 +58,18 @@ describe('a lock without lease semantics', () => {
     ],
     ['a Lease with a duration', 'Lease', { ...leaseless.terraform, spec: { leaseDurationSeconds: 15 } }],
     ['a Lease of an unknown program', 'Lease', objectIn('x-lock', {}, { spec: { holderIdentity: 'a' } })],
-  ])('is not seen in %s', (_, kind, object) => expect(readLeaselessLock(kind, object)).toBeNull());
+  ])('is not seen in %s', (_, kind, object) => expect(readDurationlessLock(kind, object)).toBeNull());
 
   it('puts no text of its writers into a command', () => {
     const identity = 'a; rm -r .';
-    const found = readLeaselessLock('ConfigMap', { ...leaseless.spring, data: { 'leader.id.x': identity } });
+    const found = readDurationlessLock('ConfigMap', {
+      ...leaseless.spring,
+      data: { 'leader.id.x': identity },
+    });
     expect(found?.holders).toEqual([{ identity, role: 'x', podName: null }]);
     const place = { kind: 'Lease', namespace: 'team', name: 'a' } as const;
     expect(
-      leaselessRemedy('Terraform or OpenTofu', { lock: place, identity, pod: place, end: 'deleted' }),
+      adviceForDeadHolder('Terraform or OpenTofu', { lock: place, identity, pod: place, end: 'deleted' }),
     ).toMatch(/force-unlock LOCK_ID$/);
   });
 });
@@ -80,6 +85,6 @@ describe('the end of a pod', () => {
     ['stopped', [{ state: terminated }]],
     ['stopped', [{ state: waiting, lastState: terminated }]],
   ])('is %s with the containers %j', (end, containerStatuses) =>
-    expect(endOfPod(pod('a', { phase: 'Running', containerStatuses }))).toBe(end),
+    expect(podTerminationKindOf(pod('a', { phase: 'Running', containerStatuses }))).toBe(end),
   );
 });

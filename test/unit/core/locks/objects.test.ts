@@ -1,10 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { carriesRecord, leaderAnnotation, readAnnotatedLock } from '../../../../src/core/locks/annotation.ts';
+import {
+  hasLeaderAnnotation,
+  leaderAnnotation,
+  readAnnotatedLock,
+} from '../../../../src/core/locks/annotation.ts';
 import { readLease } from '../../../../src/core/locks/lease.ts';
-import { instantOf, readRecordedTime } from '../../../../src/core/locks/recorded-time.ts';
+import { parseTimestampMs, readClientWrittenTime } from '../../../../src/core/locks/recorded-time.ts';
 import { lockKindOf } from '../../../../src/core/locks/registry.ts';
-import { toLockWrite, type LockRequest } from '../../../../src/core/locks/write.ts';
+import { toLockWrite, type LockAdmissionRequest } from '../../../../src/core/locks/write.ts';
 
 const t = '2026-03-01T12:00:00.123456Z';
 
@@ -19,14 +23,14 @@ describe('recorded times', () => {
     ['2026-03-01 12:00:00Z', '2026-03-01T12:00:00.000Z'],
     ['9999-12-31T23:59:59Z', '9999-12-31T23:59:59.000Z'],
     ['0001-01-01T00:00:01Z', '0001-01-01T00:00:01.000Z'],
-  ])('%s is %s', (text, iso) => expect(instantOf(text)).toBe(Date.parse(iso)));
+  ])('%s is %s', (text, iso) => expect(parseTimestampMs(text)).toBe(Date.parse(iso)));
 
   it.each([0, 99, 1900, 1969, 2000, 2024, 2026, 2100])(
     'agree with Date on each day of the year %i',
     (year) => {
       const firstMs = new Date(0).setUTCFullYear(year);
       const days = Array.from({ length: 366 }, (_, day) => firstMs + day * 86_400_000);
-      expect(days.map((ms) => instantOf(new Date(ms).toISOString()))).toEqual(days);
+      expect(days.map((ms) => parseTimestampMs(new Date(ms).toISOString()))).toEqual(days);
     },
   );
 
@@ -38,14 +42,14 @@ describe('recorded times', () => {
     '2026-03-01',
     'now',
     '',
-  ])('%j is not a valid instant', (text) => expect(instantOf(text)).toBeNull());
+  ])('%j is not a valid instant', (text) => expect(parseTimestampMs(text)).toBeNull());
 
   it('keep their text, so that they can be compared', () =>
-    expect(readRecordedTime('tomorrow')).toEqual({ raw: 'tomorrow', at: null }));
+    expect(readClientWrittenTime('tomorrow')).toEqual({ raw: 'tomorrow', at: null }));
 
   it.each([null, undefined, '', 5, '0001-01-01T00:00:00Z', '0001-01-01T00:00:00.000000Z'])(
     '%j counts as absent',
-    (value) => expect(readRecordedTime(value)).toBeNull(),
+    (value) => expect(readClientWrittenTime(value)).toBeNull(),
   );
 });
 
@@ -162,13 +166,13 @@ describe('a ConfigMap or Endpoints', () => {
   });
 
   it('has a record only if the annotation exists', () => {
-    expect(carriesRecord(annotated(''))).toBe(true);
-    expect(carriesRecord({ metadata: {} })).toBe(false);
-    expect(carriesRecord({ metadata: { annotations: null } })).toBe(false);
+    expect(hasLeaderAnnotation(annotated(''))).toBe(true);
+    expect(hasLeaderAnnotation({ metadata: {} })).toBe(false);
+    expect(hasLeaderAnnotation({ metadata: { annotations: null } })).toBe(false);
   });
 });
 
-const request: LockRequest = {
+const request: LockAdmissionRequest = {
   kind: { group: 'coordination.k8s.io', kind: 'Lease' },
   subResource: '',
   namespace: 'team',

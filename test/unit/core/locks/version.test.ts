@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { readVersion } from '../../../../src/core/locks/version.ts';
+import { readResourceVersion } from '../../../../src/core/locks/version.ts';
 
 it.each<[unknown, number | bigint | null]>([
   ['1', 1],
@@ -16,7 +16,7 @@ it.each<[unknown, number | bigint | null]>([
   [7, null],
   [undefined, null],
 ])('the resource version %j is %s', (resourceVersion, version) => {
-  expect(readVersion({ metadata: { resourceVersion } })).toBe(version);
+  expect(readResourceVersion({ metadata: { resourceVersion } })).toBe(version);
   for (const kind of ['Lease', 'ConfigMap', 'Endpoints'] as const)
     expect(readLock(kind, { metadata: { resourceVersion } }).version).toBe(version);
 });

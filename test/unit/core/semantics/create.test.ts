@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Tombstone } from '../../../../src/core/facts.ts';
+import type { LeaseTombstone } from '../../../../src/core/facts.ts';
 import { judge, reasonsOf } from '../../../support/decisions.ts';
 import {
   create,
@@ -17,7 +17,7 @@ import {
 } from '../../../support/locks.ts';
 
 /** A lock of `a` that was deleted `ageMs` after its last renewal. */
-function predecessor(ageMs: number, attribution: Tombstone['attribution'] = 'other'): Tombstone {
+function predecessor(ageMs: number, attribution: LeaseTombstone['attribution'] = 'other'): LeaseTombstone {
   return {
     state: stored(record({ holder: 'a' }), t0),
     observation: observedFor(ageMs),
@@ -109,12 +109,17 @@ describe('C3: a deleted live lock is not taken by another before its lease has e
 
   it('C3: only a warning if the age of the deleted lease is uncertain', () => {
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
-    const tombstone: Tombstone = { state: untracked, observation, attribution: 'other', holderPod: null };
+    const tombstone: LeaseTombstone = {
+      state: untracked,
+      observation,
+      attribution: 'other',
+      holderPod: null,
+    };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 UncertainExpiry Warn']);
   });
 
   it('C3: the stamps of the last state decide if nothing was observed', () => {
-    const tombstone: Tombstone = { ...predecessor(0), observation: null };
+    const tombstone: LeaseTombstone = { ...predecessor(0), observation: null };
     expect(reasonsOf(judge(create(after), facts({ tombstone })))).toEqual(['C3 PrematureRecreation Deny']);
   });
 });
@@ -141,7 +146,7 @@ describe('C3: re-creation with the identity of the former holder', () => {
 
   it('C3: allowed in doubt, without a warning: nobody else takes it', () => {
     const observation = { ageMs: { min: 0, max: 20_000 }, stampedAt: null };
-    const tombstone: Tombstone = { state: untracked, observation, attribution: 'other', holderPod };
+    const tombstone: LeaseTombstone = { state: untracked, observation, attribution: 'other', holderPod };
     expect(judge(create(after), facts({ tombstone, bindings: runs }))).toMatchObject({
       expiry: { verdict: 'doubt' },
       violations: [],

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { expiryOf, timeOfWrite } from '../../../../src/core/expiry.ts';
-import type { Facts } from '../../../../src/core/facts.ts';
+import { expiryOf, serverTimeBoundsOfWrite } from '../../../../src/core/expiry.ts';
+import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
-import { compatibleProfile, strictProfile } from '../../../../src/core/reasons.ts';
+import { compatibleEnforcementProfile, strictEnforcementProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { serverMs } from '../../../../src/core/time.ts';
 import { clausesOf } from '../../../support/decisions.ts';
@@ -24,7 +24,7 @@ import {
 
 const tolerance = 1000;
 const now = (ms: number) => ({ min: t0 + ms, max: t0 + ms });
-const stampedNow = (ms: number) => timeOfWrite(serverMs(t0 + ms), null);
+const stampedNow = (ms: number) => serverTimeBoundsOfWrite(serverMs(t0 + ms), null);
 
 describe('E1: an observed age is judged exactly', () => {
   const verdict = (ageMs: number) => expiryOf(untracked, observedFor(ageMs), null, tolerance).verdict;
@@ -127,25 +127,28 @@ describe('E3: the record alone proves nothing', () =>
 
 describe('E4: the API server’s time of a write', () => {
   it('E4: is the second of its stamp', () =>
-    expect(timeOfWrite(serverMs(t0), null)).toEqual({ min: t0, max: t0 + 1000 }));
+    expect(serverTimeBoundsOfWrite(serverMs(t0), null)).toEqual({ min: t0, max: t0 + 1000 }));
 
   it('E4: is narrowed by the replica’s estimate', () =>
-    expect(timeOfWrite(serverMs(t0), { min: t0 + 200, max: t0 + 300 })).toEqual({ min: t0, max: t0 + 300 }));
+    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 + 200, max: t0 + 300 })).toEqual({
+      min: t0,
+      max: t0 + 300,
+    }));
 
   it('E4: is widened if the two disagree', () => {
-    expect(timeOfWrite(serverMs(t0), { min: t0 + 5000, max: t0 + 5100 })).toEqual({
+    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 + 5000, max: t0 + 5100 })).toEqual({
       min: t0,
       max: t0 + 5100,
     });
-    expect(timeOfWrite(serverMs(t0), { min: t0 - 5000, max: t0 - 4900 })).toEqual({
+    expect(serverTimeBoundsOfWrite(serverMs(t0), { min: t0 - 5000, max: t0 - 4900 })).toEqual({
       min: t0 - 5000,
       max: t0 + 1000,
     });
   });
 
   it('E4: is the estimate if the write has no stamp, and null without either', () => {
-    expect(timeOfWrite(null, { min: 1, max: 2 })).toEqual({ min: 1, max: 2 });
-    expect(timeOfWrite(null, null)).toBeNull();
+    expect(serverTimeBoundsOfWrite(null, { min: 1, max: 2 })).toEqual({ min: 1, max: 2 });
+    expect(serverTimeBoundsOfWrite(null, null)).toBeNull();
   });
 });
 
@@ -206,7 +209,7 @@ describe('S: a stale renew time', () => {
   const judge = (after: LockState) =>
     decide(update(heldByA, after), facts({ serverNow: at(t0 + 15_000) }), builtInDefaults);
   /** Judges a lock without stamps, whose age is known only from observation. */
-  const judgeUntracked = (renewed: number, known: Partial<Facts>) => {
+  const judgeUntracked = (renewed: number, known: Partial<DecisionFacts>) => {
     const after = stored(record({ holder: 'b', renewed, transitions: 1 }), t0 + 15_000, null);
     return decide(update(untracked, after), facts({ serverNow: at(t0 + 15_000), ...known }), builtInDefaults);
   };
@@ -246,7 +249,7 @@ describe('S: a stale renew time', () => {
 
   it('S1: a lock is restored from a backup of three days ago, with a warning, whatever the profile', () => {
     const backup = create(stored(record({ holder: 'a', renewed: t0 - 3 * 86_400_000 }), t0, 'restorer'));
-    for (const enforcement of [compatibleProfile, strictProfile]) {
+    for (const enforcement of [compatibleEnforcementProfile, strictEnforcementProfile]) {
       const decision = decide(backup, facts(), { ...builtInDefaults, enforcement });
       expect(clausesOf(decision)).toEqual(['S1 Warn', 'W1 Warn']);
     }
@@ -265,7 +268,7 @@ describe('S: a stale renew time', () => {
   });
 
   it('S2: a renew time that the same identity stored before is rejected, for as long as a stale one', () => {
-    const replayed = (known: Partial<Facts>) => clausesOf(judgeUntracked(t0 + 5000, known));
+    const replayed = (known: Partial<DecisionFacts>) => clausesOf(judgeUntracked(t0 + 5000, known));
     const observation = observedFor(29_000);
     expect(replayed({ storedRenewTimes: [t0 + 5000], observation })).toEqual(['S2 Deny']);
     expect(replayed({ storedRenewTimes: [t0 + 5000], observation: observedFor(30_000) })).toEqual([

@@ -1,10 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import type { Facts } from '../../../../src/core/facts.ts';
+import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockWrite } from '../../../../src/core/lock.ts';
-import { builtInDefaults, type Condition, type Settings } from '../../../../src/core/settings.ts';
-import { strictProfile } from '../../../../src/core/reasons.ts';
-import type { DecisionView } from '../../../../src/core/view.ts';
+import {
+  builtInDefaults,
+  type CompiledPolicyCondition,
+  type Settings,
+} from '../../../../src/core/settings.ts';
+import { strictEnforcementProfile } from '../../../../src/core/reasons.ts';
+import type { LockWriteForCel } from '../../../../src/core/view.ts';
 import { reasonsOf } from '../../../support/decisions.ts';
 import {
   at,
@@ -46,11 +50,11 @@ function taken(options: RecordOptions = {}, requester = pod('b')): LockWrite {
   return update(heldByA, stored(next, t0 + 20_000, 'b', heldByA), requester);
 }
 
-function judged(write: LockWrite, under: Settings, known: Facts = expired): readonly string[] {
+function judged(write: LockWrite, under: Settings, known: DecisionFacts = expired): readonly string[] {
   return reasonsOf(decide(write, known, under));
 }
 
-function condition(holds: (view: DecisionView) => boolean | null): Condition {
+function condition(holds: (view: LockWriteForCel) => boolean | null): CompiledPolicyCondition {
   return { name: 'lockpolicy/team/p: test', message: 'that must be so', holds };
 }
 
@@ -180,7 +184,7 @@ describe('P4: conditions', () => {
   });
 
   it('P4: a condition’s input contains no nulls', () => {
-    let seen: DecisionView | null = null;
+    let seen: LockWriteForCel | null = null;
     const capture = condition((view) => {
       seen = view;
       return true;
@@ -213,7 +217,7 @@ describe('P4: conditions', () => {
 
 describe('the profile Strict', () =>
   it('rejects what client-go never writes, and nothing that it writes', () => {
-    const strictly = settings({ enforcement: strictProfile });
+    const strictly = settings({ enforcement: strictEnforcementProfile });
     expect(judged(taken({ transitions: 0 }), strictly)).toEqual(['W3 TransitionsOdd Deny']);
     expect(judged(taken(), strictly)).toEqual([]);
     expect(judged(renewal, strictly, live)).toEqual([]);

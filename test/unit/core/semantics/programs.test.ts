@@ -1,10 +1,14 @@
 /** The clauses for programs that use Leases in their own way. test/unit/core/thefts/allowances.test.ts tries to abuse them. */
 import { describe, expect, it } from 'vitest';
-import { canarySettings } from '../../../../src/core/canary.ts';
-import { decide, processLookupFor, lookupAfterTakeover } from '../../../../src/core/decide.ts';
-import type { HolderBindings, Facts } from '../../../../src/core/facts.ts';
+import { canaryLeasePolicySettings } from '../../../../src/core/canary.ts';
+import {
+  decide,
+  holderProcessLookupFor,
+  processLookupForEarlyTakeover,
+} from '../../../../src/core/decide.ts';
+import type { KnownHolderPods, DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockKind, LockState, LockWrite, Requester } from '../../../../src/core/lock.ts';
-import { compatibleProfile, strictProfile } from '../../../../src/core/reasons.ts';
+import { compatibleEnforcementProfile, strictEnforcementProfile } from '../../../../src/core/reasons.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
@@ -40,7 +44,7 @@ function writeTo(holder: string, change: RecordOptions, requester: Requester): L
   return update(before, stored(next, t0 + 2000, 'client', before), requester);
 }
 
-function storedBy(name: string, bindings: Partial<HolderBindings> = {}): Facts {
+function storedBy(name: string, bindings: Partial<KnownHolderPods> = {}): DecisionFacts {
   return facts({
     observation: observedFor(2000),
     bindings: { holderPod: ref(name), takenBy: ref(name), ...bindings },
@@ -74,12 +78,15 @@ describe('U20: a pod that keeps the lock for others', () => {
   );
 
   it('U20: is rejected as in U15 if a policy denies handing on, and on the canary', () => {
-    for (const settings of [enforcing({ ...compatibleProfile, HandedOn: 'Deny' }), canarySettings])
+    for (const settings of [
+      enforcing({ ...compatibleEnforcementProfile, HandedOn: 'Deny' }),
+      canaryLeasePolicySettings,
+    ])
       expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U15 Deny']);
   });
 
   it('U20: is judged no more strictly than any early takeover', () => {
-    const settings = enforcing({ ...compatibleProfile, PrematureTakeover: 'Audit' });
+    const settings = enforcing({ ...compatibleEnforcementProfile, PrematureTakeover: 'Audit' });
     expect(clausesOf(decide(handOn('one', 'two'), storedBy('keeper-0'), settings))).toEqual(['U20 Audit']);
   });
 });
@@ -100,20 +107,26 @@ describe('U21: a holder whose process has ended', () => {
 
   it('U21: the end of one pod says nothing about a name that pods share', () => {
     expect(clausesOf(judge(takeFrom('storage-plugin'), ended))).toEqual(['U15 Deny']);
-    expect(lookupAfterTakeover(takeFrom('storage-plugin'), storedBy('a'), builtInDefaults)).toBeNull();
+    expect(
+      processLookupForEarlyTakeover(takeFrom('storage-plugin'), storedBy('a'), builtInDefaults),
+    ).toBeNull();
   });
 
   it('U21: Strict rejects it, without a lookup', () => {
-    expect(reasonsOf(decide(takeFrom('a'), ended, enforcing(strictProfile)))).toEqual([
+    expect(reasonsOf(decide(takeFrom('a'), ended, enforcing(strictEnforcementProfile)))).toEqual([
       'U15 PrematureTakeover Deny',
     ]);
-    expect(lookupAfterTakeover(takeFrom('a'), storedBy('a'), enforcing(strictProfile))).toBeNull();
-    expect(lookupAfterTakeover(takeFrom('a'), storedBy('a'), builtInDefaults)?.pod).toEqual(ref('a'));
+    expect(
+      processLookupForEarlyTakeover(takeFrom('a'), storedBy('a'), enforcing(strictEnforcementProfile)),
+    ).toBeNull();
+    expect(processLookupForEarlyTakeover(takeFrom('a'), storedBy('a'), builtInDefaults)?.pod).toEqual(
+      ref('a'),
+    );
   });
 });
 
 describe('U11: names inside identities', () => {
-  const release = (holder: string, requester: Requester, known: Facts) =>
+  const release = (holder: string, requester: Requester, known: DecisionFacts) =>
     clausesOf(judge(writeTo(holder, { holder: null }, requester), known));
   const running = storedBy('queue-1', { holderProcess: 'running' });
 
@@ -157,9 +170,9 @@ describe('U11: names inside identities', () => {
 it('U11: a label that somebody sets after the pod has gone does not pass for a renewal by another pod', () => {
   const held = stored(record({ holder: uuid }), t0);
   const labelled = withEntries(held, [...held.stamps.entries, entry('kubectl', t0 + 2000)]);
-  expect(processLookupFor(ref('a'), held)?.mayBeCarriedOn).toBe(true);
-  expect(processLookupFor(ref('a'), labelled)?.mayBeCarriedOn).toBeUndefined();
-  expect(processLookupFor(ref('a'), heldByA)?.mayBeCarriedOn).toBeUndefined();
+  expect(holderProcessLookupFor(ref('a'), held)?.mayBeCarriedOn).toBe(true);
+  expect(holderProcessLookupFor(ref('a'), labelled)?.mayBeCarriedOn).toBeUndefined();
+  expect(holderProcessLookupFor(ref('a'), heldByA)?.mayBeCarriedOn).toBeUndefined();
 });
 
 describe('Longhorn', () => {

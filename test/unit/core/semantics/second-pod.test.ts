@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
-import type { HolderBindings } from '../../../../src/core/facts.ts';
-import { emptyMemory, next, type LockMemory } from '../../../../src/core/lock-memory.ts';
+import type { KnownHolderPods } from '../../../../src/core/facts.ts';
+import { emptyLockMemory, nextLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
 import type { LockState, Requester } from '../../../../src/core/lock.ts';
-import { processState, type PodReport } from '../../../../src/core/process.ts';
-import { factsFor } from '../../../../src/core/recall.ts';
+import { holderProcessStateOf, type PodProcessStatus } from '../../../../src/core/process.ts';
+import { decisionFactsFromLockMemory } from '../../../../src/core/recall.ts';
 import { builtInDefaults, type Settings } from '../../../../src/core/settings.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { suspendedSettings } from '../../../../src/enforcement/judge/suspension.ts';
@@ -29,7 +29,7 @@ const unconfirmed = ['P5 CouldNotJudge Warn'];
 
 /** One replica's view of a lock that `first` has created at `t0`. */
 class Lock {
-  #memory: LockMemory = emptyMemory;
+  #memory: LockMemory = emptyLockMemory;
   #state: LockState;
   #fields: RecordOptions;
   readonly #settings: Settings;
@@ -39,7 +39,10 @@ class Lock {
     this.#settings = settings;
     this.#state = { ...stored(record(this.#fields), t0), version: 1 };
     const write = create(this.#state, first);
-    this.#store(decide(write, factsFor(this.#memory, write, monotonicMs(0), at(t0), null), settings), 0);
+    this.#store(
+      decide(write, decisionFactsFromLockMemory(this.#memory, write, monotonicMs(0), at(t0), null), settings),
+      0,
+    );
   }
 
   get assertions(): number {
@@ -51,12 +54,12 @@ class Lock {
     by: Requester,
     ms: number,
     changes: RecordOptions = {},
-    found: Partial<HolderBindings> = {},
+    found: Partial<KnownHolderPods> = {},
   ): Decision {
     const fields = { ...this.#fields, renewed: t0 + ms, ...changes };
     const after = { ...stored(record(fields), t0 + ms, 'client', this.#state), version: ms };
     const write = update(this.#state, after, by);
-    const facts = factsFor(this.#memory, write, monotonicMs(ms), at(t0 + ms), null);
+    const facts = decisionFactsFromLockMemory(this.#memory, write, monotonicMs(ms), at(t0 + ms), null);
     const asked = decide(write, facts, this.#settings);
     const bindings = { ...facts.bindings, holderProcess: 'running', ...found } as const;
     const decision = asked.question === null ? asked : decide(write, { ...facts, bindings }, this.#settings);
@@ -80,8 +83,13 @@ class Lock {
 
   #store({ effect }: Pick<Decision, 'effect'>, ms: number): void {
     const moment = { at: monotonicMs(ms), serverNow: at(t0 + ms) };
-    if (effect !== null) this.#memory = next(this.#memory, { kind: 'admitted', effect, ...moment });
-    this.#memory = next(this.#memory, { kind: 'shown', state: this.#state, source: 'watch', ...moment });
+    if (effect !== null) this.#memory = nextLockMemory(this.#memory, { kind: 'admitted', effect, ...moment });
+    this.#memory = nextLockMemory(this.#memory, {
+      kind: 'shown',
+      state: this.#state,
+      source: 'watch',
+      ...moment,
+    });
   }
 }
 
@@ -105,7 +113,7 @@ describe.each(['node', '0f6a3a1c-4a52-4c0e-9d57-6b1f0c3e2b7d'])('two pods go by 
     expect(lock.judged(second, ms + 2_000)).toEqual([]);
   });
 
-  it.each<Partial<HolderBindings>>([{ holderProcess: 'unknown' }, { isUnconfirmed: true }])(
+  it.each<Partial<KnownHolderPods>>([{ holderProcess: 'unknown' }, { isUnconfirmed: true }])(
     'P5: with %o the second pod passes, and the first stays the first',
     (found) => {
       const lock = new Lock({ holder });
@@ -181,7 +189,7 @@ describe('P5', () => {
     const before = { ...stored(record({ holder: 'node' }), t0, null), version: 1 };
     const renewed = record({ holder: 'node', acquired: t0, renewed: t0 + 1_000 });
     const write = update(before, stored(renewed, t0, null, before), second);
-    const facts = factsFor(emptyMemory, write, monotonicMs(0), at(t0), null);
+    const facts = decisionFactsFromLockMemory(emptyLockMemory, write, monotonicMs(0), at(t0), null);
     const holderPod = { namespace: 'team', name: 'first', uid: 'first' };
     const bindings = { ...facts.bindings, holderPod, holderProcess: 'running' } as const;
     const decision = decide(write, { ...facts, bindings }, onePod);
@@ -195,7 +203,7 @@ describe('P5', () => {
   ])('P5: a pod whose container has ended, and for which isLast is %s, counts as %s', (isLast, state) => {
     const containers = [{ name: 'main', endedAt: t0 + 500, isOver: true, runningSince: null }];
     const flags = { isLast, isDeleted: false, isScheduled: true, restartsAll: false };
-    const report: PodReport = {
+    const report: PodProcessStatus = {
       name: 'first',
       uid: 'first',
       createdAt: null,
@@ -205,6 +213,6 @@ describe('P5', () => {
       hostNames: null,
     };
     const { question } = new Lock().write(second, 1_000, {}, { holderProcess: 'unasked' });
-    expect(question && processState(report, question.tenancy)).toBe(state);
+    expect(question && holderProcessStateOf(report, question.tenancy)).toBe(state);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import { expiryOf } from '../../../../src/core/expiry.ts';
-import type { Facts } from '../../../../src/core/facts.ts';
+import type { DecisionFacts } from '../../../../src/core/facts.ts';
 import type { LockState, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { serverMs } from '../../../../src/core/time.ts';
@@ -236,7 +236,7 @@ describe('U18 and U19: a backup tool creates an object and then restores its man
     createdAt,
   });
   const backup = [entry('a', longAgo, { renewTime: true, holder: true }), entry('kubectl', longAgo - 60_000)];
-  const restore = (before: LockState, by: Requester, known: Facts, entries = backup) =>
+  const restore = (before: LockState, by: Requester, known: DecisionFacts, entries = backup) =>
     clausesOf(decide(update(before, withEntries(before, entries), by), known, builtInDefaults));
   const justStored = { observation: observedFor(50) };
   const byTheRestorer = { holderPod: { namespace: 'team', name: 'velero', uid: 'velero' } };

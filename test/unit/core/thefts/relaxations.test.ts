@@ -1,8 +1,8 @@
 /** Each rule that lets an unusual program pass has the nearest theft beside it, for each form of identity. */
 import { describe, expect, it } from 'vitest';
-import { HolderProcesses } from '../../../../src/api-server/holder-processes.ts';
+import { HolderProcessChecker } from '../../../../src/api-server/holder-processes.ts';
 import type { KubeClient } from '../../../../src/api-server/client.ts';
-import { decide, lookupAfterTakeover } from '../../../../src/core/decide.ts';
+import { decide, processLookupForEarlyTakeover } from '../../../../src/core/decide.ts';
 import type { LockWrite, Requester } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { entry, facts, lock, observedFor, record, stored, t0, update, user } from '../../../support/locks.ts';
@@ -169,7 +169,9 @@ describe.each([a.pod.name, identityForms[1][1](a), identityForms[5][1](a)])(
       const write = update(before, stored(record({ holder: 'next', renewed: t0 + 6000 }), t0 + 6000), b);
       const holderPod = { namespace: lock.namespace, name: a.pod.name, uid: a.pod.uid };
       const known = facts({ bindings: { holderPod, takenBy: holderPod } });
-      return new HolderProcesses(client).lookUp(lookupAfterTakeover(write, known, builtInDefaults)!).soon;
+      return new HolderProcessChecker(client).lookUp(
+        processLookupForEarlyTakeover(write, known, builtInDefaults)!,
+      ).soon;
     }
 
     const deleted = { deletionTimestamp: time(4000) };

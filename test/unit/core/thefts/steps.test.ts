@@ -3,8 +3,8 @@
  * Either one of the steps is rejected, or they gain nothing.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { releasersGroup } from '../../../../src/core/identity.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { forcedReleaseUserGroup } from '../../../../src/core/identity.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { ruleOf } from '../../../support/decisions.ts';
 import { entry, pod, record, stored, t0, user, withEntries } from '../../../support/locks.ts';
 import { World, type WorldOptions } from '../../../support/world.ts';
@@ -25,7 +25,8 @@ async function heldWorld(options: WorldOptions = {}): Promise<World> {
   return world;
 }
 
-const nowHeldBy = (world: World) => (world.state === null ? null : (recordOf(world.state)?.holder ?? null));
+const nowHeldBy = (world: World) =>
+  world.state === null ? null : (lockRecordOf(world.state)?.holder ?? null);
 
 describe.each([
   ['with a current watch', {}],
@@ -330,7 +331,7 @@ describe('well-behaved clients', () => {
 
   it('a manually released lock is taken, although the pod lookup was late', async () => {
     const world = await heldWorld({ slow: true });
-    await world.write(user('jane', [releasersGroup]), { holder: null, durationS: 1 });
+    await world.write(user('jane', [forcedReleaseUserGroup]), { holder: null, durationS: 1 });
     await world.answer();
     expect((await world.write(thief, { holder: 'b', transitions: 1 })).decision.violations).toEqual([]);
   });

@@ -1,28 +1,36 @@
 /** Drives the state machine step by step, on a Lease in memory. */
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { step } from '../../../../src/election/machine.ts';
-import { specOf } from '../../../../src/election/record.ts';
+import { stepElection } from '../../../../src/election/machine.ts';
+import { leaseSpecFromRecord } from '../../../../src/election/record.ts';
 import {
-  certainForMs,
-  initialState,
-  type Effect,
-  type Event,
-  type Instant,
-  type State,
+  guaranteedLeadershipLeftMs,
+  initialElectionState,
+  type StateMachineEffect,
+  type StateMachineEvent,
+  type MonotonicAndWallTime,
+  type ElectionState,
 } from '../../../../src/election/state.ts';
-import { rulesOf, timingDefault, type Rules } from '../../../../src/election/timing.ts';
+import {
+  deriveStateMachineConfig,
+  defaultElectionTiming,
+  type StateMachineConfig,
+} from '../../../../src/election/timing.ts';
 import { objectAt, textAt } from '../../../../src/core/locks/json.ts';
 import { wallStartMs } from './election-clock.ts';
 import { MemoryLease } from './memory-lock.ts';
 
 /** An event without the time and the random number, which the driver adds. */
-export type BareEvent = Event extends infer E ? (E extends Event ? Omit<E, 'at' | 'random'> : never) : never;
-type PendingRequest = Extract<Effect, { readonly id: number }>;
+export type BareEvent = StateMachineEvent extends infer E
+  ? E extends StateMachineEvent
+    ? Omit<E, 'at' | 'random'>
+    : never
+  : never;
+type PendingRequest = Extract<StateMachineEffect, { readonly id: number }>;
 
 export class Driver {
-  readonly rules: Rules;
+  readonly rules: StateMachineConfig;
   readonly lease: MemoryLease;
-  state: State = initialState;
+  state: ElectionState = initialElectionState;
   /** Short descriptions of all effects except `wake` and requests. */
   readonly reported: string[] = [];
   /** Every request, in client-go's words. */
@@ -33,26 +41,33 @@ export class Driver {
   wallOffsetMs = 0;
   random = 0;
 
-  constructor(lease = new MemoryLease(), rules: Partial<Rules> = {}) {
+  constructor(lease = new MemoryLease(), rules: Partial<StateMachineConfig> = {}) {
     this.lease = lease;
-    this.rules = { ...rulesOf(timingDefault, { identity: 'baz', releases: true }), ...rules };
+    this.rules = {
+      ...deriveStateMachineConfig(defaultElectionTiming, { identity: 'baz', releases: true }),
+      ...rules,
+    };
   }
 
-  get at(): Instant {
+  get at(): MonotonicAndWallTime {
     const wallMs = wallStartMs + this.nowMs - 1_000_000 + this.wallOffsetMs;
     return { monotonicMs: monotonicMs(this.nowMs), wallMs };
   }
 
-  get phase(): State['phase']['name'] {
+  get phase(): ElectionState['phase']['name'] {
     return this.state.phase.name;
   }
 
   get certainMs(): number {
-    return certainForMs(this.rules, this.state, this.at);
+    return guaranteedLeadershipLeftMs(this.rules, this.state, this.at);
   }
 
   dispatch(event: BareEvent): this {
-    const { state, effects } = step(this.rules, this.state, { ...event, at: this.at, random: this.random });
+    const { state, effects } = stepElection(this.rules, this.state, {
+      ...event,
+      at: this.at,
+      random: this.random,
+    });
     this.state = state;
     for (const effect of effects) this.#record(effect);
     return this;
@@ -96,7 +111,7 @@ export class Driver {
       request.type === 'create' ? '' : textAt(objectAt(request.stored.object, 'metadata'), 'resourceVersion');
     if (version !== lease.version) return { type: 'failed', id, conflict: true };
     const kept = request.type === 'create' ? {} : objectAt(request.stored.object, 'spec');
-    lease.put({ ...kept, ...specOf(request.record) }, { name: 'bar' });
+    lease.put({ ...kept, ...leaseSpecFromRecord(request.record) }, { name: 'bar' });
     return { type: 'written', id, stored: { record: lease.record, object: lease.object ?? {} } };
   }
 
@@ -113,7 +128,7 @@ export class Driver {
     return this.dispatch({ type: 'started' }).serveAll();
   }
 
-  #record(effect: Effect): void {
+  #record(effect: StateMachineEffect): void {
     switch (effect.type) {
       case 'wake':
         this.wakeAfterMs = effect.afterMs;

@@ -1,8 +1,8 @@
 /** A Lease in memory, written by compare-and-swap, whose answers a test can hold back, lose or reject. */
 import { LeaseConflict, type ElectionLock, type Patience } from '../../../../src/election/lease-lock.ts';
 import {
-  recordOf,
-  specOf,
+  leaseRecordFromSpec,
+  leaseSpecFromRecord,
   type LeaseObject,
   type LeaseRecord,
   type StoredLease,
@@ -32,7 +32,7 @@ export class MemoryLease {
   }
 
   get record(): LeaseRecord {
-    return recordOf(this.object?.spec);
+    return leaseRecordFromSpec(this.object?.spec);
   }
 }
 
@@ -63,7 +63,7 @@ export class MemoryLock implements ElectionLock {
     this.records.push(record);
     return this.#answer('create', limits, () => {
       if (this.lease.object !== null) throw new LeaseConflict('it exists');
-      this.lease.put(specOf(record));
+      this.lease.put(leaseSpecFromRecord(record));
       return this.#stored()!;
     });
   }
@@ -75,7 +75,7 @@ export class MemoryLock implements ElectionLock {
       if (textAt(metadata, 'resourceVersion') !== this.lease.version) {
         throw new LeaseConflict('it has been modified');
       }
-      this.lease.put({ ...objectAt(stored.object, 'spec'), ...specOf(record) }, metadata);
+      this.lease.put({ ...objectAt(stored.object, 'spec'), ...leaseSpecFromRecord(record) }, metadata);
       return this.#stored()!;
     });
   }

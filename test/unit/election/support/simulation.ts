@@ -3,16 +3,20 @@
  * and clocks that drift or jump. Only the simulation knows the true time.
  */
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { step } from '../../../../src/election/machine.ts';
-import { isSameRecord, type LeaseRecord, type StoredLease } from '../../../../src/election/record.ts';
+import { stepElection } from '../../../../src/election/machine.ts';
+import { isSameLeaseRecord, type LeaseRecord, type StoredLease } from '../../../../src/election/record.ts';
 import {
-  certainForMs,
-  initialState,
-  type Effect,
-  type Instant,
-  type State,
+  guaranteedLeadershipLeftMs,
+  initialElectionState,
+  type StateMachineEffect,
+  type MonotonicAndWallTime,
+  type ElectionState,
 } from '../../../../src/election/state.ts';
-import { rulesOf, type Rules, type Timing } from '../../../../src/election/timing.ts';
+import {
+  deriveStateMachineConfig,
+  type StateMachineConfig,
+  type Timing,
+} from '../../../../src/election/timing.ts';
 import { wallStartMs } from './election-clock.ts';
 import type { BareEvent } from './driver.ts';
 
@@ -55,8 +59,8 @@ export interface Outcome {
 interface Candidate {
   identity: string;
   readonly index: number;
-  rules: Rules;
-  state: State;
+  rules: StateMachineConfig;
+  state: ElectionState;
   incarnation: number;
   rate: number;
   sleptMs: number;
@@ -122,8 +126,8 @@ export class Simulation {
     return {
       identity,
       index,
-      rules: rulesOf(timing, { identity, releases: true }),
-      state: initialState,
+      rules: deriveStateMachineConfig(timing, { identity, releases: true }),
+      state: initialElectionState,
       incarnation,
       rate: 1 + (ratesPermille[index] ?? 0) / 1_000,
       sleptMs: 0,
@@ -157,7 +161,7 @@ export class Simulation {
     return this.#randomState / 2 ** 32;
   }
 
-  #instant(each: Candidate): Instant {
+  #instant(each: Candidate): MonotonicAndWallTime {
     const wallMs = wallStartMs + this.#nowMs * each.rate + each.wallOffsetMs;
     const ranMs = 1_000_000 * (each.index + 1) + this.#nowMs * each.rate - each.sleptMs;
     const usesWallClock = this.#scenario.defect === 'trusts-the-wall-clock';
@@ -165,7 +169,10 @@ export class Simulation {
   }
 
   #acts(each: Candidate): boolean {
-    return this.#nowMs >= each.hangsUntilMs && certainForMs(each.rules, each.state, this.#instant(each)) > 0;
+    return (
+      this.#nowMs >= each.hangsUntilMs &&
+      guaranteedLeadershipLeftMs(each.rules, each.state, this.#instant(each)) > 0
+    );
   }
 
   /** INVARIANT: at most one candidate acts at a time. */
@@ -188,12 +195,12 @@ export class Simulation {
     if (this.#scenario.defect === 'counts-from-the-answer' && event.type === 'written' && request !== null) {
       each.state = { ...each.state, request: { ...request, sent: at } };
     }
-    const { state, effects } = step(each.rules, each.state, { ...event, at, random: this.#random() });
+    const { state, effects } = stepElection(each.rules, each.state, { ...event, at, random: this.#random() });
     each.state = state;
     for (const effect of effects) this.#perform(each, effect);
   }
 
-  #perform(each: Candidate, effect: Effect): void {
+  #perform(each: Candidate, effect: StateMachineEffect): void {
     const { incarnation } = each;
     const later = (ms: number, event: BareEvent): void =>
       this.#at(this.#nowMs + ms, () => {
@@ -244,7 +251,7 @@ export class Simulation {
     return this.#random() * (this.#nowMs < each.slowUntilMs ? each.slowMs : 20);
   }
 
-  #send(each: Candidate, request: Extract<Effect, { readonly id: number }>): void {
+  #send(each: Candidate, request: Extract<StateMachineEffect, { readonly id: number }>): void {
     const { incarnation } = each;
     if (this.#nowMs < each.cutUntilMs) return;
     this.#at(this.#nowMs + this.#latencyMs(each), () => {
@@ -257,7 +264,7 @@ export class Simulation {
   }
 
   /** The API server: compare and swap. */
-  #serve(request: Extract<Effect, { readonly id: number }>): BareEvent {
+  #serve(request: Extract<StateMachineEffect, { readonly id: number }>): BareEvent {
     const { id } = request;
     const stored = this.#view();
     if (request.type === 'read') return { type: 'read', id, stored };
@@ -265,7 +272,7 @@ export class Simulation {
     const isCurrent = known === (this.#stored?.version ?? null);
     if (!isCurrent && this.#scenario.defect !== 'overwrites') return { type: 'failed', id, conflict: true };
     const version = (this.#stored?.version ?? 0) + 1;
-    if (this.#stored === null || !isSameRecord(this.#stored.record, request.record) || isCurrent) {
+    if (this.#stored === null || !isSameLeaseRecord(this.#stored.record, request.record) || isCurrent) {
       this.#stored = { record: request.record, version };
     }
     return { type: 'written', id, stored: this.#view()! };

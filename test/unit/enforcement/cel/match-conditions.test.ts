@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { all, any, celString, not } from '../../../../src/enforcement/cel/cel.ts';
-import { lockConditions } from '../../../../src/enforcement/cel/match-conditions.ts';
+import { lockMatchConditions } from '../../../../src/enforcement/cel/match-conditions.ts';
 
 const notLocks = [
   { namespace: 'kyverno', name: 'kyverno-health' },
@@ -17,20 +17,20 @@ describe.each([
   'fails-open-or-a-plain-renewal',
 ] as const)('%s', (name) => {
   test.each(['leases', 'records'] as const)('is one condition with balanced parentheses for %s', (group) => {
-    const conditions = lockConditions(group, name, notLocks, 'own');
+    const conditions = lockMatchConditions(group, name, notLocks, 'own');
     expect(conditions).toMatchObject([{ name }]);
     const code = conditions[0]!.expression.replaceAll(/'(?:[^'\\]|\\.)*'/gu, '');
     expect(code.split('(')).toHaveLength(code.split(')').length);
   });
 
   test('first checks that a ConfigMap has a record', () =>
-    expect(lockConditions('records', name, [], 'own')[0]?.expression).toMatch(
+    expect(lockMatchConditions('records', name, [], 'own')[0]?.expression).toMatch(
       /^\(\(\(object != null\) &&\n\('control-plane\.alpha\.kubernetes\.io\/leader' in /u,
     ));
 });
 
 test('there is no condition if every write is sent', () =>
-  expect(lockConditions('leases', 'a-lock', [], 'own')).toEqual([]));
+  expect(lockMatchConditions('leases', 'a-lock', [], 'own')).toEqual([]));
 
 describe('CEL', () => {
   test('terms are kept apart', () => {

@@ -1,25 +1,28 @@
 /** Each claim of protection, made false in turn. test/integration/claims.test.ts compares the claims with real thefts. */
 import { describe, expect, it } from 'vitest';
 import { KubeError } from '../../../../src/api-server/errors.ts';
-import { LockStore } from '../../../../src/commands/history/lock-store.ts';
+import { LockHistoryStore } from '../../../../src/commands/history/lock-store.ts';
 import {
   assessCluster,
   type ProtectionVerdict,
 } from '../../../../src/commands/inspect/cluster/assessment.ts';
 import type { LockRecord, LockRef, LockState } from '../../../../src/core/lock.ts';
-import type { Reason } from '../../../../src/core/reasons.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { monotonicMs, secondIntervalOf, serverMs } from '../../../../src/core/time.ts';
+import { monotonicMs, oneSecondIntervalFrom, serverMs } from '../../../../src/core/time.ts';
 import { selectNamespaces } from '../../../../src/enforcement/cel/admission-objects.ts';
 import {
   protectionOf,
-  protectionWhileDown,
+  protectionWhileWebhookIsDown,
   type InstallationState,
 } from '../../../../src/enforcement/claims/protection.ts';
-import { requesterNamed, type TheftTarget } from '../../../../src/enforcement/claims/thefts.ts';
-import { installationStateOf, type InstallationFacts } from '../../../../src/enforcement/stand-in/guard.ts';
-import { neverRenewedHeartbeat } from '../../../../src/enforcement/stand-in/heartbeat-record.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { simulatedPodRequester, type TheftTarget } from '../../../../src/enforcement/claims/thefts.ts';
+import {
+  installationStateOf,
+  type InstallationStateInput,
+} from '../../../../src/enforcement/stand-in/guard.ts';
+import { neverRenewedHeartbeatRecord } from '../../../../src/enforcement/stand-in/heartbeat-record.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import { enforcementLabel } from '../../../../src/policy/built-in.ts';
 import type { PolicyStore } from '../../../../src/policy/store.ts';
@@ -34,25 +37,25 @@ const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
 const account = 'system:serviceaccount:team:operator';
 
 interface Situation extends Partial<Omit<TheftTarget, 'memory'>> {
-  readonly guard?: InstallationState;
+  readonly installation?: InstallationState;
   readonly spec?: LockPolicySpec;
   readonly record?: Partial<LockRecord>;
   readonly state?: Partial<LockState>;
   readonly isPodKnown?: boolean;
 }
 
-function argumentsOf({ guard = called, spec = {}, isPodKnown = true, ...given }: Situation) {
+function argumentsOf({ installation = called, spec = {}, isPodKnown = true, ...given }: Situation) {
   const state = { ...stored({ ...record({ holder: 'a' }), ...given.record }, t0, 'a'), ...given.state };
   const target = {
     lock,
-    now: secondIntervalOf(t0),
+    now: oneSecondIntervalFrom(t0),
     ...given,
     memory: memoryOf(state, isPodKnown ? pod : null),
   };
-  return [guard, target, storeWith(team(spec)).effectiveFor(target.lock)?.settings ?? null] as const;
+  return [installation, target, storeWith(team(spec)).effectiveFor(target.lock)?.settings ?? null] as const;
 }
 
-const mild = (reason: Reason): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
+const mild = (reason: ViolationReason): LockPolicySpec => ({ rules: [{ reason, enforcement: 'Audit' }] });
 const untracked = { stamps: { entries: [], count: 0 } };
 const closed: InstallationState = { ...down, failurePolicyFor: () => 'Fail' };
 const partlyClosed: InstallationState = { ...closed, isPartlyCalled: true };
@@ -67,18 +70,22 @@ describe('a theft now', () => {
   it.each<[string, string, Situation]>([
     ['by default', 'Enforcing', {}],
     ['of a ConfigMap', 'Enforcing', { lock: { ...lock, kind: 'ConfigMap' } }],
-    ['if pod lookups fail', `Partial ReplicaFails ${twoSteps}`, { guard: failing('PodLookups') }],
+    ['if pod lookups fail', `Partial ReplicaFails ${twoSteps}`, { installation: failing('PodLookups') }],
     [
       'if the holder’s pod cannot be shared',
       `Partial ReplicaFails ${twoSteps}`,
-      { guard: failing('FactWrites'), isPodKnown: false },
+      { installation: failing('FactWrites'), isPodKnown: false },
     ],
-    ['if the watch of its kind fails', `Partial ReplicaFails ${twoSteps}`, { guard: failing('LeaseWatch') }],
-    ['if the watch of another kind fails', 'Enforcing', { guard: failing('EndpointsWatch') }],
+    [
+      'if the watch of its kind fails',
+      `Partial ReplicaFails ${twoSteps}`,
+      { installation: failing('LeaseWatch') },
+    ],
+    ['if the watch of another kind fails', 'Enforcing', { installation: failing('EndpointsWatch') }],
     [
       'under Audit, if a task fails',
       'AuditOnly MildRule',
-      { guard: failing('FactWatch'), spec: { enforcement: 'Audit' } },
+      { installation: failing('FactWatch'), spec: { enforcement: 'Audit' } },
     ],
     ['under Strict', 'Enforcing', { spec: { profile: 'Strict' } }],
     ['without a tolerance', 'Enforcing', { spec: { tolerance: '0s' } }],
@@ -114,10 +121,14 @@ describe('a theft now', () => {
     [
       'if the holder’s peers are',
       'WarningOnly Exempt',
-      { spec: exempting, holder: requesterNamed(account, 'a') },
+      { spec: exempting, holder: simulatedPodRequester(account, 'a') },
     ],
     ['if they may be', 'WarningOnly Exempt', { spec: exempting }],
-    ['if another account is', 'Enforcing', { spec: exempting, holder: requesterNamed(`${account}-2`, 'a') }],
+    [
+      'if another account is',
+      'Enforcing',
+      { spec: exempting, holder: simulatedPodRequester(`${account}-2`, 'a') },
+    ],
     [
       'if the tolerance covers the lease',
       'Nothing Tolerance',
@@ -134,7 +145,11 @@ describe('a theft now', () => {
     ['of an object without a record', 'Nothing NoRecord', { state: { reading: { kind: 'none' } } }],
     ['of a lock without stamps', 'WarningOnly NoStamps', { state: untracked }],
     ['after a release', 'Enforcing', { record: { holder: null, leaseDurationMs: 1_000 } }],
-    ['after the lease has expired', 'Enforcing', { isPodKnown: false, now: secondIntervalOf(t0 + 60_000) }],
+    [
+      'after the lease has expired',
+      'Enforcing',
+      { isPodKnown: false, now: oneSecondIntervalFrom(t0 + 60_000) },
+    ],
     ['if the holder’s pod is not known', `Partial HolderUnknown ${twoSteps}`, { isPodKnown: false }],
     [
       'and only the garbage collector may delete its lock',
@@ -165,28 +180,40 @@ describe('a theft now', () => {
         spec: { conditions: [{ name: 'form', expression: "!after.held || like(after.holder, 'op-*')" }] },
       },
     ],
-    ['during a suspension', 'Suspended Suspended', { guard: { ...closed, isSuspended: true } }],
+    ['during a suspension', 'Suspended Suspended', { installation: { ...closed, isSuspended: true } }],
     [
       'if no entry selects the lock',
       'Nothing NotSent',
-      { guard: { ...called, failurePolicyFor: () => null } },
+      { installation: { ...called, failurePolicyFor: () => null } },
     ],
-    ['while lockwarden is down', `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`, { guard: down }],
-    ['before the stand-in wakes', 'Nothing NotCalled', { guard: { ...down, isStandInAwake: false } }],
-    ['while a policy fails closed', 'FailingClosed', { guard: closed }],
-    ['while only some calls fail closed', 'FailingClosed', { guard: partlyClosed }],
+    [
+      'while lockwarden is down',
+      `StandInOnly NotCalled ${twoSteps} StripTimesAndTake`,
+      { installation: down },
+    ],
+    ['before the stand-in wakes', 'Nothing NotCalled', { installation: { ...down, isStandInAwake: false } }],
+    ['while a policy fails closed', 'FailingClosed', { installation: closed }],
+    ['while only some calls fail closed', 'FailingClosed', { installation: partlyClosed }],
     [
       'if the others only warn',
       'WarningOnly MildRule',
-      { guard: partlyClosed, spec: { enforcement: 'Warn' } },
+      { installation: partlyClosed, spec: { enforcement: 'Warn' } },
     ],
     [
       'if the others let a second step pass',
       'Partial MildRule DeleteAndCreate',
-      { guard: partlyClosed, spec: mild('PrematureRecreation') },
+      { installation: partlyClosed, spec: mild('PrematureRecreation') },
     ],
-    ['if all fail closed under Warn', 'FailingClosed', { guard: closed, spec: { enforcement: 'Warn' } }],
-    ['of a lock without stamps, which fails open', 'Nothing NotCalled', { guard: closed, state: untracked }],
+    [
+      'if all fail closed under Warn',
+      'FailingClosed',
+      { installation: closed, spec: { enforcement: 'Warn' } },
+    ],
+    [
+      'of a lock without stamps, which fails open',
+      'Nothing NotCalled',
+      { installation: closed, state: untracked },
+    ],
   ])('%s: %s', (_, expected, situation) => {
     const { state, gaps } = protectionOf(...argumentsOf(situation));
     const causes = gaps.flatMap(({ cause, ways }) => [cause, ...(ways.includes('Take') ? [] : ways)]);
@@ -194,9 +221,11 @@ describe('a theft now', () => {
   });
 
   it('is tried again when the settings of the same holder change', () => {
-    const [guard, target, settings] = argumentsOf({});
+    const [installation, target, settings] = argumentsOf({});
     const [, , audited] = argumentsOf({ spec: { enforcement: 'Audit' } });
-    const states = [settings, audited, settings].map((each) => protectionOf(guard, target, each).state);
+    const states = [settings, audited, settings].map(
+      (each) => protectionOf(installation, target, each).state,
+    );
     expect(states).toEqual(['Enforcing', 'AuditOnly', 'Enforcing']);
   });
 });
@@ -220,47 +249,47 @@ describe('an early takeover while lockwarden is down', () => {
     ['if both are true', 'Nothing SlowClock', { record: behind, state: labelled }],
     ['if no replica has acted on a mild policy', 'Switch', { spec: { enforcement: 'Audit' } }],
     ['if no replica has acted on a closed one', 'Switch', { spec: { failurePolicy: 'Fail' } }],
-    ['if a neighbour fails closed', 'Closed', { guard: closed }],
+    ['if a neighbour fails closed', 'Closed', { installation: closed }],
     [
       'if the installed tolerance is longer',
       'Switch MilderStandIn',
-      { guard: installed({ toleranceMs: 5_000 }) },
+      { installation: installed({ toleranceMs: 5_000 }) },
     ],
-    ['if it covers the lease', 'Nothing Tolerance', { guard: installed({ toleranceMs: 15_000 }) }],
+    ['if it covers the lease', 'Nothing Tolerance', { installation: installed({ toleranceMs: 15_000 }) }],
     [
       'if it exempts one more person',
       'Switch MilderStandIn',
-      { guard: installed({ exempt: { usernames: ['x'], groups: [] } }) },
+      { installation: installed({ exempt: { usernames: ['x'], groups: [] } }) },
     ],
     [
       'if it exempts the candidates',
       'Nothing Exempt',
-      { guard: installed({ exempt: { usernames: [account], groups: [] } }) },
+      { installation: installed({ exempt: { usernames: [account], groups: [] } }) },
     ],
   ])('%s: %s', (_, expected, situation) => {
-    const { by, gap } = protectionWhileDown(...argumentsOf(situation));
+    const { by, gap } = protectionWhileWebhookIsDown(...argumentsOf(situation));
     expect(`${by} ${gap?.cause ?? ''}`.trim()).toBe(expected);
   });
 });
 
 describe('the guard', () => {
   const beat = (agoMs: number) => ({
-    ...neverRenewedHeartbeat,
+    ...neverRenewedHeartbeatRecord,
     holder: 'a',
     renewTime: new Date(t0 - agoMs).toISOString(),
   });
-  const healthy: InstallationFacts = {
+  const healthy: InstallationStateInput = {
     configuration: { webhooks: [{}] },
     heartbeat: beat(2_000),
     isProven: null,
     isSuspended: false,
-    standIn: standInScope(storeWith(), ownNamespace),
+    standIn: standInScopeFromPolicies(storeWith(), ownNamespace),
     store: storeWith(),
     nowMs: t0,
   };
   const created = { webhooks: [{}], metadata: { creationTimestamp: new Date(t0 - 1_000).toISOString() } };
 
-  it.each<[string, Partial<InstallationFacts>, InstallationState['webhook'], boolean]>([
+  it.each<[string, Partial<InstallationStateInput>, InstallationState['webhook'], boolean]>([
     ['a recent heartbeat', {}, 'called', false],
     ['an old heartbeat', { heartbeat: beat(11_000) }, 'silent', true],
     ['an old heartbeat and no stand-in', { heartbeat: beat(11_000), standIn: null }, 'silent', false],
@@ -269,17 +298,17 @@ describe('the guard', () => {
     ['a deleted configuration', { configuration: null }, 'absent', false],
     ['a heartbeat from before the configuration was created', { configuration: created }, 'silent', false],
   ])('with %s', (_, changes, webhook, standsIn) => {
-    const guard = installationStateOf({ ...healthy, ...changes });
-    expect([guard.webhook, guard.isStandInAwake && guard.standInFor(lock) !== null]).toEqual([
-      webhook,
-      standsIn,
-    ]);
+    const installation = installationStateOf({ ...healthy, ...changes });
+    expect([
+      installation.webhook,
+      installation.isStandInAwake && installation.standInFor(lock) !== null,
+    ]).toEqual([webhook, standsIn]);
   });
 
   const uncalled = [{ name: 'b', cause: 'timeout' }];
   const servers = { count: 2, proven: 1, uncalled, clockSkewMs: null, isViewStale: false };
 
-  it.each<[string, Partial<InstallationFacts>, boolean]>([
+  it.each<[string, Partial<InstallationStateInput>, boolean]>([
     ['one API server does not call', { servers, heartbeat: beat(11_000) }, true],
     ['the canary fails, and the heartbeat goes on', { isProven: false }, true],
     [
@@ -327,7 +356,7 @@ describe('a cluster', () => {
     written: Written = { holder: null },
     laterMs = 0,
   ): ProtectionVerdict {
-    const locks = new LockStore();
+    const locks = new LockHistoryStore();
     locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: listedAt });
     for (const ref of refs) locks.found(ref, lease(ref, written), monotonicMs(0));
     const errors = policyDoubt === null ? [] : [new KubeError('forbidden', policyDoubt)];
@@ -337,7 +366,7 @@ describe('a cluster', () => {
       context: { policies: { store, statuses: [], errors } },
       objects: { nowMs: listedAt + laterMs, heartbeat },
     });
-    return assessCluster({ ...snapshot, own: { ...snapshot.own, guard: called } }).verdict;
+    return assessCluster({ ...snapshot, own: { ...snapshot.own, installation: called } }).verdict;
   }
 
   function answer(...given: Parameters<typeof verdict>): string {

@@ -1,6 +1,6 @@
 /** Early release after a proof of death: which pods are watched, when, and what is written. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { errorOfStatus } from '../../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus } from '../../../../src/api-server/errors.ts';
 import { Bench, holder, killed, orders, pod, running, timeAt, uuid } from './support/bench.ts';
 
 let bench: Bench;
@@ -26,7 +26,7 @@ function failOnce(method: string, status: number, body: object = {}): void {
   bench.onRequest = (request) => {
     if (request.method !== method) return;
     bench.onRequest = () => undefined;
-    throw errorOfStatus(status, body);
+    throw kubeErrorFromStatus(status, body);
   };
 }
 
@@ -358,7 +358,7 @@ it('watches few more pods when an API server in trouble makes every renewal late
   const locks = Array.from({ length: 500 }, (_, index) => ({ ...orders, name: `lock-${index}` }));
   await bench.lead([0, 2_000, 4_000, 6_000], {}, locks);
   bench.onRequest = () => {
-    throw errorOfStatus(500, {});
+    throw kubeErrorFromStatus(500, {});
   };
   await bench.until(18_000);
   const watches = bench.requests.filter(({ path }) => path.endsWith('/pods')).length;

@@ -1,7 +1,7 @@
 /** The recorded writes of real clients, at their recorded times, under each `deadHolder` action. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { recordings, writesOf } from '../../../support/recordings.ts';
 import { Bench, holder, killed, orders, running, timeAt } from './support/bench.ts';
 
@@ -18,7 +18,7 @@ function termsOf(name: string): Term[] {
   const terms: Term[] = [];
   let first = { holder: '', atMs: 0, renewedMs: 0 };
   for (const { atMs, request } of stored.filter((write) => write.request.kind.kind === kind)) {
-    const record = recordOf(readLock(kind, request.object));
+    const record = lockRecordOf(readLock(kind, request.object));
     const renewedMs = record?.renewTime?.at ?? atMs;
     if (record?.holder == null) first = { ...first, holder: '' };
     // fabric8 gives up a lock by shortening its lease.

@@ -1,27 +1,30 @@
 /** The pure rules of early releases: when a renewal is late, what would happen, how often, and when a proof was wrong. */
 import { describe, expect, it } from 'vitest';
-import type { PodReport } from '../../../../src/core/process.ts';
+import type { PodProcessStatus } from '../../../../src/core/process.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import {
-  describeFailoverOutlook,
-  failoverOutlookOf,
-  type HeldLock,
+  describeFailoverForecast,
+  forecastFailoverIfHolderDies,
+  type FailoverForecastInput,
 } from '../../../../src/enforcement/failover/outlook.ts';
-import { ReleaseLimit } from '../../../../src/enforcement/failover/release-limit.ts';
-import { isDeathRefuted, type LaterWrite } from '../../../../src/enforcement/failover/self-check.ts';
+import { EarlyReleaseRateLimiter } from '../../../../src/enforcement/failover/release-limit.ts';
 import {
-  rhythmAfterRenewal,
-  renewalDeadlinesOf,
+  wasHolderWronglyDeclaredDead,
+  type WriteAfterDeclaredDeath,
+} from '../../../../src/enforcement/failover/self-check.ts';
+import {
+  intervalsAfterRenewal,
+  missedRenewalDeadlinesOf,
   renewsRarely,
-  podWatchStartsAt,
+  holderPodWatchStartsAt,
   type WatchedRenewal,
-  type RenewalRhythm,
+  type RecentRenewalIntervals,
 } from '../../../../src/enforcement/failover/rhythm.ts';
 import { record, stored, t0, wholeSecond, type RecordOptions } from '../../../support/locks.ts';
 
 const uuid = 'bbbbbbbb-0000-4000-8000-000000000002';
 
-const report: PodReport = {
+const report: PodProcessStatus = {
   name: 'op-0',
   createdAt: 0,
   restartsAll: false,
@@ -40,9 +43,9 @@ describe('a rhythm', () => {
     stampedAt: wholeSecond(atMs),
     writtenAt: atMs,
   });
-  const rhythmOf = (renewals: readonly WatchedRenewal[]): RenewalRhythm =>
-    renewals.reduce<RenewalRhythm | null>(rhythmAfterRenewal, null)!;
-  const after = (...times: readonly number[]): RenewalRhythm => rhythmOf(times.map(renewal));
+  const rhythmOf = (renewals: readonly WatchedRenewal[]): RecentRenewalIntervals =>
+    renewals.reduce<RecentRenewalIntervals | null>(intervalsAfterRenewal, null)!;
+  const after = (...times: readonly number[]): RecentRenewalIntervals => rhythmOf(times.map(renewal));
 
   it.each([
     ['every two seconds, as client-go does', [0, 2_000, 4_000], 15_000, 6_800],
@@ -51,12 +54,12 @@ describe('a rhythm', () => {
     ['once late: the longer pause counts', [0, 2_000, 7_000, 9_000], 15_000, 15_550],
     ['every 26 seconds: at once', [0, 26_000, 52_000], 137_000, 52_000],
   ])('says when to look at the pod of a lock that was renewed %s', (_, times, leaseMs, atMs) =>
-    expect(podWatchStartsAt(after(...times), leaseMs)).toBe(atMs),
+    expect(holderPodWatchStartsAt(after(...times), leaseMs)).toBe(atMs),
   );
 
   it.each([[[0]], [[0, 10, 2_010, 4_010]], [[0, 300, 600, 900, 1_200]], [[0, 10, 20, 30, 9_000]]])(
     'is unknown after renewals at %j',
-    (times) => expect(renewalDeadlinesOf(after(...times), 15_000)).toBeNull(),
+    (times) => expect(missedRenewalDeadlinesOf(after(...times), 15_000)).toBeNull(),
   );
 
   it.each([
@@ -66,7 +69,7 @@ describe('a rhythm', () => {
   ])('of two seconds gives a silence after %s', (_, count, leaseMs, silentMs) => {
     const rhythm = after(...Array.from({ length: count }, (_, i) => i * 2_000));
     const { shownAt } = rhythm.last;
-    expect(renewalDeadlinesOf(rhythm, leaseMs)).toEqual({
+    expect(missedRenewalDeadlinesOf(rhythm, leaseMs)).toEqual({
       periodMs: 2_800,
       lateAt: shownAt + 2_800,
       silentAt: shownAt + silentMs,
@@ -96,14 +99,17 @@ describe('if the holder died now', () => {
   const state = (options: RecordOptions) => ({
     state: stored(record({ holder: `op-0_${uuid}`, ...options }), t0),
   });
-  const held: HeldLock = {
+  const held: FailoverForecastInput = {
     kind: 'Lease',
     ...state({}),
     pod,
     obstacle: null,
     deadHolder: { action: 'Release', container: null },
   };
-  const policy = (action: HeldLock['deadHolder']['action'], container: string | null = null) => ({
+  const policy = (
+    action: FailoverForecastInput['deadHolder']['action'],
+    container: string | null = null,
+  ) => ({
     deadHolder: { action, container },
   });
   const reports = 'the kubelet reports within seconds that';
@@ -111,7 +117,7 @@ describe('if the holder died now', () => {
   const never = 'its lease expires: no proof of a crash will come, because';
   const fencing = { rejects: false, why: 'it has no fence' } as const;
 
-  it.each<[Partial<HeldLock>, string]>([
+  it.each<[Partial<FailoverForecastInput>, string]>([
     [{}, `the lock is released: ${podEnded}.`],
     [policy('Release', 'manager'), `the lock is released: ${reports} container manager has ended.`],
     [state({ holder: 'op-0' }), `the lock is released: ${podEnded} and will not be started again.`],
@@ -157,7 +163,7 @@ describe('if the holder died now', () => {
       `${never} its pod has no container manger; and it has no fence.`,
     ],
   ])('%j: %s', (change, sentence) =>
-    expect(describeFailoverOutlook(failoverOutlookOf({ ...held, ...change })!)).toBe(
+    expect(describeFailoverForecast(forecastFailoverIfHolderDies({ ...held, ...change })!)).toBe(
       `If its holder died now, ${sentence}`,
     ),
   );
@@ -165,7 +171,7 @@ describe('if the holder died now', () => {
 
 describe('the limit', () =>
   it('allows three releases of a lock in ten minutes', () => {
-    const limit = new ReleaseLimit();
+    const limit = new EarlyReleaseRateLimiter();
     for (const minute of [0, 1, 2]) {
       expect(limit.allows('lease/team/a', monotonicMs(minute * 60_000))).toBe(true);
       limit.released('lease/team/a', monotonicMs(minute * 60_000));
@@ -176,7 +182,7 @@ describe('the limit', () =>
   }));
 
 describe('a declaration of death', () => {
-  const ended: PodReport = {
+  const ended: PodProcessStatus = {
     ...report,
     isLast: true,
     containers: [{ name: 'main', endedAt: 30_000, isOver: true, runningSince: null }],
@@ -184,7 +190,7 @@ describe('a declaration of death', () => {
   const taken = { acquiredAt: 10_000, renewedAt: 29_000 };
   const unique = { holder: `op-0_${uuid}`, ...taken };
   const byName = { holder: 'op-0', ...taken };
-  const later = (tenancy: typeof unique, podUid: string | null, version = 8): LaterWrite => ({
+  const later = (tenancy: typeof unique, podUid: string | null, version = 8): WriteAfterDeclaredDeath => ({
     tenancy: { ...tenancy, acquiredAt: 40_000, renewedAt: 40_000 },
     podUid,
     version,
@@ -237,6 +243,6 @@ describe('a declaration of death', () => {
       true,
     ],
   ])('when %s', (_, tenancy, proof, write, isWrong) =>
-    expect(isDeathRefuted({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
+    expect(wasHolderWronglyDeclaredDead({ tenancy, version: 7, report: proof }, write)).toBe(isWrong),
   );
 });

@@ -1,6 +1,6 @@
 /** `ReleaseSilent`: whose silence counts, and when. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { errorOfStatus } from '../../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus } from '../../../../src/api-server/errors.ts';
 import type { LockFence } from '../../../../src/enforcement/fence/api.ts';
 import { Bench, orders, running, uuid } from './support/bench.ts';
 
@@ -78,7 +78,7 @@ describe('a silent leader', () => {
   it('keeps its lock if its fences cannot be read, which is logged once', async () => {
     bench.fence();
     bench.onRequest = ({ path }) => {
-      if (path.includes('admission')) throw errorOfStatus(500, {});
+      if (path.includes('admission')) throw kubeErrorFromStatus(500, {});
     };
     await bench.lead(settled);
     await bench.until(40_000);

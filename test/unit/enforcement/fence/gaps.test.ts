@@ -1,10 +1,13 @@
 /** Each way in which a fence lets late writes pass is found, and a fence that works has no gap. */
 import { describe, expect, it } from 'vitest';
 import { isBinding, isAdmissionPolicy } from '../../../../src/enforcement/cel/admission-paths.ts';
-import type { FenceEntry, LockFence } from '../../../../src/enforcement/fence/api.ts';
-import { fenceGapsOf, type FenceFacts } from '../../../../src/enforcement/fence/gaps.ts';
-import { installedFences, rejectsPod } from '../../../../src/enforcement/fence/installed.ts';
-import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
+import type { FencedResourceRule, LockFence } from '../../../../src/enforcement/fence/api.ts';
+import {
+  findFenceProtectionGaps,
+  type ClusterStateForFence,
+} from '../../../../src/enforcement/fence/gaps.ts';
+import { installedFences, fenceWouldRejectPod } from '../../../../src/enforcement/fence/installed.ts';
+import { fencePolicyAndBindings } from '../../../../src/enforcement/fence/objects.ts';
 import { builtInResources } from '../../../../src/enforcement/fence/resources.ts';
 import { readyConditionOf } from '../../../../src/enforcement/fence/status.ts';
 import { fence } from './support/fence.ts';
@@ -14,14 +17,14 @@ const holder = { identity: `${pod}_1`, username: 'system:serviceaccount:team:ope
 const own = { name: 'operator', identity: holder.identity };
 const backup = { name: 'backup', identity: 'operator-7d4b9c8f6d-b5n6m_1' };
 const served = new Map(builtInResources).set('gone.example.com', new Map());
-const writing = (entry: FenceEntry): LockFence => ({ ...fence, writes: [entry] });
+const writing = (entry: FencedResourceRule): LockFence => ({ ...fence, writes: [entry] });
 const named = (length: number): LockFence => ({
   ...fence,
   candidates: { serviceAccount: 'operator', workload: 'w'.repeat(length) },
 });
 const labelled = { objects: { app: 'shop' } };
 
-it.each<[string, LockFence, Partial<FenceFacts>, string, string]>([
+it.each<[string, LockFence, Partial<ClusterStateForFence>, string, string]>([
   ['a fence that works', fence, {}, 'True InForce', 'the API server enforces the fence'],
   ['a fence that warns', { ...fence, enforcement: 'Warn' }, {}, 'True InForce', 'rejects none'],
   [
@@ -162,7 +165,7 @@ it('the condition says that a fence rejects nobody while its lock is free or mis
 
 describe('a fence that is read back from its admission policy', () => {
   const install = (of: LockFence) => {
-    const objects = fenceObjects(of);
+    const objects = fencePolicyAndBindings(of);
     return installedFences(objects.filter(isAdmissionPolicy), objects.filter(isBinding));
   };
   const candidate = { name: pod, serviceAccount: 'operator', identity: holder.identity };
@@ -174,20 +177,20 @@ describe('a fence that is read back from its admission policy', () => {
     ];
     const candidates = { serviceAccount: 'operator', workload: 'operator.v1' };
     for (const of of [fence, named(50), { ...fence, candidates, writes, enforcement: 'Warn' as const }])
-      expect(install(of).flatMap(fenceObjects)).toEqual(fenceObjects(of));
+      expect(install(of).flatMap(fencePolicyAndBindings)).toEqual(fencePolicyAndBindings(of));
   });
 
   it('does not exist without its policy or its binding', () => {
     const [policies, bindings] = [
-      fenceObjects(fence).filter(isAdmissionPolicy),
-      fenceObjects(fence).filter(isBinding),
+      fencePolicyAndBindings(fence).filter(isAdmissionPolicy),
+      fencePolicyAndBindings(fence).filter(isBinding),
     ];
     expect([installedFences(policies, []), installedFences([], bindings)]).toEqual([[], []]);
   });
 
   it('rejects a pod only if it denies, recognises the pod, and names resources that exist', () => {
     const rejects = (of: LockFence, changes = {}): boolean =>
-      install(of).some((each) => rejectsPod(each, { ...candidate, ...changes }, served));
+      install(of).some((each) => fenceWouldRejectPod(each, { ...candidate, ...changes }, served));
     expect(rejects(fence)).toBe(true);
     expect(rejects({ ...fence, enforcement: 'Warn' })).toBe(false);
     expect(rejects(fence, { serviceAccount: 'other' })).toBe(false);
@@ -200,7 +203,7 @@ describe('a fence that is read back from its admission policy', () => {
     const identity = `${'w'.repeat(50)}-7d4b9c8x2x4z`;
     const facts = { served, holder: { identity, username: null } };
     const earlier = { ...named(50), identities: `^${'w'.repeat(50)}-[4-9bcdf]{6,10}-` };
-    expect(fenceGapsOf(named(50), facts)).toEqual([]);
-    expect(fenceGapsOf(earlier, facts)[0]?.suggestion).toContain('apply it again');
+    expect(findFenceProtectionGaps(named(50), facts)).toEqual([]);
+    expect(findFenceProtectionGaps(earlier, facts)[0]?.suggestion).toContain('apply it again');
   });
 });

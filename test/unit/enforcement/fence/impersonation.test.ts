@@ -2,19 +2,19 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { textAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { ImpersonationReviews } from '../../../../src/enforcement/fence/impersonation.ts';
+import { ImpersonationPermissionCache } from '../../../../src/enforcement/fence/impersonation.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { startCluster, type Cluster } from './support/cluster.ts';
 import { fence } from './support/fence.ts';
 
 let cluster: Cluster;
-let reviews: ImpersonationReviews;
+let reviews: ImpersonationPermissionCache;
 let nowMs: number;
 
 beforeEach(async () => {
   cluster = await startCluster();
   const clock = { monotonicMs: () => monotonicMs(nowMs) };
-  reviews = new ImpersonationReviews({ client: cluster.server.client, clock });
+  reviews = new ImpersonationPermissionCache({ client: cluster.server.client, clock });
 });
 
 afterEach(() => cluster.server.close());

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { FenceKeeper } from '../../../../src/enforcement/fence/keeper.ts';
+import { FenceReconciler } from '../../../../src/enforcement/fence/keeper.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
 
 /** The pause after each pass, if the lists of LockFences take these times. */
@@ -20,7 +20,7 @@ async function pausesAfter(listsMs: readonly number[]): Promise<readonly number[
     stream: () => Promise.reject(new Error('the keeper watches nothing')),
     close: () => undefined,
   };
-  const keeper = new FenceKeeper({
+  const keeper = new FenceReconciler({
     client,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: () => nowMs,

@@ -3,12 +3,12 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { admissionPathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
+import { admissionObjectPathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import type { LockFence } from '../../../../src/enforcement/fence/api.ts';
-import { expiredRenewalIn } from '../../../../src/enforcement/fence/expressions.ts';
-import { FenceKeeper } from '../../../../src/enforcement/fence/keeper.ts';
-import type { LeaseFacts } from '../../../../src/enforcement/fence/lease-facts.ts';
-import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
+import { expiredRenewTimeInFencePolicy } from '../../../../src/enforcement/fence/expressions.ts';
+import { FenceReconciler } from '../../../../src/enforcement/fence/keeper.ts';
+import type { FenceNamespaceLeases } from '../../../../src/enforcement/fence/lease-facts.ts';
+import { fencePolicyAndBindings } from '../../../../src/enforcement/fence/objects.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
 import { conditionsOf, startCluster, type Cluster } from './support/cluster.ts';
@@ -16,14 +16,14 @@ import { fence as plain } from './support/fence.ts';
 
 const fence = { ...plain, writes: [...plain.writes, { resources: ['secrets'], namespaces: ['team'] }] };
 const path = '/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences/operator';
-const paths = fenceObjects(fence).map(admissionPathOf);
+const paths = fencePolicyAndBindings(fence).map(admissionObjectPathOf);
 
 let cluster: Cluster;
 let logger: RecordingLogger;
 let ending: AbortController;
 let running: Promise<void>;
 let unlimited: string[];
-let leases: LeaseFacts;
+let leases: FenceNamespaceLeases;
 /** The keeper's pause between two passes, which only `pass` ends. */
 let pause: { readonly begun: PromiseWithResolvers<void>; end?: () => void };
 
@@ -36,7 +36,7 @@ beforeEach(async () => {
   pause = { begun: Promise.withResolvers() };
   let nowMs = 0;
   const { client } = cluster.server;
-  const keeper = new FenceKeeper({
+  const keeper = new FenceReconciler({
     client,
     clock: { monotonicMs: () => monotonicMs(nowMs) },
     nowMs: () => nowMs,
@@ -74,7 +74,7 @@ function put({ name, namespace, ...spec }: LockFence, generation = 1): void {
   cluster.objects.set(path.replace('operator', name), { metadata, spec });
 }
 
-function heldBy(identity: string, expiredRenewal?: string): LeaseFacts {
+function heldBy(identity: string, expiredRenewal?: string): FenceNamespaceLeases {
   return { holder: { identity, username: null, expiredRenewal } };
 }
 
@@ -143,31 +143,31 @@ it('says which fence the API server rejects, and writes the others', async () =>
 });
 
 it('removes the bindings before the policy, and nothing that users have applied', async () => {
-  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
-  for (const each of byHand) cluster.objects.set(admissionPathOf(each), each);
+  const byHand = fencePolicyAndBindings({ ...fence, name: 'by-hand' });
+  for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   cluster.objects.delete(path);
   await pass();
   expect(paths.every((each) => !cluster.objects.has(each))).toBe(true);
   const deleted = cluster.writes.filter((write) => write.startsWith('DELETE')).map((write) => write.slice(7));
   expect(deleted.at(-1)).toBe(paths[0]);
-  expect(byHand.every((each) => cluster.objects.has(admissionPathOf(each)))).toBe(true);
+  expect(byHand.every((each) => cluster.objects.has(admissionObjectPathOf(each)))).toBe(true);
 });
 
 const hasReason = (name: string, reason: string): boolean =>
   JSON.stringify(conditionsOf(cluster.objects.get(path.replace('operator', name)))).includes(`"${reason}"`);
 const isStored = (of: LockFence): boolean =>
-  fenceObjects(of).some((each) => cluster.objects.has(admissionPathOf(each)));
+  fencePolicyAndBindings(of).some((each) => cluster.objects.has(admissionObjectPathOf(each)));
 
 it('neither changes nor deletes a fence of the same name that was applied by hand', async () => {
-  const byHand = fenceObjects({ ...fence, name: 'by-hand' });
-  for (const each of byHand) cluster.objects.set(admissionPathOf(each), each);
+  const byHand = fencePolicyAndBindings({ ...fence, name: 'by-hand' });
+  for (const each of byHand) cluster.objects.set(admissionObjectPathOf(each), each);
   put({ ...fence, name: 'by-hand', enforcement: 'Audit' });
   await pass();
   expect(hasReason('by-hand', 'AppliedByHand')).toBe(true);
   for (const name of ['by-hand', 'operator']) cluster.objects.delete(path.replace('operator', name));
   await pass();
   expect(isStored(fence)).toBe(false);
-  expect(byHand.map((each) => cluster.objects.get(admissionPathOf(each)))).toEqual(byHand);
+  expect(byHand.map((each) => cluster.objects.get(admissionObjectPathOf(each)))).toEqual(byHand);
 });
 
 it('reports a holder that it cannot recognise, and a resource that the API server does not serve', async () => {
@@ -203,7 +203,8 @@ it('writes a fence that is costly for other namespaces only while an administrat
 
 describe('when the lock has expired', () => {
   const [renewal, later] = ['2026-01-01T00:00:10.500000Z', '2026-01-01T00:05:00.000000Z'];
-  const openedFor = (): string | undefined => expiredRenewalIn(cluster.objects.get(paths[0] ?? '') ?? {});
+  const openedFor = (): string | undefined =>
+    expiredRenewTimeInFencePolicy(cluster.objects.get(paths[0] ?? '') ?? {});
 
   it('opens the fence for that renewal in its next pass, and says so', async () => {
     for (const each of [renewal, later]) {

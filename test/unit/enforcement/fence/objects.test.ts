@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { listAt, objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
-import { nameOf, admissionPathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
-import { anchorObjects } from '../../../../src/enforcement/cel/anchors.ts';
-import type { FenceEntry, LockFence } from '../../../../src/enforcement/fence/api.ts';
-import { fenceObjects } from '../../../../src/enforcement/fence/objects.ts';
+import { metadataNameOf, admissionObjectPathOf } from '../../../../src/enforcement/cel/admission-paths.ts';
+import { leaseWatchAnchorObjects } from '../../../../src/enforcement/cel/anchors.ts';
+import type { FencedResourceRule, LockFence } from '../../../../src/enforcement/fence/api.ts';
+import { fencePolicyAndBindings } from '../../../../src/enforcement/fence/objects.ts';
 import { fence } from './support/fence.ts';
 
-const fenceOf = (...writes: FenceEntry[]): LockFence => ({ ...fence, writes });
+const fenceOf = (...writes: FencedResourceRule[]): LockFence => ({ ...fence, writes });
 const specOf = (object: JsonObject | undefined): JsonObject => objectAt(object, 'spec');
 
 const plain = fenceOf({ resources: ['configmaps'] }, { apiGroups: ['apps'], resources: ['*'] });
@@ -16,29 +16,29 @@ const narrow = fenceOf(
 );
 
 it.each([
-  ['a fence', fenceObjects(plain)],
-  ['a fence with selectors', fenceObjects(narrow)],
-  ['the validating anchor', anchorObjects('Validating')],
-  ['the mutating anchor', anchorObjects('Mutating')],
+  ['a fence', fencePolicyAndBindings(plain)],
+  ['a fence with selectors', fencePolicyAndBindings(narrow)],
+  ['the validating anchor', leaseWatchAnchorObjects('Validating')],
+  ['the mutating anchor', leaseWatchAnchorObjects('Mutating')],
 ])('%s is bound to a Lease, and fails open', (_, [policy = {}, ...bindings]) => {
   const paramKind = { apiVersion: 'coordination.k8s.io/v1', kind: 'Lease' };
   const paramRef = { parameterNotFoundAction: 'Allow' };
   expect(specOf(policy)).toMatchObject({ failurePolicy: 'Ignore', paramKind });
   for (const binding of bindings)
-    expect(specOf(binding)).toMatchObject({ policyName: nameOf(policy), paramRef });
-  expect(new Set(bindings.map(nameOf)).size).toBe(bindings.length);
+    expect(specOf(binding)).toMatchObject({ policyName: metadataNameOf(policy), paramRef });
+  expect(new Set(bindings.map(metadataNameOf)).size).toBe(bindings.length);
 });
 
 it.each(['Validating', 'Mutating'] as const)('the %s anchor has two objects', (type) => {
   const start = `/apis/admissionregistration.k8s.io/v1/${type.toLowerCase()}admission`;
   const paths = [`${start}policies/lockwarden-anchor`, `${start}policybindings/lockwarden-anchor`];
-  expect(anchorObjects(type).map(admissionPathOf)).toEqual(paths);
+  expect(leaseWatchAnchorObjects(type).map(admissionObjectPathOf)).toEqual(paths);
 });
 
 describe('a fence', () => {
   it('protects resources with their subresources, and never Leases and Events', () => {
     const { resourceRules, excludeResourceRules } = objectAt(
-      specOf(fenceObjects(plain)[0]),
+      specOf(fencePolicyAndBindings(plain)[0]),
       'matchConstraints',
     );
     expect(resourceRules).toMatchObject([
@@ -53,8 +53,8 @@ describe('a fence', () => {
   });
 
   it('has one binding, or one for each entry if any has selectors', () => {
-    expect(fenceObjects(plain)).toHaveLength(2);
-    const [, first, second] = fenceObjects(narrow);
+    expect(fencePolicyAndBindings(plain)).toHaveLength(2);
+    const [, first, second] = fencePolicyAndBindings(narrow);
     expect(specOf(first)['matchResources']).toMatchObject({
       resourceRules: [{ resources: ['configmaps', 'configmaps/*'] }],
       namespaceSelector: {
@@ -71,7 +71,10 @@ describe('a fence', () => {
     ['Warn', ['Warn', 'Audit']],
     ['Audit', ['Audit']],
   ] as const)('with enforcement %s has the actions %j', (enforcement, actions) => {
-    const [, binding] = fenceObjects({ ...plain, ...(enforcement !== undefined && { enforcement }) });
+    const [, binding] = fencePolicyAndBindings({
+      ...plain,
+      ...(enforcement !== undefined && { enforcement }),
+    });
     expect(listAt(specOf(binding), 'validationActions')).toEqual(actions);
   });
 });
@@ -83,7 +86,7 @@ it.each([
     ['pods', 'pods/*'],
   ],
 ])('the resources %j become a rule that the API server accepts', (resources, expected) =>
-  expect(specOf(fenceObjects(fenceOf({ resources }))[0])).toMatchObject({
+  expect(specOf(fencePolicyAndBindings(fenceOf({ resources }))[0])).toMatchObject({
     matchConstraints: { resourceRules: [{ resources: expected }] },
   }),
 );

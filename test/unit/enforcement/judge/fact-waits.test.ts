@@ -2,12 +2,16 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
 
 import type { KubeClient } from '../../../../src/api-server/client.ts';
-import { HolderProcesses } from '../../../../src/api-server/holder-processes.ts';
+import { HolderProcessChecker } from '../../../../src/api-server/holder-processes.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockState, LockWrite } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { FactWaits } from '../../../../src/enforcement/judge/fact-waits.ts';
-import { knownProcessAnswer, Judge, type JudgePorts } from '../../../../src/enforcement/judge/judge.ts';
+import { LockUpdateWaiter } from '../../../../src/enforcement/judge/fact-waits.ts';
+import {
+  resolvedProcessLookup,
+  Judge,
+  type JudgeDependencies,
+} from '../../../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import { suspendedSettings } from '../../../../src/enforcement/judge/suspension.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
@@ -29,7 +33,7 @@ import {
 class Replica {
   readonly memories = new LockMemories();
   settings = builtInDefaults;
-  processOf: JudgePorts['processOf'] = () => knownProcessAnswer('running');
+  processOf: JudgeDependencies['processOf'] = () => resolvedProcessLookup('running');
   exists = false;
   readonly #judge: Judge;
 
@@ -43,7 +47,7 @@ class Replica {
       monotonicNow: now,
       settingsFor: () => this.settings,
       processOf: (question, deadlineMs) => this.processOf(question, deadlineMs),
-      waits: new FactWaits({ memories, clock: time, sleep: time.sleep, exists }),
+      waits: new LockUpdateWaiter({ memories, clock: time, sleep: time.sleep, exists }),
     });
   }
 
@@ -212,7 +216,7 @@ test.for([
   ['gets no answer', never, 'Allow'],
   ['finds that the lock has outlived its pod', replaced, 'Deny'],
 ] as const)('a wait and a pod lookup that %s take 800 ms together', async ([, request, outcome]) => {
-  const processes = new HolderProcesses(
+  const processes = new HolderProcessChecker(
     { request, stream: never } as unknown as KubeClient,
     undefined,
     time.sleep,

@@ -1,10 +1,10 @@
 /** States of an installation, and locks as a replica remembers them. */
 import type { PodRef } from '../../../../src/core/facts.ts';
-import { emptyMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
+import { emptyLockMemory, type LockMemory } from '../../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { termMarksOf } from '../../../../src/core/shared-facts.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import { acquireTimeAndTransitionsOf } from '../../../../src/core/shared-facts.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import type { InstallationState } from '../../../../src/enforcement/claims/protection.ts';
 import { afterFacts, afterStored } from '../../core/events.ts';
@@ -27,9 +27,15 @@ export const fullyProtected = {
 /** @param pod the pod that was seen to take the lock; null: none was */
 export function memoryOf(given: LockState, pod: PodRef | null): LockMemory {
   const state = { ...given, version: 7 };
-  const record = recordOf(state);
-  const memory = afterStored(emptyMemory, state, monotonicMs(0), false);
+  const record = lockRecordOf(state);
+  const memory = afterStored(emptyLockMemory, state, monotonicMs(0), false);
   if (pod === null || record?.holder == null) return memory;
-  const assertion = { uid: state.uid, version: 7, holder: record.holder, pod, ...termMarksOf(record) };
+  const assertion = {
+    uid: state.uid,
+    version: 7,
+    holder: record.holder,
+    pod,
+    ...acquireTimeAndTransitionsOf(record),
+  };
   return afterFacts(memory, { asserted: [assertion], deleted: null }, monotonicMs(0));
 }

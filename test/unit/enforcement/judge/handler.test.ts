@@ -1,6 +1,6 @@
 import { Counter } from 'prom-client';
 import { assert, describe, expect, it, vi } from 'vitest';
-import { createHandler } from '../../../../src/enforcement/judge/handler.ts';
+import { createAdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
 import { Judge } from '../../../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import type { AdmissionRequest } from '../../../../src/enforcement/judge/review.ts';
@@ -77,7 +77,7 @@ function handler(ownNamespace = 'lockwarden-system') {
       throw new Error('must not be asked');
     },
   });
-  const handle = createHandler(
+  const handle = createAdmissionRequestHandler(
     judge,
     ({ requester }, { violations, transition }, reviewUid) =>
       void reported.push({

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { Expiry } from '../../../../src/core/expiry.ts';
-import type { Reason } from '../../../../src/core/reasons.ts';
-import { commandToEndLockout, lockoutOf } from '../../../../src/enforcement/judge/lockout.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
+import { commandToEndLockout, lockoutShownByRejection } from '../../../../src/enforcement/judge/lockout.ts';
 import { heldByA, record, stored, t0, update } from '../../../support/locks.ts';
 
 const write = update(heldByA, stored(record({ holder: 'b' }), t0, 'b'));
@@ -14,7 +14,12 @@ const silentFor = (seconds: number): Expiry => ({
   source: 'observed',
 });
 
-function commandFor(reasons: readonly Reason[], expiry: Expiry, renewals: readonly number[], unchanged = 0) {
+function commandFor(
+  reasons: readonly ViolationReason[],
+  expiry: Expiry,
+  renewals: readonly number[],
+  unchanged = 0,
+) {
   const decision: Decision = {
     outcome: 'Deny',
     policy: 'built-in defaults',
@@ -25,7 +30,10 @@ function commandFor(reasons: readonly Reason[], expiry: Expiry, renewals: readon
     question: null,
   };
   const renewTimes = [{ holder: 'a', times: renewals.map((seconds) => 1_000 * seconds) }];
-  const lockout = lockoutOf(write, decision, t0, { renewTimes, unchangedMs: 1_000 * unchanged });
+  const lockout = lockoutShownByRejection(write, decision, t0, {
+    renewTimes,
+    unchangedMs: 1_000 * unchanged,
+  });
   return lockout && commandToEndLockout(lockout);
 }
 

@@ -1,12 +1,17 @@
 /** An entry packs its memory. Nothing may be lost, and a memory that was read must not change afterwards. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { emptyMemory, next, type LockEvent, type LockMemory } from '../../../../src/core/lock-memory.ts';
+import {
+  emptyLockMemory,
+  nextLockMemory,
+  type LockMemoryEvent,
+  type LockMemory,
+} from '../../../../src/core/lock-memory.ts';
 import type { LockState } from '../../../../src/core/lock.ts';
 import { holderAndRenewTimeOf } from '../../../../src/core/stored.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { LockEntry } from '../../../../src/enforcement/judge/lock-table.ts';
-import { packMemory } from '../../../../src/enforcement/judge/packed-memory.ts';
+import { flattenLockMemory } from '../../../../src/enforcement/judge/packed-memory.ts';
 import { metadataOf } from '../../../../src/core/locks/fields.ts';
 import { readLease } from '../../../../src/core/locks/lease.ts';
 import { anyBasis } from '../../core/events.ts';
@@ -40,7 +45,7 @@ function stateOf({ written, metadata }: Step, index: number): LockState {
   return readLease({ ...object, metadata: { ...metadataOf(object), ...metadata } });
 }
 
-function eventOf(step: Step, index: number): LockEvent {
+function eventOf(step: Step, index: number): LockMemoryEvent {
   const [state, at] = [stateOf(step, index), monotonicMs(2_000 * index)];
   if (step.kind === 'gone') return { kind: 'gone', state, at, serverNow: null };
   if (step.kind === 'restored') return { kind: 'restored', version: index };
@@ -53,7 +58,10 @@ function eventOf(step: Step, index: number): LockEvent {
 
 it('packs a lock that is only renewed', () => {
   const events = [{}, {}, {}].map(eventOf);
-  expect(packMemory(events.reduce(next, emptyMemory))).toMatchObject({ holder: 'a', version: 3 });
+  expect(flattenLockMemory(events.reduce(nextLockMemory, emptyLockMemory))).toMatchObject({
+    holder: 'a',
+    version: 3,
+  });
 });
 
 it('gives the same memories as `next`, whatever happens to the lock', () => {
@@ -64,7 +72,7 @@ it('gives the same memories as `next`, whatever happens to the lock', () => {
     for (const event of each.map(eventOf)) {
       entry.apply(event);
       read.push(entry.memory);
-      expected.push(next(expected.at(-1) ?? emptyMemory, event));
+      expected.push(nextLockMemory(expected.at(-1) ?? emptyLockMemory, event));
     }
     expect(read).toStrictEqual(expected);
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import {
   allowedResponse,
-  uncheckedResponse,
+  allowedWithoutCheckResponse,
   rejectedResponse,
   errorResponse,
 } from '../../../../src/enforcement/judge/response.ts';
@@ -55,7 +55,7 @@ describe('an answer', () => {
   );
 
   it('to an unjudged write allows it with a warning', () =>
-    expect(uncheckedResponse('u1', 'it took too long').response).toEqual({
+    expect(allowedWithoutCheckResponse('u1', 'it took too long').response).toEqual({
       uid: 'u1',
       allowed: true,
       warnings: ['lockwarden could not check this write, and let it pass: it took too long [CouldNotJudge]'],

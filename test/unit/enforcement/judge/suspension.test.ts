@@ -1,12 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
-import { lockoutOf, lockoutTimeoutMs, readLockouts } from '../../../../src/enforcement/judge/lockout.ts';
+import {
+  lockoutShownByRejection,
+  lockoutReportExpiryMs,
+  readLockouts,
+} from '../../../../src/enforcement/judge/lockout.ts';
 import {
   describeSuspension,
   readSuspension,
   suspendedSettings,
-  suspensionObject,
+  suspensionRoleBinding,
 } from '../../../../src/enforcement/judge/suspension.ts';
 import { at, create, facts, heldByA, record, stored, t0, update } from '../../../support/locks.ts';
 
@@ -15,7 +19,7 @@ const byB = stored(record({ holder: 'b' }), t0, 'b');
 describe('a suspension', () => {
   it('is read back as it was written', () => {
     const terms = { by: 'alex', reason: 'INC-42', until: '2030-01-02T03:04:05Z' };
-    expect(readSuspension(suspensionObject('own', terms))).toMatchObject(terms);
+    expect(readSuspension(suspensionRoleBinding('own', terms))).toMatchObject(terms);
   });
 
   it('holds without annotations, and with an end that is no time', () => {
@@ -31,7 +35,7 @@ describe('a suspension', () => {
   });
 
   it('shows no control characters of its reason', () => {
-    const object = suspensionObject('own', { by: 'a\nb', reason: '\u001b[2J', until: null });
+    const object = suspensionRoleBinding('own', { by: 'a\nb', reason: '\u001b[2J', until: null });
     expect(describeSuspension(readSuspension(object))).not.toMatch(/\p{Cc}/u);
   });
 
@@ -57,7 +61,7 @@ describe('a lockout', () => {
     candidates: { ...builtInDefaults.candidates, usernames: ['nobody'] },
   };
   const lockoutAt = (write: ReturnType<typeof update>, ms: number) =>
-    lockoutOf(write, decide(write, facts({ serverNow: at(t0 + ms) }), settings), t0);
+    lockoutShownByRejection(write, decide(write, facts({ serverNow: at(t0 + ms) }), settings), t0);
   const late = stored(record({ holder: 'b', renewed: t0 + 60_000 }), t0 + 60_000, 'b');
 
   it('is a rejected candidate for a lock that is missing or has expired', () => {
@@ -80,7 +84,7 @@ describe('a lockout', () => {
       refusedAtMs: t0 - agoMs,
     });
     const data = {
-      a: JSON.stringify([report('x', 2_000), report('old', lockoutTimeoutMs + 1)]),
+      a: JSON.stringify([report('x', 2_000), report('old', lockoutReportExpiryMs + 1)]),
       b: JSON.stringify([report('x', 1_000)]),
       c: '[{"lock":',
     };

@@ -1,26 +1,26 @@
 /** The stand-in's expressions are evaluated here. test/integration/second-installation.test.ts freezes a real API server. */
 import { expect, test } from 'vitest';
 import type { AdmissionPolicy } from '../../../../src/api-server/objects.ts';
-import { canaryName } from '../../../../src/core/canary.ts';
+import { canaryLeaseName } from '../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  answersHeartbeatQuestion,
-  frozenViewsIn,
-  ignoresFrozenViews,
-  quotedHeartbeatIn,
-  withFrozenViews,
-  withHeartbeatQuestion,
-  type SeenHeartbeat,
+  answersCachedHeartbeatQuery,
+  frozenLeaseViewsNotedIn,
+  policySkipsFrozenLeaseViews,
+  heartbeatRenewTimeInRejection,
+  withFrozenLeaseViewsAnnotation,
+  withCachedHeartbeatQuery,
+  type CachedHeartbeatRenewTime,
 } from '../../../../src/enforcement/stand-in/frozen-view.ts';
-import { inertStandInObjects, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { noOpStandInObjects, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { forCel, rejectionBy } from '../../../simulation/api-server/cel.ts';
 import { ownNamespace, storeWith } from '../../policy/policies.ts';
 
 const [frozen, later] = ['2026-01-01T09:00:00.000000Z', '2026-01-01T09:30:00.000000Z'];
 
-function policyFor(frozenViews: readonly SeenHeartbeat[]): AdmissionPolicy {
-  const scope = standInScope(storeWith(), ownNamespace);
+function policyFor(frozenViews: readonly CachedHeartbeatRenewTime[]): AdmissionPolicy {
+  const scope = standInScopeFromPolicies(storeWith(), ownNamespace);
   return standInObjects({ scope, ownNamespace, username: 'lockwarden', frozenViews })[0] as AdmissionPolicy;
 }
 
@@ -35,15 +35,15 @@ function lease(holder: string, second: string): JsonObject {
 
 /** The stand-in's rejection of a takeover after two seconds. `seen` is the renew time of its heartbeat. */
 function answerTo({
-  views = [] as readonly SeenHeartbeat[],
+  views = [] as readonly CachedHeartbeatRenewTime[],
   seen = frozen,
   namespace = 'team',
-  name = canaryName,
+  name = canaryLeaseName,
   dryRun = true,
   isMarked = true,
   isSuspended = false,
 }): string | null {
-  const object = isMarked ? withHeartbeatQuestion(lease('bob', '02')) : lease('bob', '02');
+  const object = isMarked ? withCachedHeartbeatQuery(lease('bob', '02')) : lease('bob', '02');
   const heartbeat = {
     holderIdentity: 'replica',
     leaseDurationSeconds: 10,
@@ -66,7 +66,7 @@ test.each([frozen, ''])('the stand-in ignores the frozen heartbeat "%s", and no 
 
 test.each([frozen, ''])('it quotes the heartbeat "%s" even if it ignores it, or is suspended', (seen) => {
   const answer = answerTo({ namespace: ownNamespace, seen, views: [seen], isSuspended: true });
-  expect(quotedHeartbeatIn(answer ?? '')).toBe(seen);
+  expect(heartbeatRenewTimeInRejection(answer ?? '')).toBe(seen);
 });
 
 test.each([{ dryRun: false }, { isMarked: false }, { name: 'lockwarden' }])(
@@ -75,19 +75,19 @@ test.each([{ dryRun: false }, { isMarked: false }, { name: 'lockwarden' }])(
 );
 
 test('a stored policy shows whether it answers, and which views it ignores', () => {
-  expect([policyFor([]), inertStandInObjects[0] as AdmissionPolicy].map(answersHeartbeatQuestion)).toEqual([
+  expect([policyFor([]), noOpStandInObjects[0] as AdmissionPolicy].map(answersCachedHeartbeatQuery)).toEqual([
     true,
     false,
   ]);
-  expect(ignoresFrozenViews(policyFor([frozen]), [frozen, null])).toBe(true);
-  expect(ignoresFrozenViews(policyFor([]), [null])).toBe(true);
-  expect(ignoresFrozenViews(policyFor([]), [frozen])).toBe(false);
-  expect(ignoresFrozenViews(policyFor([later]), [frozen])).toBe(false);
+  expect(policySkipsFrozenLeaseViews(policyFor([frozen]), [frozen, null])).toBe(true);
+  expect(policySkipsFrozenLeaseViews(policyFor([]), [null])).toBe(true);
+  expect(policySkipsFrozenLeaseViews(policyFor([]), [frozen])).toBe(false);
+  expect(policySkipsFrozenLeaseViews(policyFor([later]), [frozen])).toBe(false);
 });
 
 test('the note leaves other annotations alone, and goes when no view is frozen', () => {
   const heartbeat = { metadata: { annotations: { team: 'platform' } } };
-  const noted = withFrozenViews(heartbeat, [frozen, null]);
-  expect(frozenViewsIn(noted)).toEqual([frozen, null]);
-  expect(withFrozenViews(noted, [])).toEqual(heartbeat);
+  const noted = withFrozenLeaseViewsAnnotation(heartbeat, [frozen, null]);
+  expect(frozenLeaseViewsNotedIn(noted)).toEqual([frozen, null]);
+  expect(withFrozenLeaseViewsAnnotation(noted, [])).toEqual(heartbeat);
 });

@@ -1,7 +1,7 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 
-import { Heartbeat } from '../../../../src/enforcement/stand-in/heartbeat.ts';
+import { HeartbeatLeaseRenewer } from '../../../../src/enforcement/stand-in/heartbeat.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { memoryClient, type MemoryRequest } from '../../api-server/support/memory-client.ts';
@@ -15,11 +15,11 @@ import {
   renewFixture,
 } from '../../replica/serve/fixture.ts';
 import {
-  clockSkewKey,
-  apiServerReportIn,
-  type ApiServerReport,
+  clockSkewAnnotationKey,
+  readApiServerReportAnnotation,
+  type ApiServerHealthReport,
 } from '../../../../src/enforcement/stand-in/server-report.ts';
-import { microTime } from '../../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
 import { patience } from '../../../support/patience.ts';
 
 beforeEach(renewFixture);
@@ -95,17 +95,17 @@ beforeEach(() => {
   store = new LeaseStore();
 });
 
-function start(replicaName: string): Heartbeat {
-  const heartbeat = new Heartbeat({ ...configure({ replicaName }), client: store.client });
+function start(replicaName: string): HeartbeatLeaseRenewer {
+  const heartbeat = new HeartbeatLeaseRenewer({ ...configure({ replicaName }), client: store.client });
   started.push(heartbeat);
   heartbeat.start();
   return heartbeat;
 }
 
-const started: Heartbeat[] = [];
+const started: HeartbeatLeaseRenewer[] = [];
 afterEach(() => Promise.all(started.splice(0).map((heartbeat) => heartbeat.stop())));
 
-function prove(heartbeat: Heartbeat): void {
+function prove(heartbeat: HeartbeatLeaseRenewer): void {
   heartbeat.proven({ serverAt: Math.floor(nowMs() / 1000) * 1000, sentAt: time.monotonicMs() });
 }
 
@@ -114,14 +114,16 @@ const failures = () => metric('guard_lease_failures_total');
 const heldBy = (holderIdentity: string, renewedMs = nowMs()): JsonObject => ({
   holderIdentity,
   leaseDurationSeconds: 10,
-  acquireTime: microTime(renewedMs),
-  renewTime: microTime(renewedMs),
+  acquireTime: formatMicroTime(renewedMs),
+  renewTime: formatMicroTime(renewedMs),
   leaseTransitions: 0,
 });
 
 const until = (holds: () => void): Promise<void> => vi.waitFor(holds, polling);
 const untilHeldBy = (holder: string): Promise<void> =>
-  until(() => expect(store.spec).toMatchObject({ holderIdentity: holder, renewTime: microTime(nowMs()) }));
+  until(() =>
+    expect(store.spec).toMatchObject({ holderIdentity: holder, renewTime: formatMicroTime(nowMs()) }),
+  );
 
 const unhurried = new AbortController().signal;
 
@@ -153,7 +155,7 @@ describe('the guard Lease', () => {
   test('gets the time of the proof if the clock estimate contradicts it', async () => {
     const heartbeat = start('a');
     heartbeat.proven({ serverAt: nowMs() - 60_000, sentAt: time.monotonicMs() });
-    await until(() => expect(store.spec['renewTime']).toBe(microTime(nowMs() - 60_000)));
+    await until(() => expect(store.spec['renewTime']).toBe(formatMicroTime(nowMs() - 60_000)));
   });
 
   test('is written every three seconds by the same one of three replicas', async () => {
@@ -185,7 +187,7 @@ describe('the guard Lease', () => {
       prove(b);
       await settle();
     }
-    expect(store.spec).toMatchObject({ holderIdentity: 'b', renewTime: microTime(bootMs + 4_000) });
+    expect(store.spec).toMatchObject({ holderIdentity: 'b', renewTime: formatMicroTime(bootMs + 4_000) });
     expect(logger.lines).not.toContain('warn switch stood watch');
   });
 
@@ -348,10 +350,20 @@ describe('the first renewal after', () => {
 });
 
 describe('findings about API servers', () => {
-  const well: ApiServerReport = { count: 2, proven: 2, uncalled: [], clockSkewMs: null, isViewStale: false };
-  const cut: ApiServerReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
+  const well: ApiServerHealthReport = {
+    count: 2,
+    proven: 2,
+    uncalled: [],
+    clockSkewMs: null,
+    isViewStale: false,
+  };
+  const cut: ApiServerHealthReport = { ...well, proven: 1, uncalled: [{ name: 'b', cause: 'timeout' }] };
 
-  async function beat(heartbeat: Heartbeat, report: ApiServerReport | null, afterMs = 3_000): Promise<void> {
+  async function beat(
+    heartbeat: HeartbeatLeaseRenewer,
+    report: ApiServerHealthReport | null,
+    afterMs = 3_000,
+  ): Promise<void> {
     time.advance(afterMs);
     heartbeat.surveyed(report);
     prove(heartbeat);
@@ -369,7 +381,9 @@ describe('findings about API servers', () => {
     for (let round = 0; round < 10; round += 1) {
       await beat(a, well);
       await until(() =>
-        expect(nowMs() - (apiServerReportIn(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(5_000),
+        expect(nowMs() - (readApiServerReportAnnotation(store.lease, nowMs())?.atMs ?? 0)).toBeLessThan(
+          5_000,
+        ),
       );
     }
     expect(store.written.slice(writes).map((spec) => spec['holderIdentity'])).toEqual(Array(5).fill(''));
@@ -399,7 +413,7 @@ describe('findings about API servers', () => {
 
   test('note the difference between clocks until they agree, also while nothing is proven', async () => {
     const heartbeat = start('a');
-    const noted = (): string => textAt(store.lease, 'metadata', 'annotations', clockSkewKey);
+    const noted = (): string => textAt(store.lease, 'metadata', 'annotations', clockSkewAnnotationKey);
     await beat(heartbeat, { ...well, clockSkewMs: { min: 19_100, max: 20_200 } });
     await until(() => expect(noted()).toBe('21s'));
     await beat(heartbeat, null, 60_000);

@@ -5,7 +5,7 @@ import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import { untilAborted } from '../../../../src/runtime/ports.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { StandInKeeper } from '../../../../src/enforcement/stand-in/keeper.ts';
+import { StandInReconciler } from '../../../../src/enforcement/stand-in/keeper.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import {
   configure,
@@ -24,7 +24,7 @@ test.each([
   [404, 'warn switch not available', '404 page not found'],
   [403, 'warn switch not written', failure(403, 'Forbidden', 'no')],
 ])('status %i is logged once, and retried each minute', async (status, line, body) => {
-  const keeper = new StandInKeeper(configure(standalone), new PolicyStore('own'));
+  const keeper = new StandInReconciler(configure(standalone), new PolicyStore('own'));
   const term = new AbortController();
   const running = keeper.run(termOf(term));
   keeper.enable();
@@ -46,7 +46,7 @@ test.each([
 });
 
 test('the removal waits for a write that is under way, until it is aborted', async () => {
-  const keeper = new StandInKeeper(configure(standalone), new PolicyStore('own'));
+  const keeper = new StandInReconciler(configure(standalone), new PolicyStore('own'));
   const [term, hurry] = [new AbortController(), new AbortController()];
   const running = keeper.run(termOf(term));
   keeper.enable();
@@ -79,7 +79,7 @@ test('a change that comes while the keeper rests is written after the rest', asy
     },
   };
   const identity = { username: 'lockwarden' };
-  const keeper = new StandInKeeper({ ...configure(standalone), client, identity }, store);
+  const keeper = new StandInReconciler({ ...configure(standalone), client, identity }, store);
   // The first scope takes a minute to compute.
   vi.spyOn(store, 'namespaces', 'get').mockImplementationOnce(() => {
     time.advance(60_000);

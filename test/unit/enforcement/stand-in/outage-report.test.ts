@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { LockRef, LockState } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { outageFields } from '../../../../src/enforcement/stand-in/outage-report.ts';
+import { outageLogFields } from '../../../../src/enforcement/stand-in/outage-report.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import { lock, record, stored, t0 } from '../../../support/locks.ts';
 
@@ -12,7 +12,7 @@ function report(state: LockState, locks: readonly LockRef[] = [lock]): object {
   const memories = new LockMemories();
   for (const each of locks) memories.stored(each, state, monotonicMs(0), false);
   memories.listed('Lease');
-  return outageFields({ sinceMs: t0, untilMs: t0 + 60_499, wasGraceful: false }, memories, 'own');
+  return outageLogFields({ sinceMs: t0, untilMs: t0 + 60_499, wasGraceful: false }, memories, 'own');
 }
 
 test.each([

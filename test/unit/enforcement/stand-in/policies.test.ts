@@ -3,31 +3,35 @@ import { describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import {
-  inertStandInObjects,
-  isInert,
+  noOpStandInObjects,
+  objectsValidateNothing,
   standInNames,
   standInObjects,
 } from '../../../../src/enforcement/stand-in/policies.ts';
 import {
-  admissionCollectionOf,
-  describeObject,
-  admissionPathOf,
+  admissionCollectionPathOf,
+  kindSlashNameOf,
+  admissionObjectPathOf,
 } from '../../../../src/enforcement/cel/admission-paths.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { read } from '../../../project/style/tree.ts';
 import { cluster, ownNamespace, storeWith } from '../../policy/policies.ts';
 
 function objectsOf(spec = {}): readonly JsonObject[] {
   const store = storeWith(cluster('p', spec));
   store.putNamespace('team', {});
-  return standInObjects({ scope: standInScope(store, ownNamespace), ownNamespace, username: 'lockwarden' });
+  return standInObjects({
+    scope: standInScopeFromPolicies(store, ownNamespace),
+    ownNamespace,
+    username: 'lockwarden',
+  });
 }
 
 const variants: readonly (readonly [string, readonly JsonObject[]])[] = [
   ['by default', objectsOf()],
   ['with a policy', objectsOf({ tolerance: '5s', exempt: { groups: ['sre'] } })],
   ['with a policy for a namespace', objectsOf({ match: { namespaces: ['team'] }, tolerance: '5s' })],
-  ['as they are installed', inertStandInObjects],
+  ['as they are installed', noOpStandInObjects],
 ];
 
 const specOf = (object: JsonObject): JsonObject => objectAt(object, 'spec');
@@ -36,12 +40,12 @@ const isBinding = (object: JsonObject): boolean => textAt(object, 'kind').endsWi
 describe.each(variants)('the objects %s', (_, objects) => {
   it('are two policies and two bindings of the same names, policies first', () => {
     const names = Object.values(standInNames);
-    expect(objects.map(describeObject)).toEqual([
+    expect(objects.map(kindSlashNameOf)).toEqual([
       ...names.map((name) => `validatingadmissionpolicy/${name}`),
       ...names.map((name) => `validatingadmissionpolicybinding/${name}`),
     ]);
     for (const object of objects)
-      expect(admissionPathOf(object).startsWith(`${admissionCollectionOf(object)}/`)).toBe(true);
+      expect(admissionObjectPathOf(object).startsWith(`${admissionCollectionPathOf(object)}/`)).toBe(true);
   });
 
   it('are labelled as lockwarden’s', () => {
@@ -59,7 +63,9 @@ describe.each(variants)('the objects %s', (_, objects) => {
       parameterNotFoundAction: 'Allow',
     };
     // Kubernetes 1.37 reads a missing parameter again for each write, so inert bindings have none.
-    expect(refs.filter((ref) => ref !== undefined)).toEqual(isInert(objects) ? [] : [guardLease]);
+    expect(refs.filter((ref) => ref !== undefined)).toEqual(
+      objectsValidateNothing(objects) ? [] : [guardLease],
+    );
   });
 
   it('fail open, and reject with 403', () => {
@@ -71,10 +77,10 @@ describe.each(variants)('the objects %s', (_, objects) => {
   });
 
   it('have every field that is installed, as it is installed', () => {
-    for (const [index, inert] of inertStandInObjects.entries()) {
+    for (const [index, inert] of noOpStandInObjects.entries()) {
       expect({ ...objects[index], spec: null }).toEqual({ ...inert, spec: null });
       for (const [field, value] of Object.entries(specOf(inert)))
-        expect(specOf(objects[index] ?? {})[field], `${describeObject(inert)}: ${field}`).toEqual(value);
+        expect(specOf(objects[index] ?? {})[field], `${kindSlashNameOf(inert)}: ${field}`).toEqual(value);
     }
   });
 });
@@ -88,9 +94,9 @@ describe('the stand-in', () => {
   });
 
   it('is inert when no Lease is covered by a Deny, and only then', () => {
-    expect(objectsOf({ enforcement: 'Audit' })).toEqual(inertStandInObjects);
-    expect(isInert(objectsOf({ enforcement: 'Audit' }))).toBe(true);
-    expect(isInert(objectsOf())).toBe(false);
+    expect(objectsOf({ enforcement: 'Audit' })).toEqual(noOpStandInObjects);
+    expect(objectsValidateNothing(objectsOf({ enforcement: 'Audit' }))).toBe(true);
+    expect(objectsValidateNothing(objectsOf())).toBe(false);
   });
 
   it('leaves namespaces that are excluded alone, by the bindings and by the policies', () => {
@@ -133,6 +139,6 @@ describe('manifests/base/stand-in.yaml', () =>
     const installed = parseAllDocuments(read('manifests/base/stand-in.yaml')).map(
       (document) => document.toJS() as JsonObject,
     );
-    expect(installed).toEqual(inertStandInObjects.toReversed());
+    expect(installed).toEqual(noOpStandInObjects.toReversed());
     expect(installed.map(isBinding)).toEqual([true, true, false, false]);
   }));

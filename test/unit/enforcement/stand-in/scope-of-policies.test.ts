@@ -1,28 +1,32 @@
 /** Which locks the stand-in covers, and on which terms. */
 import { describe, expect, it } from 'vitest';
-import { installedStandInScope, standInLockObjects } from '../../../../src/enforcement/stand-in/installed.ts';
+import {
+  installedStandInScope,
+  standInTheftPolicyAndBinding,
+} from '../../../../src/enforcement/stand-in/installed.ts';
 import { standInNames, standInObjects } from '../../../../src/enforcement/stand-in/policies.ts';
-import { nameOf } from '../../../../src/enforcement/cel/admission-paths.ts';
+import { metadataNameOf } from '../../../../src/enforcement/cel/admission-paths.ts';
 import { objectAt } from '../../../../src/core/locks/json.ts';
 import {
   standInSettingsFor,
   type StandInScope,
-  type NamespaceSettings,
+  type StandInNamespaceCoverage,
 } from '../../../../src/enforcement/stand-in/scope.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
-import type { Reason } from '../../../../src/core/reasons.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import type { ViolationReason } from '../../../../src/core/reasons.ts';
 import type { LockPolicySpec } from '../../../../src/policy/api.ts';
 import type { Policy } from '../../../../src/policy/policy.ts';
 import { cluster, lock, ownNamespace, storeWith, team } from '../../policy/policies.ts';
 
 const unguarded = ['kube-node-lease', 'kube-public', 'kube-system', ownNamespace, 'longhorn-system'];
 const usual = { toleranceMs: 1_000, exempt: { usernames: [], groups: [] }, shortening: true, stamps: true };
-const defaults: NamespaceSettings = { ...usual, names: null, excludeNames: [] };
+const defaults: StandInNamespaceCoverage = { ...usual, names: null, excludeNames: [] };
 const deny = { enforcement: 'Deny' } as const;
 const audit = { enforcement: 'Audit' } as const;
 const auditAll = cluster('audit', audit);
 
-const scopeWith = (...policies: Policy[]): StandInScope => standInScope(storeWith(...policies), ownNamespace);
+const scopeWith = (...policies: Policy[]): StandInScope =>
+  standInScopeFromPolicies(storeWith(...policies), ownNamespace);
 const named = (names: string[], spec: LockPolicySpec) => team({ ...spec, match: { names } }, names.join());
 
 describe('the scope of the stand-in', () => {
@@ -47,7 +51,8 @@ describe('the scope of the stand-in', () => {
   });
 
   it('gives unseen namespaces the terms of the policies for all namespaces', () => {
-    const denying = (reason: Reason) => scopeWith(cluster('p', { ...audit, rules: [{ reason, ...deny }] }));
+    const denying = (reason: ViolationReason) =>
+      scopeWith(cluster('p', { ...audit, rules: [{ reason, ...deny }] }));
     expect(scopeWith(cluster('p', { tolerance: '3s' })).others).toEqual({ ...defaults, toleranceMs: 3_000 });
     expect(denying('PrematureTakeover').others).toEqual({ ...defaults, shortening: false, stamps: false });
     expect(denying('TransitionsOdd').others).toBeNull();
@@ -63,19 +68,19 @@ describe('the scope of the stand-in', () => {
 
   it('groups namespaces with equal terms, once they have been seen', () => {
     const store = storeWith(cluster('p', { match: { namespaces: ['b', 'a'] }, tolerance: '5s' }));
-    expect(standInScope(store, ownNamespace)).toEqual(scopeWith());
+    expect(standInScopeFromPolicies(store, ownNamespace)).toEqual(scopeWith());
     for (const name of ['b', 'a', 'c']) store.putNamespace(name, {});
     const group = { coverage: { ...defaults, toleranceMs: 5_000 }, namespaces: ['a', 'b'] };
-    expect(standInScope(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
+    expect(standInScopeFromPolicies(store, ownNamespace).classes).toEqual([...scopeWith().classes, group]);
   });
 });
 
 describe('the terms of a namespace', () => {
-  const warningOf = (reason: Reason) => team({ rules: [{ reason, enforcement: 'Warn' }] });
+  const warningOf = (reason: ViolationReason) => team({ rules: [{ reason, enforcement: 'Warn' }] });
   const denyMost = team({ ...deny, match: { excludeNames: ['legacy', 'old-*'] } });
   const lenient = { ...audit, tolerance: '10s', exempt: { users: ['x'] } };
 
-  it.each<[string, Policy[], Partial<NamespaceSettings>]>([
+  it.each<[string, Policy[], Partial<StandInNamespaceCoverage>]>([
     ['have its tolerance', [team({ tolerance: '4s' })], { toleranceMs: 4_000 }],
     ['exclude and ignore audited locks', [named(['c', 'b-*'], lenient)], { excludeNames: ['b-*', 'c'] }],
     [
@@ -106,7 +111,7 @@ describe('the terms of a namespace', () => {
 
 const installed = (scope: StandInScope) =>
   standInObjects({ scope, ownNamespace, username: 'lockwarden' }).filter(
-    (each) => nameOf(each) === standInNames.locks,
+    (each) => metadataNameOf(each) === standInNames.locks,
   );
 
 describe('the settings of one lock', () => {
@@ -152,6 +157,6 @@ it('reads no scope from objects that reject nothing', () => {
   const [policy = {}, binding = {}] = installed(scopeWith());
   const warning = { ...binding, spec: { ...objectAt(binding, 'spec'), validationActions: ['Warn'] } };
   expect(installedStandInScope([policy, binding])).not.toBeNull();
-  for (const objects of [standInLockObjects, [policy, null], [null, binding], [policy, warning]])
+  for (const objects of [standInTheftPolicyAndBinding, [policy, null], [null, binding], [policy, warning]])
     expect(installedStandInScope(objects)).toBeNull();
 });

@@ -1,9 +1,12 @@
 /** The size limits of the stand-in. */
 import { describe, expect, it } from 'vitest';
-import type { StandInScope, NamespaceSettings } from '../../../../src/enforcement/stand-in/scope.ts';
-import { fitToSizeLimit, tableVariables } from '../../../../src/enforcement/stand-in/tables.ts';
+import type { StandInScope, StandInNamespaceCoverage } from '../../../../src/enforcement/stand-in/scope.ts';
+import {
+  fitScopeToObjectSizeLimit,
+  scopeLookupCelVariables,
+} from '../../../../src/enforcement/stand-in/tables.ts';
 
-const coverage: NamespaceSettings = {
+const coverage: StandInNamespaceCoverage = {
   toleranceMs: 1_000,
   names: null,
   excludeNames: [],
@@ -13,14 +16,14 @@ const coverage: NamespaceSettings = {
 };
 
 /** Terms with a list of users of about so many characters. */
-const withUsers = (characters: number, name = 'user'): NamespaceSettings => {
+const withUsers = (characters: number, name = 'user'): StandInNamespaceCoverage => {
   const usernames = Array.from({ length: characters / 50 }, (_, index) => `${name}-${index}`.padEnd(46, '-'));
   return { ...coverage, exempt: { usernames, groups: [] } };
 };
 
 const scopeOf = (
-  classes: readonly (readonly [namespace: string, coverage: NamespaceSettings])[],
-  others: NamespaceSettings | null = coverage,
+  classes: readonly (readonly [namespace: string, coverage: StandInNamespaceCoverage])[],
+  others: StandInNamespaceCoverage | null = coverage,
 ): StandInScope => ({
   unguarded: ['kube-system'],
   others,
@@ -28,16 +31,17 @@ const scopeOf = (
   leftOut: [],
 });
 
-const sizeOf = (scope: StandInScope): number => Buffer.byteLength(JSON.stringify(tableVariables(scope)));
+const sizeOf = (scope: StandInScope): number =>
+  Buffer.byteLength(JSON.stringify(scopeLookupCelVariables(scope)));
 
 describe('fitToSizeLimit', () => {
   it('keeps a small scope', () => {
     const scope = scopeOf([['team', withUsers(1_000)]]);
-    expect(fitToSizeLimit(scope)).toEqual(scope);
+    expect(fitScopeToObjectSizeLimit(scope)).toEqual(scope);
   });
 
   it('drops a namespace whose terms are too long for an expression', () => {
-    const { classes, unguarded, others, leftOut } = fitToSizeLimit(
+    const { classes, unguarded, others, leftOut } = fitScopeToObjectSizeLimit(
       scopeOf([
         ['greedy', withUsers(100_000)],
         ['modest', withUsers(100)],
@@ -55,7 +59,7 @@ describe('fitToSizeLimit', () => {
       names: [String(index).padEnd(250, 'x')],
       settings,
     }));
-    const { classes, leftOut } = fitToSizeLimit(scopeOf([['team', { ...coverage, overrides }]]));
+    const { classes, leftOut } = fitScopeToObjectSizeLimit(scopeOf([['team', { ...coverage, overrides }]]));
     expect(leftOut).toEqual([]);
     expect(classes).toEqual([{ namespaces: ['team'], coverage: settings }]);
   });
@@ -66,14 +70,14 @@ describe('fitToSizeLimit', () => {
       (_, index) => [`greedy-${index}`, withUsers(80_000, String(index))] as const,
     );
     const modest = Array.from({ length: 5_000 }, (_, index) => [`modest-${index}`, withUsers(50)] as const);
-    const scope = fitToSizeLimit(scopeOf([...greedy, ...modest]));
+    const scope = fitScopeToObjectSizeLimit(scopeOf([...greedy, ...modest]));
     expect(scope.leftOut.length).toBeGreaterThan(0);
     expect(scope.leftOut.filter((name) => name.startsWith('modest'))).toEqual([]);
     expect(sizeOf(scope)).toBeLessThan(1_400_000);
   });
 
   it('drops the terms for unlisted namespaces if they are too long', () => {
-    const scope = fitToSizeLimit(scopeOf([['team', coverage]], withUsers(100_000)));
+    const scope = fitScopeToObjectSizeLimit(scopeOf([['team', coverage]], withUsers(100_000)));
     expect(scope).toMatchObject({ others: null, leftOut: [''] });
     expect(scope.classes).toHaveLength(1);
   });
@@ -85,6 +89,6 @@ describe('the variables', () =>
       { length: 5_000 },
       (_, index) => [`team-${index}`, { ...coverage, toleranceMs: index }] as const,
     );
-    for (const { name, expression } of tableVariables(scopeOf(classes)))
+    for (const { name, expression } of scopeLookupCelVariables(scopeOf(classes)))
       expect(expression.length, name).toBeLessThan(100_000);
   }));

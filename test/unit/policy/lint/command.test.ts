@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { lint } from '../../../../src/commands/cli/policies/lint.ts';
+import { runLintCommand } from '../../../../src/commands/cli/policies/lint.ts';
 import { testIo } from '../../commands/cli/support/io.ts';
 
 const clean = `apiVersion: lockwarden.dev/v1alpha1
@@ -29,7 +29,7 @@ interface Ran {
 
 async function run(files: readonly string[], output = 'text', standardInput = ''): Promise<Ran> {
   const io = testIo({ input: standardInput });
-  const exitCode = await lint({ files, output, lockwardenNamespace: 'lockwarden-system' }, io);
+  const exitCode = await runLintCommand({ files, output, lockwardenNamespace: 'lockwarden-system' }, io);
   return { exitCode, text: io.text };
 }
 

@@ -1,10 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isValidName, exampleNameFor } from '../../../../src/policy/lint/names.ts';
-import { labelsSatisfying } from '../../../../src/policy/lint/example-locks.ts';
-import { withOverlaps } from '../../../../src/policy/overlaps.ts';
-import { isPatternWithin, matchesPattern, patternsOverlap } from '../../../../src/policy/pattern.ts';
-import { selectorMatches, type PolicySelector, type Requirement } from '../../../../src/policy/selector.ts';
+import { isValidName, exampleNameForPattern } from '../../../../src/policy/lint/names.ts';
+import { labelsSatisfyingSelectors } from '../../../../src/policy/lint/example-locks.ts';
+import { patternsWithTheirOverlaps } from '../../../../src/policy/overlaps.ts';
+import { isPatternSubsetOf, matchesPattern, patternsOverlap } from '../../../../src/policy/pattern.ts';
+import {
+  selectorMatches,
+  type PolicyNamespaceSelector,
+  type LabelSelectorRequirement,
+} from '../../../../src/policy/selector.ts';
 
 const long = 'a'.repeat(63);
 
@@ -25,7 +29,7 @@ describe('exampleNameFor', () => {
     ['*.-b', null],
     ['a'.repeat(253), 'a'.repeat(253)],
     [`${'a'.repeat(252)}*`, 'a'.repeat(252)],
-  ])('%s: %s', (pattern, name) => expect(exampleNameFor(pattern, 'lock')).toBe(name));
+  ])('%s: %s', (pattern, name) => expect(exampleNameForPattern(pattern, 'lock')).toBe(name));
 
   it.each([
     ['team-*', 'team-x'],
@@ -35,7 +39,9 @@ describe('exampleNameFor', () => {
     [`${long}*`, long],
     [`${long}a`, null],
     [`${long.slice(1)}-*`, null],
-  ])('%s, a namespace: %s', (pattern, name) => expect(exampleNameFor(pattern, 'namespace')).toBe(name));
+  ])('%s, a namespace: %s', (pattern, name) =>
+    expect(exampleNameForPattern(pattern, 'namespace')).toBe(name),
+  );
 
   const pattern = fc.stringMatching(/^[ab*]([-.ab*]{0,6}[ab*])?$/);
   const name = fc.stringMatching(/^[ab]([-.ab]{0,6}[ab])?$/).filter((each) => isValidName(each, 'lock'));
@@ -43,7 +49,7 @@ describe('exampleNameFor', () => {
   it('finds a name if there is one', () =>
     fc.assert(
       fc.property(pattern, name, (text, some) => {
-        const found = exampleNameFor(text, 'lock');
+        const found = exampleNameForPattern(text, 'lock');
         if (found === null) expect(matchesPattern(text, some)).toBe(false);
         else expect(isValidName(found, 'lock') && matchesPattern(text, found)).toBe(true);
       }),
@@ -52,8 +58,8 @@ describe('exampleNameFor', () => {
   it('withOverlaps and shareNames: find all common names, and only those', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (a, b, some) => {
-        const { patterns } = withOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
-        const shared = patterns.filter((each) => isPatternWithin(each, a) && isPatternWithin(each, b));
+        const { patterns } = patternsWithTheirOverlaps([[a], [b]], { overlaps: Infinity, steps: Infinity });
+        const shared = patterns.filter((each) => isPatternSubsetOf(each, a) && isPatternSubsetOf(each, b));
         expect(patternsOverlap(a, b)).toBe(shared.length > 0);
         expect(shared.some((each) => matchesPattern(each, some))).toBe(
           matchesPattern(a, some) && matchesPattern(b, some),
@@ -65,7 +71,7 @@ describe('exampleNameFor', () => {
   it('isWithin: whatever matches the narrower matches the wider', () =>
     fc.assert(
       fc.property(pattern, pattern, name, (narrow, wide, some) => {
-        if (isPatternWithin(narrow, wide) && matchesPattern(narrow, some))
+        if (isPatternSubsetOf(narrow, wide) && matchesPattern(narrow, some))
           expect(matchesPattern(wide, some)).toBe(true);
       }),
       { numRuns: 2_000 },
@@ -80,18 +86,18 @@ describe('exampleNameFor', () => {
     ['a*b*c', 'a*c', true],
     ['a', '*a*', true],
   ])('isWithin(%s, %s): %s', (narrow, wide, expected) =>
-    expect(isPatternWithin(narrow, wide)).toBe(expected),
+    expect(isPatternSubsetOf(narrow, wide)).toBe(expected),
   );
 });
 
 describe('labelsSatisfying', () => {
   const isTeam = { matchLabels: { 'kubernetes.io/metadata.name': 'team' } };
 
-  const a = (operator: Requirement['operator'], ...values: string[]) => ({
+  const a = (operator: LabelSelectorRequirement['operator'], ...values: string[]) => ({
     matchExpressions: [{ key: 'a', operator, values }],
   });
 
-  it.each<[string, readonly PolicySelector[]]>([
+  it.each<[string, readonly PolicyNamespaceSelector[]]>([
     ['an empty selector', [{}]],
     ['labels', [{ matchLabels: { a: '1', b: '2' } }]],
     ['requirements of two selectors', [a('In', '1', '2'), a('NotIn', '1')]],
@@ -99,14 +105,16 @@ describe('labelsSatisfying', () => {
     ['absence', [a('DoesNotExist')]],
     ['the name of the namespace', [isTeam]],
   ])('meets %s', (_, selectors) => {
-    const labels = labelsSatisfying([isTeam, ...selectors]);
+    const labels = labelsSatisfyingSelectors([isTeam, ...selectors]);
     expect(labels).not.toBeNull();
     for (const selector of selectors) expect(selectorMatches(selector, labels ?? {})).toBe(true);
   });
 
-  it.each<[string, readonly PolicySelector[]]>([
+  it.each<[string, readonly PolicyNamespaceSelector[]]>([
     ['two values at once', [{ matchLabels: { a: '1' } }, { matchLabels: { a: '2' } }]],
     ['presence and absence', [{ matchLabels: { a: '1' }, ...a('DoesNotExist') }]],
     ['another name of the namespace', [{ matchLabels: { 'kubernetes.io/metadata.name': 'other' } }]],
-  ])('gives up on %s', (_, selectors) => expect(labelsSatisfying([isTeam, ...selectors])).toBeNull());
+  ])('gives up on %s', (_, selectors) =>
+    expect(labelsSatisfyingSelectors([isTeam, ...selectors])).toBeNull(),
+  );
 });

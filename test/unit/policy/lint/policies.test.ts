@@ -1,6 +1,6 @@
 /** The policies that come with lockwarden. */
 import { describe, expect, it } from 'vitest';
-import { lint, policiesOf } from '../../../../src/policy/lint/lint.ts';
+import { lint, loadPoliciesFromFiles } from '../../../../src/policy/lint/lint.ts';
 import type { SourceFile } from '../../../../src/text/input/manifests.ts';
 import { files, read } from '../../../project/style/tree.ts';
 import { lock, ownNamespace } from '../policies.ts';
@@ -45,7 +45,7 @@ describe('policies/', () => {
 
   it('reject takeovers unless audit-only is among them', () => {
     const enforcementWith = (chosen: readonly string[]): string | undefined =>
-      policiesOf(chosen.map(policyOf), ownNamespace).store.effectiveFor(lock)?.settings.enforcement
+      loadPoliciesFromFiles(chosen.map(policyOf), ownNamespace).store.effectiveFor(lock)?.settings.enforcement
         .PrematureTakeover;
     expect(enforcementWith(folders)).toBe('Audit');
     expect(enforcementWith(folders.filter((folder) => folder !== 'audit-only'))).toBe('Deny');

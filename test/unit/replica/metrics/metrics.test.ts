@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { decide } from '../../../../src/core/decide.ts';
-import { emptyFacts } from '../../../../src/core/facts.ts';
-import { reasons } from '../../../../src/core/reasons.ts';
+import { emptyDecisionFacts } from '../../../../src/core/facts.ts';
+import { violationReasonDescriptions } from '../../../../src/core/reasons.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { createMetrics, type Metrics } from '../../../../src/replica/metrics/metrics.ts';
 import { record, stored, t0, update } from '../../../support/locks.ts';
@@ -19,7 +19,7 @@ describe('the metrics', () => {
   it('count decisions by kind, outcome, reason and enforcement', async () => {
     const metrics = create();
     const write = update(heldByA, takenBy(5_000));
-    const denial = decide(write, { ...emptyFacts, serverNow: null }, builtInDefaults);
+    const denial = decide(write, { ...emptyDecisionFacts, serverNow: null }, builtInDefaults);
     for (const [outcome, reason, enforcement] of [
       ['Deny', 'PrematureTakeover', 'Deny'],
       ['Deny', 'PrematureTakeover', 'Deny'],
@@ -43,13 +43,13 @@ describe('the metrics', () => {
   it('start each series of rejections at 0', async () => {
     const text = await create().registry.metrics();
     for (const kind of ['Lease', 'ConfigMap', 'Endpoints'])
-      for (const reason of Object.keys(reasons))
+      for (const reason of Object.keys(violationReasonDescriptions))
         expect(text).toContain(`{kind="${kind}",outcome="Deny",reason="${reason}",enforcement="Deny"} 0`);
   });
 
   it('have a series before the first warning and the first audited write', async () => {
     const text = await create().registry.metrics();
-    for (const reason of Object.keys(reasons)) {
+    for (const reason of Object.keys(violationReasonDescriptions)) {
       expect(text).toContain(`{kind="Endpoints",outcome="Warn",reason="${reason}",enforcement="Warn"} 0`);
       expect(text).toContain(`{kind="Lease",outcome="Allow",reason="${reason}",enforcement="Audit"} 0`);
     }
@@ -60,7 +60,7 @@ describe('the metrics', () => {
     const early = update(heldByA, takenBy(5_000));
     const late = update(heldByA, takenBy(60_000));
     for (const write of [early, late, { ...late, dryRun: true }]) {
-      const facts = { ...emptyFacts, serverNow: null };
+      const facts = { ...emptyDecisionFacts, serverNow: null };
       metrics.decisions.record(write, decide(write, facts, builtInDefaults), 0.04);
     }
     const text = await metrics.registry.metrics();

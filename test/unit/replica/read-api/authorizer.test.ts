@@ -1,6 +1,6 @@
 import { base64url, generateSecret, SignJWT, UnsecuredJWT } from 'jose';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Authorizer, type Caller } from '../../../../src/replica/read-api/authorizer.ts';
+import { Authorizer, type AuthenticatedCaller } from '../../../../src/replica/read-api/authorizer.ts';
 import { readLimits } from '../../../../src/replica/read-api/limits.ts';
 import { unauthorizedError, type StatusError } from '../../../../src/replica/read-api/status-error.ts';
 import { countsOf } from '../webhook/support.ts';
@@ -23,7 +23,8 @@ beforeEach(async () => {
 const codeOf = (check: Promise<unknown>) =>
   check.then(() => 200).catch((error: unknown) => (error as StatusError).code);
 const login = (bearer = token) => codeOf(authorizer.authenticate(`Bearer ${bearer}`));
-const access = (caller: Caller, change = {}) => codeOf(authorizer.authorize(caller, { ...list, ...change }));
+const access = (caller: AuthenticatedCaller, change = {}) =>
+  codeOf(authorizer.authorize(caller, { ...list, ...change }));
 const outcomes = () => countsOf(context.metrics.authentications);
 
 const keyRequests = ['GET /.well-known/openid-configuration', 'GET /openid/v1/jwks'];

@@ -3,13 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import type { LockRef, LockState } from '../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { readRecordedTime } from '../../../../src/core/locks/recorded-time.ts';
+import { readClientWrittenTime } from '../../../../src/core/locks/recorded-time.ts';
 import { PolicyStore } from '../../../../src/policy/store.ts';
-import { lockViewOf, type LockView } from '../../../../src/enforcement/judge/lock-view.ts';
+import { lockDisplayStateOf, type LockDisplayState } from '../../../../src/enforcement/judge/lock-view.ts';
 
 const lock: LockRef = { kind: 'Lease', namespace: 'team', name: 'orders' };
 
-const renewed = readRecordedTime('2026-03-01T03:12:00.000000Z');
+const renewed = readClientWrittenTime('2026-03-01T03:12:00.000000Z');
 
 function stateOf(holder: string | null): LockState {
   const renewTime = holder === null ? null : renewed;
@@ -24,11 +24,11 @@ function stateOf(holder: string | null): LockState {
   };
 }
 
-function viewAt(memories: LockMemories, ref: LockRef, at: number): LockView | null {
+function viewAt(memories: LockMemories, ref: LockRef, at: number): LockDisplayState | null {
   const shown = memories.shown(ref, monotonicMs(at));
   const effective = new PolicyStore('lockwarden-system').effectiveFor(ref);
   if (shown === null) return null;
-  return lockViewOf({ lock: ref, ...shown, effective }, memories.serverTimeAt(monotonicMs(at)));
+  return lockDisplayStateOf({ lock: ref, ...shown, effective }, memories.serverTimeAt(monotonicMs(at)));
 }
 
 describe('a lock', () => {

@@ -3,7 +3,10 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { readLimits } from '../../../../src/replica/read-api/limits.ts';
 import { StatusError } from '../../../../src/replica/read-api/status-error.ts';
-import { RejectionStream, type Subscription } from '../../../../src/replica/read-api/rejection-stream.ts';
+import {
+  RejectionStream,
+  type RejectionSubscription,
+} from '../../../../src/replica/read-api/rejection-stream.ts';
 import { recordOf, report } from './support/records.ts';
 import { createContext, t0, type TestContext } from './support/serving.ts';
 
@@ -45,7 +48,10 @@ beforeEach(async () => {
 
 afterEach(() => vi.useRealTimers());
 
-function start({ expiresMs = Infinity, reauthorize = () => Promise.resolve() }: Partial<Subscription> = {}) {
+function start({
+  expiresMs = Infinity,
+  reauthorize = () => Promise.resolve(),
+}: Partial<RejectionSubscription> = {}) {
   const subscription = { namespace: 'team', sinceMs: null, expiresMs, reauthorize };
   const stream = new RejectionStream(context, reader, subscription);
   return { stream, ended: stream.run() };

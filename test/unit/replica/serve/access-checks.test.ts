@@ -1,12 +1,12 @@
 import { beforeEach, expect, it } from 'vitest';
-import { podAccessCheck } from '../../../../src/replica/serve/facts/access-checks.ts';
+import { createPodAccessCheckLoop } from '../../../../src/replica/serve/facts/access-checks.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from './fixture.ts';
 
 beforeEach(renewFixture);
 
 beforeEach(() => {
-  const check = podAccessCheck(context);
+  const check = createPodAccessCheckLoop(context);
   check.start();
   return () => check.stop();
 });

@@ -1,12 +1,16 @@
 import { expect, test } from 'vitest';
-import { calledHost, webhookAddress, webhookHosts } from '../../../../src/replica/serve/address.ts';
+import {
+  webhookTlsServerName,
+  webhookAddress,
+  webhookCertificateHostnames,
+} from '../../../../src/replica/serve/address.ts';
 import { testConfig } from './context.ts';
 
 test('the Service is registered by default, and named in the certificate', () => {
   const service = { kind: 'service', namespace: 'own', name: 'lockwarden', port: 443, path: '/validate' };
   expect(webhookAddress(testConfig(), 9443)).toEqual(service);
-  expect(webhookHosts(testConfig())).toContain('lockwarden.own.svc');
-  expect(calledHost(testConfig())).toBe('lockwarden.own.svc');
+  expect(webhookCertificateHostnames(testConfig())).toContain('lockwarden.own.svc');
+  expect(webhookTlsServerName(testConfig())).toBe('lockwarden.own.svc');
 });
 
 test.each([
@@ -15,5 +19,5 @@ test.each([
 ])('with --port %s, the registered URL is %s', (port, url) => {
   const config = testConfig({ webhookUrl: 'https://[::1]:1', port });
   expect(webhookAddress(config, 4711)).toEqual({ kind: 'url', url });
-  expect(webhookHosts(config)).toEqual(['::1']);
+  expect(webhookCertificateHostnames(config)).toEqual(['::1']);
 });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { microTime } from '../../../../src/core/locks/recorded-time.ts';
-import { connect } from '../../../../src/replica/serve/connect.ts';
+import { formatMicroTime } from '../../../../src/core/locks/recorded-time.ts';
+import { connectToApiServerAtStartup } from '../../../../src/replica/serve/connect.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { configure, context, logger, nowMs, server, standalone, time, renewFixture } from './fixture.ts';
 
@@ -29,15 +29,19 @@ test.each([
 ])('next to $name, the other installation is $other', async (row) => {
   const { webhooks = url, flags = standalone, holder = 'other', ageMs = 3_000, inPod, other } = row;
   vi.stubEnv('KUBERNETES_SERVICE_HOST', inPod ? '127.0.0.1' : undefined);
-  const spec = { holderIdentity: holder, leaseDurationSeconds: 10, renewTime: microTime(nowMs() - ageMs) };
+  const spec = {
+    holderIdentity: holder,
+    leaseDurationSeconds: 10,
+    renewTime: formatMicroTime(nowMs() - ageMs),
+  };
   void answerAll({ webhooks, spec });
-  const connecting = connect(configure({ ...flags, replicaName: 'laptop' }), signal);
+  const connecting = connectToApiServerAtStartup(configure({ ...flags, replicaName: 'laptop' }), signal);
   if (other === undefined) await expect(connecting).resolves.toBeUndefined();
   else await expect(connecting).rejects.toThrow(other);
 });
 
 test('each failure is logged and retried, but a configuration that may not be read is no failure', async () => {
-  const connecting = connect(context, signal);
+  const connecting = connectToApiServerAtStartup(context, signal);
   for (const message of ['one', 'two']) {
     (await server.next()).reply(500, failure(500, 'InternalError', message));
     time.advance(await time.asleep(250, 1_000));
@@ -51,5 +55,5 @@ test('each failure is logged and retried, but a configuration that may not be re
 
 test('a defect is not retried', async () => {
   vi.spyOn(server.client, 'request').mockRejectedValue(new TypeError('oops'));
-  await expect(connect(context, signal)).rejects.toThrow(TypeError);
+  await expect(connectToApiServerAtStartup(context, signal)).rejects.toThrow(TypeError);
 });

@@ -1,28 +1,37 @@
 /** The context of a replica, for tests of single components. */
 import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { serveConfigOf, type ServeConfig, type ServeOptions } from '../../../../src/replica/config.ts';
+import { parseServeConfig, type ServeConfig, type RawServeFlags } from '../../../../src/replica/config.ts';
 import { Metrics } from '../../../../src/replica/metrics/metrics.ts';
 import type { Log } from '../../../../src/reports/records/logger.ts';
-import { createContext, type Context } from '../../../../src/replica/serve/context.ts';
+import {
+  createReplicaDependencies,
+  type ReplicaDependencies,
+} from '../../../../src/replica/serve/context.ts';
 import type { ManualTime } from '../../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
 
-export function testConfig(options: Partial<ServeOptions> = {}): ServeConfig {
+export function testConfig(options: Partial<RawServeFlags> = {}): ServeConfig {
   const listen = { port: '0', healthPort: '0', bindAddress: '127.0.0.1' };
-  return serveConfigOf({ ...listen, namespace: 'own', inspectRenewals: false, logLevel: 'info', ...options });
+  return parseServeConfig({
+    ...listen,
+    namespace: 'own',
+    inspectRenewals: false,
+    logLevel: 'info',
+    ...options,
+  });
 }
 
 /** Uses the real clock unless `time` is given. */
 export function testContext(
   client: KubeClient,
-  options: Partial<ServeOptions> = {},
+  options: Partial<RawServeFlags> = {},
   time?: ManualTime,
   recorder = new RecordingLogger(),
-): Context {
+): ReplicaDependencies {
   const clock = time ? { monotonicMs: () => time.monotonicMs(), wallMs: () => 0 } : systemClock();
   const logger = Object.assign(recorder, { debug: () => undefined }) as unknown as Log;
-  return createContext(
+  return createReplicaDependencies(
     testConfig(options),
     { client, clock, logger, metrics: new Metrics(clock) },
     time?.sleep,
@@ -30,14 +39,17 @@ export function testContext(
 }
 
 /** The value of a series, without the prefix `lockwarden_`; undefined if it is not exported. */
-export async function metricOf({ metrics }: Context, series: string): Promise<number | undefined> {
+export async function metricOf(
+  { metrics }: ReplicaDependencies,
+  series: string,
+): Promise<number | undefined> {
   const lines = (await metrics.registry.metrics()).split('\n');
   const line = lines.find((each) => each.startsWith(`lockwarden_${series} `));
   return line === undefined ? line : Number(line.split(' ').at(-1));
 }
 
 /** Resolves once these watches have delivered their first lists. */
-export function untilListed({ sync }: Context, ...names: readonly string[]): Promise<unknown> {
+export function untilListed({ sync }: ReplicaDependencies, ...names: readonly string[]): Promise<unknown> {
   const all = [
     'LockPolicy',
     'ClusterLockPolicy',

@@ -1,9 +1,9 @@
 /** A replica records why it cannot keep an object, whichever component sends the request. */
 import { beforeEach, expect, it } from 'vitest';
 import type { KubeRequest } from '../../../../src/api-server/client.ts';
-import { errorOfStatus } from '../../../../src/api-server/errors.ts';
-import { failureReasonLengthMax, taskNames } from '../../../../src/enforcement/claims/failures.ts';
-import { failuresAsWarnings, failuresInWarnings } from '../../../../src/stored/failures.ts';
+import { kubeErrorFromStatus } from '../../../../src/api-server/errors.ts';
+import { failureReasonLengthMax, replicaTaskNames } from '../../../../src/enforcement/claims/failures.ts';
+import { replicaFailuresAsWarnings, replicaFailuresInWarnings } from '../../../../src/stored/failures.ts';
 import { context, server, time, renewFixture } from './fixture.ts';
 
 beforeEach(renewFixture);
@@ -25,7 +25,7 @@ async function answer(sent: KubeRequest, status: number, message = ''): Promise<
   const request = () =>
     status === 200
       ? Promise.resolve({ status, body: {}, dateMs: null, warnings: [] })
-      : Promise.reject(errorOfStatus(status, { message }));
+      : Promise.reject(kubeErrorFromStatus(status, { message }));
   await Promise.allSettled([context.failures.observe({ ...server.client, request }).request(sent)]);
   return context.failures.current.map(({ task }) => task);
 }
@@ -82,11 +82,11 @@ it.each<[string, KubeRequest, number, string]>([
 });
 
 it('the warnings fit into an answer even if every task fails', () => {
-  const warnings = failuresAsWarnings(
-    taskNames.map((task) => ({ replica: 'a', task, reason: 'x'.repeat(failureReasonLengthMax) })),
+  const warnings = replicaFailuresAsWarnings(
+    replicaTaskNames.map((task) => ({ replica: 'a', task, reason: 'x'.repeat(failureReasonLengthMax) })),
   );
   expect(warnings.join('').length).toBeLessThan(4_096);
-  expect(failuresInWarnings(warnings).length).toBeGreaterThan(4);
+  expect(replicaFailuresInWarnings(warnings).length).toBeGreaterThan(4);
 });
 
 it('the failure in another replica’s answer counts for 30 s, or until that replica reports by itself', () => {

@@ -6,10 +6,10 @@ import type { PodRef } from '../../../../src/core/facts.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { LeaseFacts } from '../../../../src/enforcement/fence/lease-facts.ts';
+import type { FenceNamespaceLeases } from '../../../../src/enforcement/fence/lease-facts.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import { systemClock } from '../../../../src/runtime/clock.ts';
-import { FenceLeases } from '../../../../src/replica/serve/fence-leases.ts';
+import { FenceLeaseStateReader } from '../../../../src/replica/serve/fence-leases.ts';
 import { fence } from '../../enforcement/fence/support/fence.ts';
 import { leaseOf, microTimeOf } from '../../enforcement/fence/support/lease.ts';
 
@@ -21,7 +21,7 @@ const legacy = { volumes: [{ secret: { secretName: 'token' } }] };
 const projected = { projected: { sources: [{ serviceAccountToken: {} }] } };
 
 let memories: LockMemories<never>;
-let leases: FenceLeases;
+let leases: FenceLeaseStateReader;
 let elapsedMs: number;
 let podSpec: JsonObject | KubeError;
 let requests: number;
@@ -40,7 +40,7 @@ beforeEach(() => {
     close: () => undefined,
   };
   const clock = { ...systemClock(), monotonicMs: () => monotonicMs(elapsedMs) };
-  leases = new FenceLeases({ client, clock, memories }, () => [...memories.locks()]);
+  leases = new FenceLeaseStateReader({ client, clock, memories }, () => [...memories.locks()]);
 });
 
 function renew(name = 'operator', appointer?: string): void {
@@ -48,7 +48,7 @@ function renew(name = 'operator', appointer?: string): void {
   memories.stored(lockOf(name), state, monotonicMs(elapsedMs), true);
 }
 
-function facts(): Promise<LeaseFacts> {
+function facts(): Promise<FenceNamespaceLeases> {
   const at = monotonicMs(elapsedMs);
   memories.addClockSample({ sentAt: at, receivedAt: at, dateMs: startMs + elapsedMs });
   return leases.of(fence, new AbortController().signal);

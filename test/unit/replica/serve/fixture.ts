@@ -1,7 +1,7 @@
 /** A fake API server, a manual clock, a log and a context. */
-import type { ServeOptions } from '../../../../src/replica/config.ts';
+import type { RawServeFlags } from '../../../../src/replica/config.ts';
 import type { Term } from '../../../../src/election/term.ts';
-import type { Context } from '../../../../src/replica/serve/context.ts';
+import type { ReplicaDependencies } from '../../../../src/replica/serve/context.ts';
 import { startFakeApiServer, type FakeApiServer } from '../../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../../api-server/support/recorder.ts';
@@ -11,7 +11,7 @@ import { metricOf, testContext } from './context.ts';
 export let server: FakeApiServer;
 export let time: ManualTime;
 export let logger: RecordingLogger;
-export let context: Context;
+export let context: ReplicaDependencies;
 
 export const standalone = { webhookUrl: 'https://127.0.0.1' };
 
@@ -28,7 +28,7 @@ export async function renewFixture(): Promise<() => unknown> {
 export const nowMs = (at = time.monotonicMs()): number => t0 + at - 1_000_000;
 
 /** Replaces the context by one with these flags. */
-export function configure(options: Partial<ServeOptions>): Context {
+export function configure(options: Partial<RawServeFlags>): ReplicaDependencies {
   context = testContext(server.client, options, time, logger);
   context.memories.serverTimeAt = (at) => ({ min: nowMs(at), max: nowMs(at) + 50 });
   return context;

@@ -3,7 +3,7 @@ import type { EventContent } from '../../../../src/api-server/event.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
-import { FlappingLocks } from '../../../../src/replica/serve/flapping-locks.ts';
+import { FlappingLockReporter } from '../../../../src/replica/serve/flapping-locks.ts';
 import type { TrackedLock } from '../../../../src/replica/serve/tracked-lock.ts';
 import { trackerOf } from '../../../support/renewals.ts';
 import { lease, orders } from '../../commands/history/support/leases.ts';
@@ -18,7 +18,10 @@ function watch(
   locks: readonly LockRef[] = [orders],
 ): readonly EventContent[] {
   const events: EventContent[] = [];
-  const flapping = new FlappingLocks({ ...context, events: { record: (event) => events.push(event) } });
+  const flapping = new FlappingLockReporter({
+    ...context,
+    events: { record: (event) => events.push(event) },
+  });
   const memories = new LockMemories<TrackedLock>();
   trackerOf(memories, { nowMs }).onChange((change) => flapping.changed(change));
   for (const [index, letter] of holders.split('').entries()) {

@@ -2,11 +2,11 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { KubeClient } from '../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../src/api-server/errors.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
-import type { LockFacts } from '../../../../src/core/shared-facts.ts';
+import type { SharedLockFacts } from '../../../../src/core/shared-facts.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import type { Context } from '../../../../src/replica/serve/context.ts';
-import { HolderLookups } from '../../../../src/replica/serve/facts/holders.ts';
-import { factLineOf, readFactLine } from '../../../../src/stored/fact-entry.ts';
+import type { ReplicaDependencies } from '../../../../src/replica/serve/context.ts';
+import { HolderPodResolver } from '../../../../src/replica/serve/facts/holders.ts';
+import { encodeLockFactsLine, parseLockFactsLine } from '../../../../src/stored/fact-entry.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { lock, record, stored, t0 } from '../../../support/locks.ts';
 import { testContext, untilListed } from './context.ts';
@@ -15,9 +15,9 @@ const uuid = '0f3b1c9e-5a77-4a0e-9b6a-0d1f2e3c4b5a';
 const found = { namespace: 'team', name: 'db-0', uid: 'pod-db-0', isFound: true };
 
 let time: ManualTime;
-let context: Context;
-let search: HolderLookups;
-let published: LockFacts[];
+let context: ReplicaDependencies;
+let search: HolderPodResolver;
+let published: SharedLockFacts[];
 let version: number;
 /** When each pod was created. */
 const pods = new Map<string, number>();
@@ -39,7 +39,7 @@ beforeEach(async () => {
     });
   });
   context = testContext({ request } as unknown as KubeClient, {}, time);
-  search = new HolderLookups(context);
+  search = new HolderPodResolver(context);
   const { memories } = context;
   memories.addClockSample({ sentAt: time.monotonicMs(), receivedAt: time.monotonicMs(), dateMs: t0 });
   memories.onFacts((_, facts) => published.push(facts));
@@ -70,8 +70,8 @@ it('finds the pod that an identity names with one request, and shares it', async
   expect(context.memories.holderPod(lock)).toEqual(found);
   expect(search.holdingOf(lock)?.requester?.username).toBe('system:serviceaccount:team:db');
   expect(request).toHaveBeenCalledOnce();
-  const line = factLineOf(lock, published[0]!)!;
-  expect(readFactLine(line)).toEqual({ lock, facts: published[0] });
+  const line = encodeLockFactsLine(lock, published[0]!)!;
+  expect(parseLockFactsLine(line)).toEqual({ lock, facts: published[0] });
   // Earlier releases know this layout, and tie a pod to a holder only by the uid of the lock.
   expect(line).toContain('[1,[[101,"found:uid-1",');
 });

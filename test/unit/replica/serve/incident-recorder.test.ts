@@ -8,8 +8,8 @@ import type { LockRef, LockWrite } from '../../../../src/core/lock.ts';
 import { listAt, objectAt } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import type { Log } from '../../../../src/reports/records/logger.ts';
-import { IncidentRecorder } from '../../../../src/replica/serve/incidents/recorder.ts';
-import { IncidentReporter } from '../../../../src/replica/serve/incidents/reporter.ts';
+import { LockLossInvestigator } from '../../../../src/replica/serve/incidents/recorder.ts';
+import { LockLossReporter } from '../../../../src/replica/serve/incidents/reporter.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { leaseObject, nodeLease, podObject, timeAt, type PodState } from '../../reports/diagnosis/objects.ts';
 import { t0 } from '../../commands/history/support/leases.ts';
@@ -47,7 +47,7 @@ class World {
     this.context = testContext({ ...client, stream } as unknown as KubeClient, {}, this.#time);
     const info = (fields: object, msg: string): void => void this.lines.push({ ...fields, msg });
     const logger = { info } as unknown as Log;
-    const reporter = new IncidentReporter({
+    const reporter = new LockLossReporter({
       ...this.context,
       logger,
       events: { record: (event) => void this.events.push(event) },
@@ -55,7 +55,7 @@ class World {
     });
     const nowMs = (): number => t0 + this.second * 1_000;
     const renewals = trackerOf(this.context.memories, { nowMs });
-    this.recorder = new IncidentRecorder({
+    this.recorder = new LockLossInvestigator({
       bypasses: { recentOf: () => [], wasReleasedByStranger: () => false },
       ...this.context,
       ownNamespace: 'own',

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { canaryName } from '../../../../src/core/canary.ts';
+import { canaryLeaseName } from '../../../../src/core/canary.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
-import { electionName } from '../../../../src/stored/names.ts';
+import { ownElectionLeaseName } from '../../../../src/stored/names.ts';
 import { heartbeatLeaseName } from '../../../../src/enforcement/stand-in/policies.ts';
 import { LockWatches } from '../../../../src/replica/serve/lock-watch.ts';
 import { failure, type Asked } from '../../api-server/support/fake-api-server.ts';
@@ -45,7 +45,7 @@ async function untilWatched(count: number, items: readonly unknown[] = []): Prom
 describe('the watches on locks', () => {
   it('warn of other programs’ locks in lockwarden’s namespace', async () => {
     const { namespace } = context.config;
-    const names = [electionName, canaryName, heartbeatLeaseName, 'orders'];
+    const names = [ownElectionLeaseName, canaryLeaseName, heartbeatLeaseName, 'orders'];
     watches.start();
     await untilWatched(
       3,

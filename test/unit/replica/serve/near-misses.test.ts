@@ -3,7 +3,7 @@ import type { EventContent } from '../../../../src/api-server/event.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import type { TrackedLock } from '../../../../src/replica/serve/tracked-lock.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { NearMisses } from '../../../../src/replica/serve/near-misses.ts';
+import { NearlyExpiredLeaseReporter } from '../../../../src/replica/serve/near-misses.ts';
 import { lease, orders } from '../../commands/history/support/leases.ts';
 import { context, metric, time, renewFixture } from './fixture.ts';
 import { trackerOf } from '../../../support/renewals.ts';
@@ -13,7 +13,10 @@ beforeEach(renewFixture);
 /** Each number is a gap in seconds before a renewal. `listed` and `taken` come after ten seconds. Returns the Events. */
 function watch(steps: readonly (number | 'listed' | 'taken')[], names = ['orders']): readonly EventContent[] {
   const events: EventContent[] = [];
-  const nearMisses = new NearMisses({ ...context, events: { record: (event) => events.push(event) } });
+  const nearMisses = new NearlyExpiredLeaseReporter({
+    ...context,
+    events: { record: (event) => events.push(event) },
+  });
   const memories = new LockMemories<TrackedLock>();
   trackerOf(memories, {}).onChange((change) => nearMisses.changed(change));
   let [atMs, holder] = [137, 'a'];

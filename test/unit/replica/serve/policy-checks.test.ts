@@ -1,16 +1,21 @@
 /** A policy that would leave a lock without a leader is noticed when it is applied, and in its status. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Pacer } from '../../../../src/runtime/pacer.ts';
+import { WorkTimeSlicer } from '../../../../src/runtime/pacer.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
-import { emptyRecord, stampsAt, type LockState, type Requester } from '../../../../src/core/lock.ts';
+import {
+  emptyLockRecord,
+  syntheticManagedFieldsAt,
+  type LockState,
+  type Requester,
+} from '../../../../src/core/lock.ts';
 import type { AdmissionRequest } from '../../../../src/enforcement/judge/review.ts';
 import { listAt, textAt } from '../../../../src/core/locks/json.ts';
-import { HolderLookups } from '../../../../src/replica/serve/facts/holders.ts';
+import { HolderPodResolver } from '../../../../src/replica/serve/facts/holders.ts';
 import { LockWatches } from '../../../../src/replica/serve/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/replica/serve/policies/policies.ts';
-import { PolicyChecks } from '../../../../src/replica/serve/policies/policy-checks.ts';
+import { PolicyMistakeChecker } from '../../../../src/replica/serve/policies/policy-checks.ts';
 import { PolicyStatusWriter } from '../../../../src/replica/serve/policies/policy-status.ts';
-import { ServiceAccounts } from '../../../../src/replica/serve/policies/service-accounts.ts';
+import { ServiceAccountNameWatch } from '../../../../src/replica/serve/policies/service-accounts.ts';
 import { called, fullyProtected } from '../../enforcement/judge/guards.ts';
 import { failure } from '../../api-server/support/fake-api-server.ts';
 import { cluster, lock, team } from '../../policy/policies.ts';
@@ -21,12 +26,12 @@ import { patience } from '../../../support/patience.ts';
 beforeEach(renewFixture);
 
 const pod = 'orders-7d4b9c8f6d-x2x4z';
-const record = { ...emptyRecord, holder: `${pod}_1`, leaseDurationMs: 15_000 };
+const record = { ...emptyLockRecord, holder: `${pod}_1`, leaseDurationMs: 15_000 };
 const state: LockState = {
   uid: 'u',
   version: 1,
   reading: { kind: 'record', record },
-  stamps: stampsAt(null),
+  stamps: syntheticManagedFieldsAt(null),
   createdAt: null,
   terminating: false,
 };
@@ -37,14 +42,14 @@ const requester: Requester = {
 };
 
 let policies: PolicyWatch;
-let holders: HolderLookups;
-let accounts: ServiceAccounts;
-let checks: PolicyChecks;
+let holders: HolderPodResolver;
+let accounts: ServiceAccountNameWatch;
+let checks: PolicyMistakeChecker;
 
 beforeEach(() => {
   policies = new PolicyWatch({ ...context, locks: new LockWatches(context) });
-  [holders, accounts] = [new HolderLookups(context), new ServiceAccounts(context)];
-  checks = new PolicyChecks({ ...context, store: policies.store, holders, accounts });
+  [holders, accounts] = [new HolderPodResolver(context), new ServiceAccountNameWatch(context)];
+  checks = new PolicyMistakeChecker({ ...context, store: policies.store, holders, accounts });
   context.memories.stored(lock, state, time.monotonicMs(), true);
 });
 
@@ -69,7 +74,7 @@ async function conditionOf(spec: object, type = 'LocksOut'): Promise<string> {
     leadership: { leads: true },
     failover: { outlook: () => null, lacksPermission: () => false },
     standInKeeper: { activeScope: null },
-    protection: { guard: called, of: () => fullyProtected },
+    protection: { installation: called, of: () => fullyProtected },
   };
   await new PolicyStatusWriter({ ...context, ...sources }).refresh();
   const conditions = listAt(request.mock.lastCall?.[0].body, 'status', 'conditions');
@@ -183,7 +188,7 @@ describe('what lint finds', () => {
     async (rule, inherited, own) => {
       const spec = { ...own, match: { names: ['not-created-yet'] } };
       const inForce = policies.store.put(team(spec)).inForce!;
-      const pacer = new Pacer(context, new AbortController().signal);
+      const pacer = new WorkTimeSlicer(context, new AbortController().signal);
       expect(await checks.warningsAbout(inForce, pacer)).toEqual([]);
       expect(apply(inherited, 'ClusterLockPolicy', '')).toMatch(new RegExp(`^lockpolicy/team/p: .*${rule}`));
       const { ref } = policies.store.put(cluster('platform', inherited));

@@ -7,7 +7,7 @@ import { KubeError } from '../../../../src/api-server/errors.ts';
 import { objectAt, type JsonObject } from '../../../../src/core/locks/json.ts';
 import type { PolicyRef } from '../../../../src/policy/policy-ref.ts';
 import { context, logger, server, time, renewFixture } from './fixture.ts';
-import { standInScope } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { called, fullyProtected } from '../../enforcement/judge/guards.ts';
 import { LockWatches } from '../../../../src/replica/serve/lock-watch.ts';
 import { PolicyWatch } from '../../../../src/replica/serve/policies/policies.ts';
@@ -45,11 +45,11 @@ beforeEach(() => {
   policies.store.putNamespace('team', {});
   policies.store.put({ ref, generation: 1, spec: {} });
   leadership = { leads: true };
-  const standInKeeper = { activeScope: standInScope(policies.store, 'own') };
+  const standInKeeper = { activeScope: standInScopeFromPolicies(policies.store, 'own') };
   const failover = { outlook: () => null, lacksPermission: () => false };
   const unguarded = { ...fullyProtected, whileDown: { by: 'Nothing', gap: null } } as const;
   const protection = {
-    guard: called,
+    installation: called,
     of: ({ kind }: LockRef) => (kind === 'Lease' ? fullyProtected : unguarded),
   };
   writer = new PolicyStatusWriter({ ...context, policies, leadership, standInKeeper, failover, protection });

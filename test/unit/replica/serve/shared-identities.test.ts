@@ -3,8 +3,8 @@ import type { EventContent } from '../../../../src/api-server/event.ts';
 import type { Decision } from '../../../../src/core/decision.ts';
 import type { LockRef } from '../../../../src/core/lock.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import type { Context } from '../../../../src/replica/serve/context.ts';
-import { SharedIdentities } from '../../../../src/replica/serve/shared-identities.ts';
+import type { ReplicaDependencies } from '../../../../src/replica/serve/context.ts';
+import { SharedHolderIdentityReporter } from '../../../../src/replica/serve/shared-identities.ts';
 import { trackerOf } from '../../../support/renewals.ts';
 import { lease, orders, type Written } from '../../commands/history/support/leases.ts';
 import { configure, logger, metric, time, renewFixture } from './fixture.ts';
@@ -13,8 +13,8 @@ beforeEach(renewFixture);
 
 class Replica {
   readonly events: EventContent[] = [];
-  readonly #context: Context = configure({});
-  readonly #sharing = new SharedIdentities({
+  readonly #context: ReplicaDependencies = configure({});
+  readonly #sharing = new SharedHolderIdentityReporter({
     ...this.#context,
     events: { record: (event) => this.events.push(event) },
   });

@@ -1,8 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { timerSleep, untilAborted } from '../../../../src/runtime/ports.ts';
-import type { ServeOptions } from '../../../../src/replica/config.ts';
-import { Components, type Component } from '../../../../src/replica/serve/components.ts';
+import type { RawServeFlags } from '../../../../src/replica/config.ts';
+import {
+  ComponentLifecycleManager,
+  type ReplicaComponent,
+} from '../../../../src/replica/serve/components.ts';
 import {
   shutdownDeadline,
   takeOutOfService,
@@ -16,8 +19,8 @@ const hang = (): Promise<never> => new Promise(() => undefined);
 
 /** Shuts down components that record their calls. */
 function run(
-  options: Partial<ServeOptions>,
-  overrides: Partial<ShutdownOptions & { canary: Component }> = {},
+  options: Partial<RawServeFlags>,
+  overrides: Partial<ShutdownOptions & { canary: ReplicaComponent }> = {},
 ) {
   const calls: string[] = [];
   const step = (name: string) => () => Promise.resolve(void calls.push(name));
@@ -33,7 +36,7 @@ function run(
     webhook: { drain: step('drain') },
     ...overrides,
   };
-  const components = new Components();
+  const components = new ComponentLifecycleManager();
   components.add('reporting', { stop: step('reporter') });
   components.add('checks', overrides.canary ?? { stop: step('canary') });
   components.add('background', { stop: step('rest') });
@@ -131,7 +134,7 @@ test('a component whose stop fails skips no other, and its error is logged and t
   const [first, second] = [new Error('first'), new Error('second')];
   const calls: string[] = [];
   const slow = Promise.withResolvers<undefined>();
-  const components = new Components();
+  const components = new ComponentLifecycleManager();
   const throwAtOnce = (): never => {
     throw first;
   };

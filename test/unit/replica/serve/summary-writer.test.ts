@@ -3,10 +3,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createKubeClient } from '../../../../src/api-server/client.ts';
 import { objectPath } from '../../../../src/api-server/paths.ts';
 import { loadKubeconfig } from '../../../../src/api-server/login/kubeconfig.ts';
-import { periodSeen } from '../../../../src/commands/inspect/logs/period-seen.ts';
+import { logCoverageOfPeriod } from '../../../../src/commands/inspect/logs/period-seen.ts';
 import { readSuspension } from '../../../../src/enforcement/judge/suspension.ts';
-import { SummaryWriter } from '../../../../src/replica/serve/summary/writer.ts';
-import { parseSummary, summaryKey, summaryPlace } from '../../../../src/stored/summary.ts';
+import { SummaryConfigMapWriter } from '../../../../src/replica/serve/summary/writer.ts';
+import {
+  parseSummary,
+  summaryConfigMapDataKey,
+  summaryConfigMapRef,
+} from '../../../../src/stored/summary.ts';
 import { kubeconfigText } from '../../api-server/support/fake-api-server.ts';
 import { tempFile } from '../../commands/cli/review/support/commands.ts';
 import { record } from '../../reports/records/support/records.ts';
@@ -14,9 +18,9 @@ import { ServedModel } from '../../../simulation/api-server/http.ts';
 import { testContext } from './context.ts';
 import { patience } from '../../../support/patience.ts';
 
-const path = objectPath(summaryPlace('own'));
+const path = objectPath(summaryConfigMapRef('own'));
 
-async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWriter>[0]> = {}) {
+async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryConfigMapWriter>[0]> = {}) {
   const model = await ServedModel.start();
   const client = createKubeClient(loadKubeconfig({ file: tempFile(kubeconfigText(model.server.url)) }));
   onTestFinished(() => {
@@ -24,8 +28,8 @@ async function setUp(overrides: Partial<ConstructorParameters<typeof SummaryWrit
     return model.server.close();
   });
   model.objects.set('/api/v1/namespaces/own', {});
-  const start = (replicaName: string): SummaryWriter => {
-    const writer = new SummaryWriter({
+  const start = (replicaName: string): SummaryConfigMapWriter => {
+    const writer = new SummaryConfigMapWriter({
       ...testContext(client, { replicaName }),
       ...overrides,
       canary: { isProven: true },
@@ -72,7 +76,7 @@ test('a write that was stored, but not answered, does not count twice', async ()
 
 test('a damaged summary is replaced, and other keys stay', async () => {
   const { model, start, summary } = await setUp();
-  model.objects.set(path, { data: { [summaryKey]: '{"watched":', later: 'format' } });
+  model.objects.set(path, { data: { [summaryConfigMapDataKey]: '{"watched":', later: 'format' } });
   await start('a').stop();
   expect(summary()?.watched).toEqual([]);
   expect(model.objects.get(path)).toMatchObject({ data: { later: 'format' } });
@@ -83,7 +87,7 @@ test('a suspension is saved, and names its part of a gap', async () => {
   const { start, summary } = await setUp({ controls, nowMs: () => 60_000 });
   await start('a').stop();
   const question = { fromMs: 0, nowMs: 60_000, namespace: null, of: 'violations' } as const;
-  expect(periodSeen({ summary: summary()!, logs: [] }, question)).toMatchObject({
+  expect(logCoverageOfPeriod({ summary: summary()!, logs: [] }, question)).toMatchObject({
     seen: [],
     gaps: [
       { fromMs: 0, toMs: 53_000, cause: 'NoRecord' },

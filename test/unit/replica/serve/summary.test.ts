@@ -1,17 +1,20 @@
 /** The summary in the cluster: what it keeps, and whose rows give way. */
 import { describe, expect, it } from 'vitest';
-import { lossOf, type Loss } from '../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossWithDefaults, type LockLoss } from '../../../../src/reports/diagnosis/evidence.ts';
 import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
-import { withBatch, type Batch } from '../../../../src/replica/serve/summary/batch.ts';
-import { addTallies } from '../../../../src/replica/serve/summary/tally.ts';
-import { UnsavedRecords } from '../../../../src/replica/serve/summary/unsaved.ts';
+import {
+  mergeBatchIntoSummary,
+  type UnsavedSummaryBatch,
+} from '../../../../src/replica/serve/summary/batch.ts';
+import { mergeTimeBucketedCounts } from '../../../../src/replica/serve/summary/tally.ts';
+import { UnsavedSummaryBuffer } from '../../../../src/replica/serve/summary/unsaved.ts';
 import {
   emptySummary,
   parseSummary,
-  summaryKey,
-  type Run,
-  type Summary,
-  type Tally,
+  summaryConfigMapDataKey,
+  type ReplicaProcessRun,
+  type ReplicaActivitySummary,
+  type WriteCountsOverTime,
 } from '../../../../src/stored/summary.ts';
 import { record } from '../../reports/records/support/records.ts';
 
@@ -22,8 +25,11 @@ function violation(afterMs: number, more: Partial<RejectionRecord> = {}): Reject
   return record({ firstSeen: new Date(t0 + afterMs).toISOString(), ...more });
 }
 
-function batchOf(run: Partial<Run>, fill: (unsaved: UnsavedRecords) => void = () => undefined): Batch {
-  const unsaved = new UnsavedRecords(t0);
+function batchOf(
+  run: Partial<ReplicaProcessRun>,
+  fill: (unsaved: UnsavedSummaryBuffer) => void = () => undefined,
+): UnsavedSummaryBatch {
+  const unsaved = new UnsavedSummaryBuffer(t0);
   fill(unsaved);
   const { period, ...seen } = unsaved.close(run.savedMs ?? t0);
   const times = { fromMs: period.fromMs, savedMs: period.toMs, aliveMs: period.toMs };
@@ -31,11 +37,12 @@ function batchOf(run: Partial<Run>, fill: (unsaved: UnsavedRecords) => void = ()
   return { ...seen, run: { id: 'a@1', replica: 'a', batch: 1, ...times, ...state, ...run } };
 }
 
-function summaryOf(...batches: readonly Batch[]): Summary {
-  return batches.reduce((summary, batch) => withBatch(summary, batch) ?? summary, emptySummary());
+function summaryOf(...batches: readonly UnsavedSummaryBatch[]): ReplicaActivitySummary {
+  return batches.reduce((summary, batch) => mergeBatchIntoSummary(summary, batch) ?? summary, emptySummary());
 }
 
-const countOf = (tally: Tally = []): number => tally.reduce((sum, [, , count]) => sum + count, 0);
+const countOf = (tally: WriteCountsOverTime = []): number =>
+  tally.reduce((sum, [, , count]) => sum + count, 0);
 
 describe('violations', () => {
   it('of all replicas add up, and a batch that is sent again adds nothing', () => {
@@ -46,8 +53,8 @@ describe('violations', () => {
   });
 
   it('keep their exact count over a week, and the last hour stays apart', () => {
-    let tally: Tally = [];
-    for (let ms = 0; ms <= 7 * dayMs; ms += 60_000) tally = addTallies(tally, [[ms, ms, 1]]);
+    let tally: WriteCountsOverTime = [];
+    for (let ms = 0; ms <= 7 * dayMs; ms += 60_000) tally = mergeTimeBucketedCounts(tally, [[ms, ms, 1]]);
     expect([tally.length, countOf(tally), tally[0]?.[0]]).toEqual([12, 7 * 1_440 + 1, 0]);
     expect(countOf(tally.filter(([, toMs]) => toMs >= 7 * dayMs - 3_600_000))).toBeLessThan(180);
   });
@@ -82,8 +89,14 @@ describe('violations', () => {
 });
 
 describe('incidents', () => {
-  const loss = (afterMs: number, more: Partial<Loss> = {}): Loss =>
-    lossOf({ lock: 'lease/team/orders', holder: 'a-0', ending: 'expired', atMs: t0 + afterMs, ...more });
+  const loss = (afterMs: number, more: Partial<LockLoss> = {}): LockLoss =>
+    lockLossWithDefaults({
+      lock: 'lease/team/orders',
+      holder: 'a-0',
+      ending: 'expired',
+      atMs: t0 + afterMs,
+      ...more,
+    });
 
   it('count once for all replicas, and keep their facts when the lock has a leader again', () => {
     const fact = { kind: 'running', pod: 'team/a-0', fromMs: t0, toMs: t0 } as const;
@@ -134,7 +147,7 @@ it('the summary fits a ConfigMap when every part is full', () => {
       unsaved.addViolation(violation(index, { namespace }));
       unsaved.addChange(namespace, t0 + index);
       unsaved.addIncident({
-        loss: lossOf({ lock: `lease/${namespace}/l`, ending: 'expired', atMs: t0 }),
+        loss: lockLossWithDefaults({ lock: `lease/${namespace}/l`, ending: 'expired', atMs: t0 }),
         facts: [],
       });
       unsaved.addWatched({ fromMs: t0 + index * 1e6, toMs: t0 + index * 1e6 + 1 });
@@ -145,17 +158,20 @@ it('the summary fits a ConfigMap when every part is full', () => {
     id: long(index, 267),
     replica: long(index, 253),
   }));
-  const summary = withBatch({ ...emptySummary(), runs }, full);
+  const summary = mergeBatchIntoSummary({ ...emptySummary(), runs }, full);
   const text = JSON.stringify(summary);
   expect(Buffer.byteLength(text)).toBeGreaterThan(800 * 1024);
   expect(Buffer.byteLength(text)).toBeLessThan(1024 * 1024);
-  expect(parseSummary({ data: { [summaryKey]: text } })).toEqual(summary);
+  expect(parseSummary({ data: { [summaryConfigMapDataKey]: text } })).toEqual(summary);
   // Runs were forgotten, and one of them may have lost records.
   expect(summary?.watched[0]?.fromMs).toBeGreaterThan(t0);
 });
 
 it('a later release’s keys are kept, and a damaged summary is not used at all', () => {
-  const stored = (summary: object) => parseSummary({ data: { [summaryKey]: JSON.stringify(summary) } });
-  expect(withBatch(stored({ ...emptySummary(), future: 1 })!, batchOf({}))).toMatchObject({ future: 1 });
+  const stored = (summary: object) =>
+    parseSummary({ data: { [summaryConfigMapDataKey]: JSON.stringify(summary) } });
+  expect(mergeBatchIntoSummary(stored({ ...emptySummary(), future: 1 })!, batchOf({}))).toMatchObject({
+    future: 1,
+  });
   expect(stored({ ...emptySummary(), violations: [{}] })).toBeNull();
 });

@@ -7,7 +7,7 @@ import { readLock } from '../../../../src/core/locks/registry.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
 import type { TrackedLock } from '../../../../src/replica/serve/tracked-lock.ts';
 import { RivalWorkloadReporter } from '../../../../src/replica/serve/two-workloads.ts';
-import { instantText } from '../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../src/text/print/words.ts';
 import { trackerOf } from '../../../support/renewals.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
 import { lease, orders, t0 } from '../../commands/history/support/leases.ts';
@@ -26,13 +26,13 @@ let passedMs: number;
 
 function podOf(name: string, { kind = 'ReplicaSet', startedMs = -600_000, isDeleted = false } = {}) {
   const ownerReferences = [{ kind, name: name.slice(0, -6), controller: true }];
-  const state = { running: { startedAt: instantText(t0 + startedMs) } };
+  const state = { running: { startedAt: formatRfc3339Seconds(t0 + startedMs) } };
   return {
     metadata: {
       namespace: 'team',
       name,
       ownerReferences,
-      ...(isDeleted && { deletionTimestamp: instantText(t0) }),
+      ...(isDeleted && { deletionTimestamp: formatRfc3339Seconds(t0) }),
     },
     spec: { nodeName: 'worker-1' },
     status: { phase: 'Running', containerStatuses: [{ state }] },

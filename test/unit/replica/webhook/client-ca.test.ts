@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, type ConnectionOptions } from 'node:tls';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createCredentials, type Credentials } from '../../../../src/commands/sandbox/credentials.ts';
-import { ClientCaFile, warnOfCallers } from '../../../../src/replica/webhook/client-ca.ts';
+import { ClientCaFile, createClientAuthFailureLogger } from '../../../../src/replica/webhook/client-ca.ts';
 import { HttpsListener } from '../../../../src/replica/webhook/https.ts';
 import { connectionLimits } from '../../../../src/replica/webhook/limits.ts';
 import { ManualTime } from '../../api-server/support/manual-time.ts';
@@ -54,7 +54,7 @@ describe.each(['TLSv1.2', 'TLSv1.3'] as const)('a listener with a client CA, ove
       limits: connectionLimits,
       metrics: createWebhook().metrics,
       clientCaPem: first.authority,
-      onUnauthenticated: warnOfCallers(log, new ManualTime()),
+      onUnauthenticated: createClientAuthFailureLogger(log, new ManualTime()),
     });
     onTestFinished(() => listener.drain({ settleMs: 0, graceMs: 0 }));
     listener.reload(certificate);

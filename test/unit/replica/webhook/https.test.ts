@@ -5,7 +5,7 @@ import { connect as connectPlain, type AddressInfo } from 'node:net';
 import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { ReviewHandler } from '../../../../src/enforcement/judge/handler.ts';
+import type { AdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
 import type { HttpsListener } from '../../../../src/replica/webhook/https.ts';
 import { connectionLimits } from '../../../../src/replica/webhook/limits.ts';
 import { allowedResponse } from '../../../../src/enforcement/judge/response.ts';
@@ -37,7 +37,7 @@ const body = leaseReviewBody();
 const review = head(body.length) + body;
 
 /** A judge that answers only after `release`. */
-function heldJudge(): { judge: ReviewHandler; release: () => void } {
+function heldJudge(): { judge: AdmissionRequestHandler; release: () => void } {
   const { promise, resolve } = Promise.withResolvers<undefined>();
   return { judge: ({ uid }) => promise.then(() => allowedResponse(uid)), release: () => resolve(undefined) };
 }

@@ -3,13 +3,13 @@
  * replicas judge them: one that watches, one whose watch never delivers, and one that has just started for each write.
  */
 import { describe, expect, it } from 'vitest';
-import { createHandler } from '../../../../src/enforcement/judge/handler.ts';
-import { Judge, knownProcessAnswer } from '../../../../src/enforcement/judge/judge.ts';
+import { createAdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
+import { Judge, resolvedProcessLookup } from '../../../../src/enforcement/judge/judge.ts';
 import { LockMemories } from '../../../../src/enforcement/judge/lock-memories.ts';
-import { strictProfile } from '../../../../src/core/reasons.ts';
+import { strictEnforcementProfile } from '../../../../src/core/reasons.ts';
 import { monotonicMs } from '../../../../src/core/time.ts';
 import { toLockWrite } from '../../../../src/core/locks/write.ts';
-import { rejectionRecord } from '../../../../src/reports/records/record.ts';
+import { buildRejectionRecord } from '../../../../src/reports/records/record.ts';
 import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
 import { builtInSettings } from '../../../../src/policy/built-in.ts';
 import { recordings, writesOf, type RecordedWrite } from '../../../support/recordings.ts';
@@ -36,10 +36,10 @@ async function judge(
       memories,
       monotonicNow: () => monotonicMs(nowMs),
       settingsFor: (lock) => builtInSettings(lock, 'lockwarden-system'),
-      processOf: () => knownProcessAnswer('running'),
+      processOf: () => resolvedProcessLookup('running'),
     });
-    const handle = createHandler(judge, (write, decision, reviewUid) => {
-      const record = rejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
+    const handle = createAdmissionRequestHandler(judge, (write, decision, reviewUid) => {
+      const record = buildRejectionRecord(write, decision, { reviewUid, instance: 'replica-0', atMs: nowMs });
       if (record !== null) reported.push(record);
     });
     const answer = await handle(request);
@@ -78,7 +78,7 @@ describe('every write that was recorded of a real client is allowed', () => {
     async (name) => {
       const { reported } = await judge(writesOf(name), replicas['that watches']);
       expect(
-        reported.map(({ reason }) => reason).filter((reason) => strictProfile[reason] === 'Deny'),
+        reported.map(({ reason }) => reason).filter((reason) => strictEnforcementProfile[reason] === 'Deny'),
       ).toEqual([]);
     },
   );

@@ -5,8 +5,8 @@ import type { Counter, Gauge } from 'prom-client';
 import { onTestFinished } from 'vitest';
 import { systemClock } from '../../../../src/runtime/clock.ts';
 import { createMetrics, type WebhookMetrics } from '../../../../src/replica/metrics/metrics.ts';
-import { createApp } from '../../../../src/replica/webhook/app.ts';
-import type { ReviewHandler } from '../../../../src/enforcement/judge/handler.ts';
+import { createAdmissionApp } from '../../../../src/replica/webhook/app.ts';
+import type { AdmissionRequestHandler } from '../../../../src/enforcement/judge/handler.ts';
 import { HttpsListener } from '../../../../src/replica/webhook/https.ts';
 import {
   connectionLimits,
@@ -51,13 +51,13 @@ export const certificate = await issueCertificate();
 
 /** A webhook that has no certificate and does not listen yet. It is closed at the end of the test. */
 export function createWebhook(
-  judge: ReviewHandler = ({ uid }) => Promise.resolve(allowedResponse(uid)),
+  judge: AdmissionRequestHandler = ({ uid }) => Promise.resolve(allowedResponse(uid)),
   overrides: Limits = {},
 ): Webhook {
   const [clock, log, readiness] = [systemClock(), new RecordingLogger(), new Readiness(['serving'])];
   const metrics = createMetrics(clock, { processMetrics: false }).webhook;
   const limits = { ...requestLimits, ...connectionLimits, ...unhurried, lingerMs: 20, ...overrides };
-  const handler = createApp({
+  const handler = createAdmissionApp({
     judge,
     settingsFor: () => null,
     ownNamespace: 'own',

@@ -1,10 +1,14 @@
 /** A bypass that ends a term is an incident, also if nothing else tells of that loss. */
 import { expect, test } from 'vitest';
-import { lossOf, type FactOf, type Loss } from '../../../../src/reports/diagnosis/evidence.ts';
-import { incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
+import {
+  lockLossWithDefaults,
+  type DiagnosisFactOfKind,
+  type LockLoss,
+} from '../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossIncidentsInEvidence } from '../../../../src/reports/diagnosis/incident.ts';
 import { t0 } from '../../../support/locks.ts';
 
-type Bypass = FactOf<'bypass'>;
+type Bypass = DiagnosisFactOfKind<'bypass'>;
 
 const term = { lock: 'lease/team/orders', holder: 'a' };
 
@@ -12,8 +16,8 @@ function bypass(change: Bypass['change'], second: number, newHolder: string | nu
   return { kind: 'bypass', ...term, change, newHolder, atMs: t0 + second * 1_000 };
 }
 
-const incidentsOf = (facts: Bypass[], losses: Loss[] = []) =>
-  incidentsIn({ facts, losses, acquisitions: [] });
+const incidentsOf = (facts: Bypass[], losses: LockLoss[] = []) =>
+  lockLossIncidentsInEvidence({ facts, losses, acquisitions: [] });
 const theft = (second = 0) => [bypass('delete', second), bypass('create', second + 2, 'b')];
 
 test('a deletion and a creation are one incident, although the log and an Event both have them', () => {
@@ -33,6 +37,12 @@ test.for<[string, Bypass[], string[]]>([
 
 test('a loss that a replica has reported is not repeated', () => {
   const next = { holder: 'b', atMs: t0 + 2_000 };
-  const loss = lossOf({ ...term, ending: 'taken', releaser: 'deleter', atMs: t0 - 1_000, next });
+  const loss = lockLossWithDefaults({
+    ...term,
+    ending: 'taken',
+    releaser: 'deleter',
+    atMs: t0 - 1_000,
+    next,
+  });
   expect(incidentsOf(theft(), [loss])).toMatchObject([{ cause: 'LockDeleted' }]);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { CandidateLog } from '../../../../src/reports/diagnosis/logs/candidate-log.ts';
-import { noEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
-import { incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
+import { CandidateLogReader } from '../../../../src/reports/diagnosis/logs/candidate-log.ts';
+import { emptyDiagnosisEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossIncidentsInEvidence } from '../../../../src/reports/diagnosis/incident.ts';
 
 const nowMs = Date.parse('2026-03-02T00:00:00Z');
 const time = (second: number): string => `2026-03-01T03:00:${String(second).padStart(2, '0')}.000Z`;
@@ -11,11 +11,11 @@ const klog = (second: number, text: string): string =>
 type Lines = readonly (readonly [second: number, text: string])[];
 
 function incidentsOf(lines: Lines, format = klog) {
-  const evidence = noEvidence();
-  const log = new CandidateLog(evidence, { file: 'a.log', pod: null, nowMs });
+  const evidence = emptyDiagnosisEvidence();
+  const log = new CandidateLogReader(evidence, { file: 'a.log', pod: null, nowMs });
   for (const [second, text] of lines) log.read(format(second, text));
   log.end();
-  return incidentsIn(evidence);
+  return lockLossIncidentsInEvidence(evidence);
 }
 
 // The wording of client-go up to v0.33. The recordings have that of later versions.

@@ -1,21 +1,27 @@
 /** Who wants a lock, and what follows from that. Times are seconds after three o'clock, and the evidence ends at 1,000. */
 import { describe, expect, it } from 'vitest';
-import { holdsFactOf, workloadKeyOf } from '../../../../src/reports/diagnosis/abandoned.ts';
 import {
-  candidatesIn,
-  isWanted,
-  listedPodOf,
-  type ListedPod,
+  workloadHoldsLockFact,
+  workloadKeyFromPodName,
+} from '../../../../src/reports/diagnosis/abandoned.ts';
+import {
+  findCandidatesByLock,
+  isLockWantedByCandidate,
+  podWithWorkloadAndState,
+  type PodWithWorkloadAndState,
 } from '../../../../src/reports/diagnosis/candidates.ts';
 import {
-  lossOf,
-  type Acquisition,
+  lockLossWithDefaults,
+  type LockAcquisition,
   type DiagnosisEvidence,
-  type Fact,
-  type Loss,
+  type DiagnosisFact,
+  type LockLoss,
 } from '../../../../src/reports/diagnosis/evidence.ts';
-import { diagnosisOf } from '../../../../src/reports/diagnosis/incident.ts';
-import { describeRivals, rivalWorkloads } from '../../../../src/reports/diagnosis/rivals.ts';
+import { diagnoseLockLosses } from '../../../../src/reports/diagnosis/incident.ts';
+import {
+  describeCompetingWorkloads,
+  workloadsCompetingForLock,
+} from '../../../../src/reports/diagnosis/rivals.ts';
 import { startMs } from './support.ts';
 
 const at = (second: number): number => startMs + second * 1_000;
@@ -27,26 +33,26 @@ const [blue, blue2, newBlue] = [
 ];
 const green = 'team/green-7d4b9c8f6d-fffff';
 
-type Item = Loss | Fact | Acquisition;
+type Item = LockLoss | DiagnosisFact | LockAcquisition;
 
 function evidenceOf(items: readonly Item[], lock = orders): DiagnosisEvidence {
   const all = items.map((each) => ('lock' in each && each.lock === orders ? { ...each, lock } : each));
   return {
     losses: all.filter((each) => 'ending' in each),
     facts: all.filter((each) => 'kind' in each),
-    acquisitions: all.filter((each): each is Acquisition => !('ending' in each) && !('kind' in each)),
+    acquisitions: all.filter((each): each is LockAcquisition => !('ending' in each) && !('kind' in each)),
   };
 }
 
-const listed = (pod: string, more?: Partial<ListedPod>): ListedPod => ({
+const listed = (pod: string, more?: Partial<PodWithWorkloadAndState>): PodWithWorkloadAndState => ({
   pod,
-  workload: workloadKeyOf(pod) ?? `Pod/${pod}`,
+  workload: workloadKeyFromPodName(pod) ?? `Pod/${pod}`,
   state: 'runs',
   node: 'node-1',
   ...more,
 });
 /** The term in the stored lock. */
-const leads = (pod: string | null, holder = `${pod?.split('/')[1] ?? ''}_1`): Acquisition => ({
+const leads = (pod: string | null, holder = `${pod?.split('/')[1] ?? ''}_1`): LockAcquisition => ({
   lock: orders,
   pod,
   holder,
@@ -56,8 +62,8 @@ const leads = (pod: string | null, holder = `${pod?.split('/')[1] ?? ''}_1`): Ac
   isElection: true,
   isLogged: false,
 });
-const lost = (pod: string, more?: Partial<Loss>): Loss =>
-  lossOf({
+const lost = (pod: string, more?: Partial<LockLoss>): LockLoss =>
+  lockLossWithDefaults({
     lock: orders,
     pod,
     isPodKnown: true,
@@ -69,15 +75,15 @@ const lost = (pod: string, more?: Partial<Loss>): Loss =>
     next: { holder: null, atMs: at(200) },
     ...more,
   });
-const released = (pod: string): Loss => lost(pod, { ending: 'released', releasedMs: at(181) });
-const waits = (pod: string, second = 300): Fact => ({
+const released = (pod: string): LockLoss => lost(pod, { ending: 'released', releasedMs: at(181) });
+const waits = (pod: string, second = 300): DiagnosisFact => ({
   kind: 'stands',
   lock: orders,
   pod,
   atMs: at(second),
   waitsFor: null,
 });
-const fails = (pod: string, second: number): Fact => ({
+const fails = (pod: string, second: number): DiagnosisFact => ({
   kind: 'failed',
   lock: orders,
   pod,
@@ -90,20 +96,35 @@ const fails = (pod: string, second: number): Fact => ({
   error: 'forbidden',
   message: 'cannot get resource "leases"',
 });
-const runs = (pod: string, second = 0): Fact => ({
+const runs = (pod: string, second = 0): DiagnosisFact => ({
   kind: 'running',
   pod,
   fromMs: at(second),
   toMs: at(1_000),
 });
-const deleted = (pod: string): Fact => ({ kind: 'deleted', pod, reason: '', fromMs: at(180), toMs: at(210) });
-const gone: Fact = { kind: 'gone', workload: 'Deployment/team/blue', atMs: at(180), isScaledDown: false };
+const deleted = (pod: string): DiagnosisFact => ({
+  kind: 'deleted',
+  pod,
+  reason: '',
+  fromMs: at(180),
+  toMs: at(210),
+});
+const gone: DiagnosisFact = {
+  kind: 'gone',
+  workload: 'Deployment/team/blue',
+  atMs: at(180),
+  isScaledDown: false,
+};
 const holdsOther = (pod: string, second: number) =>
-  holdsFactOf(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
+  workloadHoldsLockFact(pod, { lock: 'lease/team/other', atMs: at(second), earlierPods: null });
 
-function candidatesOf(items: readonly Item[], pods: readonly (string | ListedPod)[] = [], lock = orders) {
+function candidatesOf(
+  items: readonly Item[],
+  pods: readonly (string | PodWithWorkloadAndState)[] = [],
+  lock = orders,
+) {
   const list = pods.map((each) => (typeof each === 'string' ? listed(each) : each));
-  return candidatesIn(evidenceOf(items, lock), list).get(lock) ?? [];
+  return findCandidatesByLock(evidenceOf(items, lock), list).get(lock) ?? [];
 }
 
 describe('the candidates of a lock', () => {
@@ -123,7 +144,8 @@ describe('the candidates of a lock', () => {
   });
 
   it('want it only with a recent attempt of a pod that is not gone', () => {
-    const wanted = (item: Item, pods: readonly string[]) => isWanted(candidatesOf([item], pods), at(400));
+    const wanted = (item: Item, pods: readonly string[]) =>
+      isLockWantedByCandidate(candidatesOf([item], pods), at(400));
     expect([wanted(waits(blue, 500), [blue]), wanted(fails(blue, 500), [])]).toEqual([true, true]);
     expect([
       wanted(waits(blue, 300), [blue]),
@@ -141,15 +163,15 @@ describe('the candidates of a lock', () => {
   ])('put the pod %s of a %s into its workload', (name, kind, owner, workload) => {
     const ownerReferences = [{ apiVersion: 'v1', uid: '1', kind, name: owner, controller: true }];
     const metadata = { namespace: 'team', name, ownerReferences };
-    expect(listedPodOf({ metadata })).toMatchObject({ workload, state: 'runs' });
-    expect(listedPodOf({ metadata, status: { phase: 'Succeeded' } }).state).toBe('gone');
+    expect(podWithWorkloadAndState({ metadata })).toMatchObject({ workload, state: 'runs' });
+    expect(podWithWorkloadAndState({ metadata, status: { phase: 'Succeeded' } }).state).toBe('gone');
   });
 });
 
 describe('two workloads', () => {
-  type Case = [string, readonly Item[], readonly (string | ListedPod)[], string?];
+  type Case = [string, readonly Item[], readonly (string | PodWithWorkloadAndState)[], string?];
   const messageOf = (...[, items, pods, lock = orders]: Case) =>
-    describeRivals(lock, candidatesOf(items, pods, lock));
+    describeCompetingWorkloads(lock, candidatesOf(items, pods, lock));
   const [agent, other] = ['team/agent-bbbbb', 'team/other-ccccc'];
   const laptop = leads(null, 'laptop_1');
 
@@ -234,16 +256,15 @@ describe('two workloads', () => {
   ])('are not reported for %s', (...known) => expect(messageOf(...known)).toBeNull());
 
   it('are named with the leader first', () => {
-    expect(rivalWorkloads(orders, candidatesOf([leads(green), waits(blue, 1_000)], [green, blue]))).toEqual([
-      'Deployment/team/green',
-      'Deployment/team/blue',
-    ]);
+    expect(
+      workloadsCompetingForLock(orders, candidatesOf([leads(green), waits(blue, 1_000)], [green, blue])),
+    ).toEqual(['Deployment/team/green', 'Deployment/team/blue']);
   });
 });
 
 describe('a candidate that fails', () => {
   const blocked = (pod: string, second: number): readonly Item[] => [
-    lossOf({
+    lockLossWithDefaults({
       lock: orders,
       ending: 'blocked',
       pod,
@@ -258,9 +279,12 @@ describe('a candidate that fails', () => {
   const uninstalled = [lost(blue, { next: null, vacantMs: at(210), everyMs: 2_000 }), deleted(blue)];
 
   it('makes an outage of the lock of an uninstalled workload at once, and no early release is advised', () => {
-    expect(diagnosisOf(evidenceOf([...uninstalled, gone]))).toMatchObject({ incidents: [], abandoned: [{}] });
-    expect(JSON.stringify(diagnosisOf(evidenceOf(uninstalled)))).toContain('deadHolder');
-    const diagnosis = diagnosisOf(evidenceOf([...uninstalled, gone, ...blocked(green, 200)]));
+    expect(diagnoseLockLosses(evidenceOf([...uninstalled, gone]))).toMatchObject({
+      incidents: [],
+      abandoned: [{}],
+    });
+    expect(JSON.stringify(diagnoseLockLosses(evidenceOf(uninstalled)))).toContain('deadHolder');
+    const diagnosis = diagnoseLockLosses(evidenceOf([...uninstalled, gone, ...blocked(green, 200)]));
     expect(diagnosis.incidents).toMatchObject([
       { cause: 'PodDeleted', ongoing: true },
       { cause: 'Forbidden', pod: green },
@@ -273,15 +297,14 @@ describe('a candidate that fails', () => {
     ['an unknown end', [], [], 80_000],
   ])('has one incident after %s, and the outage is counted once', (_, facts, first, leaderlessMs) => {
     const vacant = lost(blue, { next: null, vacantMs: at(260), everyMs: 2_000 });
-    expect(diagnosisOf(evidenceOf([vacant, ...facts, ...blocked(green, 250)])).incidents).toMatchObject([
-      ...first,
-      { cause: 'Forbidden', pod: green, ongoing: true, leaderlessMs },
-    ]);
+    expect(
+      diagnoseLockLosses(evidenceOf([vacant, ...facts, ...blocked(green, 250)])).incidents,
+    ).toMatchObject([...first, { cause: 'Forbidden', pod: green, ongoing: true, leaderlessMs }]);
   });
 
   it('is the cause as soon as the lease has expired, and no remedy is advised before', () => {
     const after = (second: number) =>
-      diagnosisOf(
+      diagnoseLockLosses(
         evidenceOf([lost(blue, { next: null, vacantMs: at(second + 10) }), ...blocked(green, second)]),
       ).incidents;
     expect(after(198)).toMatchObject([{ cause: 'Forbidden', ongoing: true, remedy: null }]);
@@ -290,7 +313,7 @@ describe('a candidate that fails', () => {
 
   it('is told that the permission may have been granted, once the lock is taken', () => {
     const taken = lost(blue, { next: { holder: null, atMs: at(262) } });
-    const { incidents } = diagnosisOf(evidenceOf([taken, fails(green, 240), fails(green, 259)]));
+    const { incidents } = diagnoseLockLosses(evidenceOf([taken, fails(green, 240), fails(green, 259)]));
     expect(incidents.map(({ advice }) => advice)).toEqual([expect.stringContaining('may have been done')]);
   });
 
@@ -302,7 +325,7 @@ describe('a candidate that fails', () => {
       holder: `${pod.slice('team/'.length)}_0cf549c4-3152-4913-93f8-30cff8748e8a`,
       atMs: at(200),
     };
-    const [incident] = diagnosisOf(evidenceOf([lost(blue, { next }), deleted(blue)])).incidents;
+    const [incident] = diagnoseLockLosses(evidenceOf([lost(blue, { next }), deleted(blue)])).incidents;
     expect([incident?.advice.includes('uninstalled'), incident?.advice.includes('deadHolder')]).toEqual([
       isUninstall,
       !isUninstall,
@@ -310,14 +333,16 @@ describe('a candidate that fails', () => {
   });
 
   it('leaves the lock abandoned if it is a pod that is being removed', () => {
-    expect(diagnosisOf(evidenceOf([...uninstalled, gone, ...blocked(blue2, 200)])).abandoned).toHaveLength(1);
+    expect(
+      diagnoseLockLosses(evidenceOf([...uninstalled, gone, ...blocked(blue2, 200)])).abandoned,
+    ).toHaveLength(1);
   });
 
   it.each([
     ['has an incident beside a leader of another workload', green, ['Forbidden']],
     ['has none beside a leader of its own', blue2, []],
   ])('%s', (_, leader, causes) => {
-    const { incidents } = diagnosisOf(evidenceOf([leads(leader), ...blocked(blue, 990)]));
+    const { incidents } = diagnoseLockLosses(evidenceOf([leads(leader), ...blocked(blue, 990)]));
     expect(incidents.map(({ cause }) => cause)).toEqual(causes);
   });
 });

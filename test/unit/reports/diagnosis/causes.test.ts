@@ -1,24 +1,33 @@
 /** The causes that need Events, lockwarden's records or an audit log. */
 import { describe, expect, it } from 'vitest';
-import { AuditedLocks } from '../../../../src/reports/diagnosis/audited-locks.ts';
-import { addEvent } from '../../../../src/reports/diagnosis/event-facts.ts';
+import { AuditLogEvidenceCollector } from '../../../../src/reports/diagnosis/audited-locks.ts';
+import { addEvidenceFromKubernetesEvent } from '../../../../src/reports/diagnosis/event-facts.ts';
 import {
-  lossOf,
-  noEvidence,
+  lockLossWithDefaults,
+  emptyDiagnosisEvidence,
   type DiagnosisEvidence,
-  type FactOf,
+  type DiagnosisFactOfKind,
 } from '../../../../src/reports/diagnosis/evidence.ts';
-import { diagnosisOf, incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
-import { addChange, addViolation } from '../../../../src/reports/diagnosis/judged-writes.ts';
-import { next, noHistory } from '../../../../src/reports/history/history.ts';
-import { recordOf } from '../../../../src/core/stamps.ts';
+import {
+  diagnoseLockLosses,
+  lockLossIncidentsInEvidence,
+} from '../../../../src/reports/diagnosis/incident.ts';
+import {
+  addEvidenceFromHolderChange,
+  addEvidenceFromViolation,
+} from '../../../../src/reports/diagnosis/judged-writes.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+} from '../../../../src/reports/history/history.ts';
+import { lockRecordOf } from '../../../../src/core/stamps.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
 import { leaseObject } from './objects.ts';
 import { startMs, time } from './support.ts';
 
 const ms = (second: number): number => startMs + second * 1_000;
 const causesOf = (evidence: DiagnosisEvidence): readonly string[] =>
-  incidentsIn(evidence).map(({ cause }) => cause);
+  lockLossIncidentsInEvidence(evidence).map(({ cause }) => cause);
 const orders = { kind: 'Lease', namespace: 'team', name: 'orders' } as const;
 
 describe('Events', () => {
@@ -47,11 +56,16 @@ describe('Events', () => {
       false,
     ],
   ])('give %s for a stopped container', (cause, killing, isGone) => {
-    const evidence = noEvidence();
+    const evidence = emptyDiagnosisEvidence();
     evidence.losses.push(
-      lossOf({ ...known, ending: 'expired', atMs: ms(99), next: { holder: 'b', atMs: ms(116) } }),
+      lockLossWithDefaults({
+        ...known,
+        ending: 'expired',
+        atMs: ms(99),
+        next: { holder: 'b', atMs: ms(116) },
+      }),
     );
-    addEvent(evidence, killing, () => isGone);
+    addEvidenceFromKubernetesEvent(evidence, killing, () => isGone);
     expect(causesOf(evidence)).toEqual([cause]);
   });
 
@@ -62,12 +76,18 @@ describe('Events', () => {
   ])(
     'give %s if the leader renewed every %d ms, and the next one comes at second %d',
     (cause, everyMs, second) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const unseen = { ending: 'replaced', isLastRenewal: false, atMs: ms(90), heldMs: ms(90) } as const;
       evidence.losses.push(
-        lossOf({ ...known, ...unseen, leaseMs: 15_000, everyMs, next: { holder: 'b', atMs: ms(second) } }),
+        lockLossWithDefaults({
+          ...known,
+          ...unseen,
+          leaseMs: 15_000,
+          everyMs,
+          next: { holder: 'b', atMs: ms(second) },
+        }),
       );
-      addEvent(evidence, stopping, () => true);
+      addEvidenceFromKubernetesEvent(evidence, stopping, () => true);
       expect(causesOf(evidence)).toEqual([cause]);
     },
   );
@@ -76,10 +96,11 @@ describe('Events', () => {
     ['Released', 102],
     ['PodDeleted', 118],
   ])('give %s for a rollout that only they show', (cause, second) => {
-    const evidence = noEvidence();
+    const evidence = emptyDiagnosisEvidence();
     const led = (at: number, holder: string) =>
       event(at, 'Lease', 'orders', 'LeaderElection', `${holder} became leader`);
-    for (const each of [led(0, 'a_1'), stopping, led(second, 'b_1')]) addEvent(evidence, each, () => true);
+    for (const each of [led(0, 'a_1'), stopping, led(second, 'b_1')])
+      addEvidenceFromKubernetesEvent(evidence, each, () => true);
     expect(causesOf(evidence)).toEqual([cause]);
   });
 });
@@ -89,21 +110,26 @@ it.each([
   ['Unknown', 100],
   ['Unknown', 103],
 ])('gives %s for an outage from second 101 on, if the successor came at %i', (cause, second) => {
-  const evidence = noEvidence();
+  const evidence = emptyDiagnosisEvidence();
   const known = { lock: 'lease/team/orders', holder: 'a', isElection: true, leaseMs: 15_000 };
   evidence.losses.push(
-    lossOf({ ...known, ending: 'replaced', atMs: ms(99), next: { holder: 'b', atMs: ms(second) } }),
+    lockLossWithDefaults({
+      ...known,
+      ending: 'replaced',
+      atMs: ms(99),
+      next: { holder: 'b', atMs: ms(second) },
+    }),
   );
   evidence.facts.push({ kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(128) });
   expect(causesOf(evidence)).toEqual([cause]);
 });
 
 it('does not count the last timeout of a robbed leader against its successor', () => {
-  const evidence = noEvidence();
+  const evidence = emptyDiagnosisEvidence();
   const term = { lock: 'lease/team/orders', isElection: true, isLastRenewal: true, leaseMs: 15_000 };
   const robbed = { pod: 'team/a', process: 'log of a' };
   evidence.losses.push(
-    lossOf({
+    lockLossWithDefaults({
       ...term,
       ...robbed,
       holder: 'a',
@@ -112,12 +138,18 @@ it('does not count the last timeout of a robbed leader against its successor', (
       gaveUpMs: ms(111),
       next: { holder: 'me', atMs: ms(100) },
     }),
-    lossOf({ ...term, holder: 'me', ending: 'expired', atMs: ms(100), next: { holder: 'b', atMs: ms(120) } }),
+    lockLossWithDefaults({
+      ...term,
+      holder: 'me',
+      ending: 'expired',
+      atMs: ms(100),
+      next: { holder: 'b', atMs: ms(120) },
+    }),
   );
   const request = { isHolder: true, isRead: true, isAfterRead: false, isAudited: false };
   const timeout = { error: 'noAnswer', message: 'context deadline exceeded' } as const;
   evidence.facts.push({ kind: 'failed', lock: term.lock, atMs: ms(111), ...robbed, ...request, ...timeout });
-  const { incidents, otherFailures } = diagnosisOf(evidence);
+  const { incidents, otherFailures } = diagnoseLockLosses(evidence);
   expect(incidents.map(({ cause }) => cause)).toEqual(['TakenEarly', 'Unknown']);
   expect(incidents[1]?.evidence.join()).not.toContain('deadline exceeded');
   expect(otherFailures).toEqual([]);
@@ -125,7 +157,7 @@ it('does not count the last timeout of a robbed leader against its successor', (
 
 describe('the end of the leader’s process', () => {
   const known = { lock: 'lease/team/orders', holder: 'a', pod: 'team/a', isElection: true };
-  const endedAt = (second: number, exitCode: number): FactOf<'ended'> => ({
+  const endedAt = (second: number, exitCode: number): DiagnosisFactOfKind<'ended'> => ({
     kind: 'ended',
     pod: 'team/a',
     container: 'main',
@@ -145,10 +177,10 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s %i s after a renewal, with the exit code %i and a rhythm of %s ms',
     (cause, seconds, code, everyMs) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000, everyMs };
       evidence.losses.push(
-        lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+        lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
       );
       evidence.facts.push(endedAt(100 + seconds, code));
       expect(causesOf(evidence)).toEqual([cause]);
@@ -158,10 +190,10 @@ describe('the end of the leader’s process', () => {
   it.each([109, 108])(
     'gives PodDeleted if a leader of unknown rhythm was killed with its pod, at %i by its node',
     (second) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
       evidence.losses.push(
-        lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+        lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
       );
       evidence.facts.push(endedAt(second, 137), {
         kind: 'deleted',
@@ -178,10 +210,10 @@ describe('the end of the leader’s process', () => {
     ['Unknown', 110],
     ['Crashed', 112],
   ])('gives %s for a kill at 107 by its node, and a deletion at %i by the API server', (cause, second) => {
-    const evidence = noEvidence();
+    const evidence = emptyDiagnosisEvidence();
     const term = { atMs: ms(100), isLastRenewal: true, leaseMs: 15_000 };
     evidence.losses.push(
-      lossOf({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
+      lockLossWithDefaults({ ...known, ...term, ending: 'expired', next: { holder: 'b', atMs: ms(115) } }),
     );
     const period = { fromMs: ms(second), toMs: ms(second) };
     evidence.facts.push(endedAt(107, 137), { kind: 'deleted', pod: 'team/a', ...period, reason: '' });
@@ -194,10 +226,15 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s for an unseen end of a term whose pod was deleted at 115, if its process ended at %i',
     (cause, second) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const times = { leaseMs: 15_000, atMs: ms(70), heldMs: ms(70) };
       evidence.losses.push(
-        lossOf({ ...known, ...times, ending: 'replaced', next: { holder: 'b', atMs: ms(119) } }),
+        lockLossWithDefaults({
+          ...known,
+          ...times,
+          ending: 'replaced',
+          next: { holder: 'b', atMs: ms(119) },
+        }),
       );
       evidence.facts.push(endedAt(second, 1), {
         kind: 'deleted',
@@ -216,10 +253,10 @@ describe('the end of the leader’s process', () => {
   ])(
     'gives %s for a leader that ends with %i during an outage, before its next renewal',
     (cause, exitCode) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const times = { leaseMs: 6_000, everyMs: 1_000, atMs: ms(103), heldMs: ms(103), isLastRenewal: true };
       evidence.losses.push(
-        lossOf({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
+        lockLossWithDefaults({ ...known, ...times, ending: 'expired', next: { holder: 'b', atMs: ms(110) } }),
       );
       evidence.facts.push(
         { kind: 'outage', isAudited: false, fromMs: ms(101), toMs: ms(107) },
@@ -243,7 +280,7 @@ describe('lockwarden’s records', () => {
     leaseDurationMs: 15_000,
   };
   const withSuccessor = (evidence: DiagnosisEvidence, newHolder: string): DiagnosisEvidence => {
-    addChange(
+    addEvidenceFromHolderChange(
       evidence,
       { ...usual, transition: 'acquire', holder: null, newHolder, pod: newHolder },
       ms(101),
@@ -258,16 +295,20 @@ describe('lockwarden’s records', () => {
     ['Released', 'a holder on the network of its node', 'node-1_0b7f', { pod: a }],
     ['Unknown', 'lockwarden', a, { pod: 'lockwarden-0', releaseReason: 'DeadHolder' }],
   ])('give %s if the lock is emptied by %s', (cause, _, holder, by) => {
-    const evidence = noEvidence();
-    addChange(evidence, { ...usual, transition: 'release', holder, newHolder: null, ...by }, ms(100));
+    const evidence = emptyDiagnosisEvidence();
+    addEvidenceFromHolderChange(
+      evidence,
+      { ...usual, transition: 'release', holder, newHolder: null, ...by },
+      ms(100),
+    );
     evidence.losses.push(...evidence.losses.map((loss) => ({ ...loss, isElection: true })));
     expect(causesOf(withSuccessor(evidence, b))).toEqual([cause]);
   });
 
   it('give LockDeleted if a live lock is deleted and another creates it, and nothing for a cleanup', () => {
-    const evidence = noEvidence();
+    const evidence = emptyDiagnosisEvidence();
     const seen = { firstSeen: time(100), lastSeen: time(100), dryRun: false };
-    addViolation(evidence, {
+    addEvidenceFromViolation(evidence, {
       ...lock,
       ...seen,
       holder: a,
@@ -285,12 +326,16 @@ describe('lockwarden’s records', () => {
   ])(
     'say %s to LockDeleted if %s recreates a lock that was just taken and deleted',
     (isTheft, _, creator) => {
-      const evidence = noEvidence();
+      const evidence = emptyDiagnosisEvidence();
       const take = (transition: string, newHolder: string, second: number) =>
-        addChange(evidence, { ...usual, transition, holder: null, newHolder, pod: newHolder }, ms(second));
+        addEvidenceFromHolderChange(
+          evidence,
+          { ...usual, transition, holder: null, newHolder, pod: newHolder },
+          ms(second),
+        );
       take('acquire', a, 98);
       const deletion = { holder: a, wouldBeHolder: null, enforcement: 'Audit', reason: 'LiveLockDeleted' };
-      addViolation(evidence, {
+      addEvidenceFromViolation(evidence, {
         ...lock,
         ...deletion,
         firstSeen: time(100),
@@ -310,11 +355,11 @@ describe('an audit log', () => {
   const renewals = (from: number, to: number, pod: string, holder: string | null, step = 2): Write[] =>
     Array.from({ length: (to - from) / step + 1 }, (_, index) => [from + step * index, pod, holder]);
 
-  function audited(writes: readonly Write[], deletedAt?: number): AuditedLocks {
-    const locks = new AuditedLocks('own');
-    let history = noHistory;
+  function audited(writes: readonly Write[], deletedAt?: number): AuditLogEvidenceCollector {
+    const locks = new AuditLogEvidenceCollector('own');
+    let history = emptyLeadershipHistory;
     for (const [second, pod, holder] of writes) {
-      const record = recordOf(
+      const record = lockRecordOf(
         readLock('Lease', leaseObject(orders, { holder: holder ?? '', renewed: second })),
       );
       const did = holder === null ? 'wrote' : holder === '' ? 'deleted' : 'stored';
@@ -326,7 +371,7 @@ describe('an audit log', () => {
       };
       const seen = { atMs: ms(second), isNext: true, client, pod: holder === null ? `team/${pod}` : null };
       const write = { did, record: did === 'stored' ? record : null, ...seen } as const;
-      history = next(history, write);
+      history = applyWriteToLeadershipHistory(history, write);
       locks.stored({
         arrivedMs: ms(second),
         doneMs: ms(second),

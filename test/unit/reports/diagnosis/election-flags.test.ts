@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Container } from '../../../../src/api-server/objects.ts';
-import { electionFlagOf } from '../../../../src/reports/diagnosis/remedy/election-flags.ts';
+import { findLeaderElectFlagInPod } from '../../../../src/reports/diagnosis/remedy/election-flags.ts';
 
 const withArgs = (...args: string[]): Container => ({ args });
 const withVariable = (name: string, value: string): Container => ({ env: [{ name, value }] });
@@ -23,5 +23,5 @@ it.each<[boolean | undefined, ...Container[]]>([
   [undefined, withVariable('DISABLE_LEADER_ELECTION', '')],
   [undefined, withArgs('--leader-election-release-on-cancel=false')],
 ])('the election is on: %s, with %j', (isOn, ...containers) => {
-  expect(electionFlagOf({ spec: { containers } })?.isOn).toBe(isOn);
+  expect(findLeaderElectFlagInPod({ spec: { containers } })?.isOn).toBe(isOn);
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { rejectionFacts } from '../../../../src/reports/diagnosis/judged-writes.ts';
+import { failedRequestsFromRejection } from '../../../../src/reports/diagnosis/judged-writes.ts';
 import { record } from '../records/support/records.ts';
 
 const [leader, sibling] = ['orders-7d4b9c6f5d-x2b4k', 'orders-7d4b9c6f5d-q8w2z'];
@@ -13,7 +13,7 @@ it.each([
 ] as const)(
   'a rejection that keeps the holder is a failed renewal only if it may be the holder’s: %s',
   (_, reason, pod, isHolder) => {
-    const facts = rejectionFacts({ ...record(), holder, wouldBeHolder: holder, reason, pod });
+    const facts = failedRequestsFromRejection({ ...record(), holder, wouldBeHolder: holder, reason, pod });
     expect(facts.map((each) => each.isHolder)).toEqual(isHolder);
   },
 );

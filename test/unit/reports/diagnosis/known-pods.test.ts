@@ -1,13 +1,17 @@
 import { expect, it } from 'vitest';
-import { lossOf, noEvidence, type Loss } from '../../../../src/reports/diagnosis/evidence.ts';
-import { incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
+import {
+  lockLossWithDefaults,
+  emptyDiagnosisEvidence,
+  type LockLoss,
+} from '../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossIncidentsInEvidence } from '../../../../src/reports/diagnosis/incident.ts';
 import { t0 } from '../../commands/history/support/leases.ts';
 
 const [ofAddOn, ofTeam] = ['lease/kube-system/issuer', 'lease/team/orders'];
 const web = 'web-7d4b9c6f5d-x2b4k';
 const usual = { lock: ofAddOn, leaseMs: 15_000, isElection: true };
-const recorded = (known: Partial<Loss>): Loss =>
-  lossOf({
+const recorded = (known: Partial<LockLoss>): LockLoss =>
+  lockLossWithDefaults({
     ...usual,
     ending: 'expired',
     atMs: t0,
@@ -15,10 +19,17 @@ const recorded = (known: Partial<Loss>): Loss =>
     next: { holder: 'b', atMs: t0 + 60_000 },
     ...known,
   });
-const logged = (pod: string, process: string): Loss =>
-  lossOf({ ...usual, ending: 'gaveUp', atMs: t0 + 12_000, gaveUpMs: t0 + 12_000, pod, process });
+const logged = (pod: string, process: string): LockLoss =>
+  lockLossWithDefaults({
+    ...usual,
+    ending: 'gaveUp',
+    atMs: t0 + 12_000,
+    gaveUpMs: t0 + 12_000,
+    pod,
+    process,
+  });
 
-it.each<[string, string | null, Loss[]]>([
+it.each<[string, string | null, LockLoss[]]>([
   [
     'a node that an earlier release took for a pod',
     null,
@@ -52,5 +63,7 @@ it.each<[string, string | null, Loss[]]>([
     [recorded({ holder: web, pod: `certs/${web}` }), logged(`kube-system/${web}`, 'a.log')],
   ],
 ])('for %s, there is one incident with the pod %s', (_, pod, losses) => {
-  expect(incidentsIn({ ...noEvidence(), losses }).map((each) => each.pod)).toEqual([pod]);
+  expect(
+    lockLossIncidentsInEvidence({ ...emptyDiagnosisEvidence(), losses }).map((each) => each.pod),
+  ).toEqual([pod]);
 });

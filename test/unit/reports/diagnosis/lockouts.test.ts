@@ -1,12 +1,12 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { readLogInto } from '../../../../src/commands/inspect/logs/log-evidence.ts';
+import { readLogIntoEvidence } from '../../../../src/commands/inspect/logs/log-evidence.ts';
 import { decide } from '../../../../src/core/decide.ts';
 import { builtInDefaults } from '../../../../src/core/settings.ts';
 import { lockoutEndMessage, lockoutMessage } from '../../../../src/enforcement/judge/lockout.ts';
-import { noEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
-import { incidentsIn } from '../../../../src/reports/diagnosis/incident.ts';
-import { lockoutIncidents } from '../../../../src/reports/diagnosis/lockouts.ts';
+import { emptyDiagnosisEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossIncidentsInEvidence } from '../../../../src/reports/diagnosis/incident.ts';
+import { incidentsForLockedOutCandidates } from '../../../../src/reports/diagnosis/lockouts.ts';
 import { at, facts, record, stored, t0, update } from '../../../support/locks.ts';
 
 const time = (seconds: number): string => new Date(t0 + 1_000 * seconds).toISOString();
@@ -35,11 +35,11 @@ async function incidentsOf(
   renewedMs: number | null = null,
   pod: string | null = null,
 ) {
-  const evidence = noEvidence();
+  const evidence = emptyDiagnosisEvidence();
   const chunks = Readable.from([Buffer.from(`${lines.join('\n')}\n`)]);
-  await readLogInto(evidence, chunks, { file: 'log', pod, nowMs: t0 + 3_600_000 });
-  const known = incidentsIn(evidence);
-  return [...known, ...lockoutIncidents(evidence, known, () => renewedMs)];
+  await readLogIntoEvidence(evidence, chunks, { file: 'log', pod, nowMs: t0 + 3_600_000 });
+  const known = lockLossIncidentsInEvidence(evidence);
+  return [...known, ...incidentsForLockedOutCandidates(evidence, known, () => renewedMs)];
 }
 
 const advice: unknown = expect.stringMatching(/lockwarden release lease\/election -n team .*--force/);

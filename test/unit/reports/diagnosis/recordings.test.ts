@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { diagnose } from '../../../../src/commands/cli/diagnose/diagnose.ts';
-import type { Incident } from '../../../../src/reports/diagnosis/incident.ts';
+import { runDiagnoseCommand } from '../../../../src/commands/cli/diagnose/diagnose.ts';
+import type { LockLossIncident } from '../../../../src/reports/diagnosis/incident.ts';
 import { temporaryFiles } from '../../commands/cli/support/files.ts';
 import { resultOf } from '../../commands/cli/support/io.ts';
 import { scoreOf, type Truth } from './recording/score.ts';
@@ -22,8 +22,8 @@ async function diagnosisOf(recording: string, files: readonly string[]) {
   const log = files.filter((file) => file !== audit).map(pathOf);
   const auditLog = files.includes(audit) ? [pathOf(audit)] : [];
   const options = { log, auditLog, allNamespaces: false, lockwardenNamespace: 'lockwarden-system' };
-  const { text } = await resultOf((io) => diagnose({ ...options, output: 'json' }, io));
-  const { incidents } = JSON.parse(text) as { incidents: Incident[] };
+  const { text } = await resultOf((io) => runDiagnoseCommand({ ...options, output: 'json' }, io));
+  const { incidents } = JSON.parse(text) as { incidents: LockLossIncident[] };
   return {
     incidents,
     ...scoreOf(JSON.parse(readFileSync(pathOf('truth.json'), 'utf8')) as Truth, incidents),

@@ -1,7 +1,7 @@
 /** Diagnoses logs that a test writes. Times are seconds after three o'clock. */
-import { noEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
-import { diagnosisOf, type Diagnosis } from '../../../../src/reports/diagnosis/incident.ts';
-import { CandidateLog } from '../../../../src/reports/diagnosis/logs/candidate-log.ts';
+import { emptyDiagnosisEvidence } from '../../../../src/reports/diagnosis/evidence.ts';
+import { diagnoseLockLosses, type LockLossDiagnosis } from '../../../../src/reports/diagnosis/incident.ts';
+import { CandidateLogReader } from '../../../../src/reports/diagnosis/logs/candidate-log.ts';
 
 export const startMs = Date.parse('2026-03-01T03:00:00Z');
 export const time = (second: number): string => new Date(startMs + second * 1_000).toISOString();
@@ -9,9 +9,12 @@ export const klog = (second: number, text: string): string =>
   `E${time(second).slice(5, 10).replace('-', '')} ${time(second).slice(11, 23)}000       1 leaderelection.go:332] ${text}`;
 
 /** Each file is a list of lines. `evidence` may have that of other sources. */
-export function diagnosed(files: readonly (readonly string[])[], evidence = noEvidence()): Diagnosis {
+export function diagnosed(
+  files: readonly (readonly string[])[],
+  evidence = emptyDiagnosisEvidence(),
+): LockLossDiagnosis {
   for (const [index, lines] of files.entries()) {
-    const log = new CandidateLog(evidence, {
+    const log = new CandidateLogReader(evidence, {
       file: `${index}.log`,
       pod: null,
       nowMs: startMs + 90 * 86_400_000,
@@ -19,7 +22,7 @@ export function diagnosed(files: readonly (readonly string[])[], evidence = noEv
     for (const line of lines) log.read(line);
     log.end();
   }
-  return diagnosisOf(evidence);
+  return diagnoseLockLosses(evidence);
 }
 
 export function causesIn(...files: readonly (readonly string[])[]): readonly string[] {

@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
-import { withCandidate, type Candidate } from '../../../../src/reports/history/candidates.ts';
+import {
+  withCandidateAddedOrUpdated,
+  type ElectionCandidatePod,
+} from '../../../../src/reports/history/candidates.ts';
 
-const sign = (pod: string, atMs: number, workload = 'a'): Candidate => ({
+const sign = (pod: string, atMs: number, workload = 'a'): ElectionCandidatePod => ({
   pod,
   workload,
   did: 'held',
@@ -9,7 +12,8 @@ const sign = (pod: string, atMs: number, workload = 'a'): Candidate => ({
   state: 'runs',
   waitsFor: null,
 });
-const folded = (signs: readonly Candidate[]) => signs.reduce<readonly Candidate[]>(withCandidate, []);
+const folded = (signs: readonly ElectionCandidatePod[]) =>
+  signs.reduce<readonly ElectionCandidatePod[]>(withCandidateAddedOrUpdated, []);
 
 it('keeps the latest sign of each pod, in whatever order they come', () => {
   const signs = [sign('x', 1), sign('y', 2), sign('x', 3)];

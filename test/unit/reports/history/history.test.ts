@@ -2,38 +2,47 @@
 import { describe, expect, it } from 'vitest';
 import type { LockRecord } from '../../../../src/core/lock.ts';
 import type { ServerMs } from '../../../../src/core/time.ts';
-import type { WriteEvent } from '../../../../src/reports/history/event.ts';
-import { next, noHistory, type TermHistory } from '../../../../src/reports/history/history.ts';
+import type { LockWriteEvent } from '../../../../src/reports/history/event.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+  type LockLeadershipHistory,
+} from '../../../../src/reports/history/history.ts';
 
 const time = (second: number) => ({ raw: String(second), at: (second * 1_000) as ServerMs });
 
 /** A write without content. */
-function wrote(name: string, second: number, user = 'app'): WriteEvent {
+function wrote(name: string, second: number, user = 'app'): LockWriteEvent {
   const client = { user, pod: { namespace: 'team', name, id: name }, address: '', agent: 'manager' };
   return { did: 'wrote', record: null, atMs: second * 1_000, isNext: true, client, pod: null };
 }
 
-function stored(name: string, second: number, fields: Partial<LockRecord> = {}): WriteEvent {
+function stored(name: string, second: number, fields: Partial<LockRecord> = {}): LockWriteEvent {
   const times = { renewTime: time(second), acquireTime: time(0) };
   const record = { holder: name, leaseDurationMs: 15_000, transitions: 0, ...times, ...fields };
   return { ...wrote(name, second), did: 'stored', record };
 }
 
-function historiesOf(...events: readonly (WriteEvent | readonly WriteEvent[])[]): readonly TermHistory[] {
-  let history = noHistory;
+function historiesOf(
+  ...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]
+): readonly LockLeadershipHistory[] {
+  let history = emptyLeadershipHistory;
   const sorted = events.flat().sort((a, b) => a.atMs - b.atMs);
-  return sorted.map((event) => (history = next(history, event)));
+  return sorted.map((event) => (history = applyWriteToLeadershipHistory(history, event)));
 }
 
-function changesOf(...events: readonly (WriteEvent | readonly WriteEvent[])[]): readonly string[] {
+function changesOf(...events: readonly (LockWriteEvent | readonly LockWriteEvent[])[]): readonly string[] {
   return historiesOf(...events).flatMap(({ changes }) =>
     changes.map(({ how, to, atMs }) => `${how}, ${to.client?.pod?.name} at ${atMs / 1_000}`),
   );
 }
 
-const leads = (name: string, seconds: readonly number[], fields: Partial<LockRecord> = {}): WriteEvent[] =>
-  seconds.map((second) => stored(name, second, fields));
-const writes = (name: string, seconds: readonly number[], user?: string): WriteEvent[] =>
+const leads = (
+  name: string,
+  seconds: readonly number[],
+  fields: Partial<LockRecord> = {},
+): LockWriteEvent[] => seconds.map((second) => stored(name, second, fields));
+const writes = (name: string, seconds: readonly number[], user?: string): LockWriteEvent[] =>
   seconds.map((second) => wrote(name, second, user));
 
 describe('a write without content by another user', () => {
@@ -90,9 +99,9 @@ it('does not say how a term has ended if writes were missed', () =>
   expect(changesOf(leads('a', [0, 2]), { ...stored('b', 3), isNext: false })).toEqual(['replaced, b at 3']));
 
 describe('a request to step down', () => {
-  const askedAt = (second: number, preferredHolder = 'b'): WriteEvent =>
+  const askedAt = (second: number, preferredHolder = 'b'): LockWriteEvent =>
     stored('apiserver', second, { holder: 'a', renewTime: time(4), preferredHolder });
-  const wasAsked = (...events: readonly WriteEvent[]): boolean | undefined =>
+  const wasAsked = (...events: readonly LockWriteEvent[]): boolean | undefined =>
     historiesOf(leads('a', [0, 2, 4]), events).at(-1)?.term?.wasAskedToLeave;
 
   it('counts while the holder is on time', () => expect(wasAsked(askedAt(5))).toBe(true));

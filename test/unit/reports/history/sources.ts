@@ -1,18 +1,21 @@
 /** Shows the requests of a story as each source would, and reads that with the source's own adapter. */
-import { checkedEvent } from '../../../../src/commands/history/audit-check.ts';
-import { AuditHistory } from '../../../../src/commands/history/audit-history.ts';
+import { validateAuditEventFields } from '../../../../src/commands/history/audit-check.ts';
+import { AuditLogLockHistories } from '../../../../src/commands/history/audit-history.ts';
 import {
-  parseChange,
-  parseRejection,
+  parseLoggedHolderChange,
+  parseLoggedViolation,
   type LockLogEntry,
 } from '../../../../src/commands/inspect/logs/entry.ts';
-import { timelineOf, type TimelineSpan } from '../../../../src/commands/inspect/logs/timeline.ts';
+import { lockTimelineOf, type TimelineSpan } from '../../../../src/commands/inspect/logs/timeline.ts';
 import type { JsonObject } from '../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../src/core/locks/registry.ts';
-import { nextStoredLock, type StoredLock } from '../../../../src/core/stored.ts';
-import { watchedEventOf } from '../../../../src/reports/diagnosis/watched-write.ts';
-import type { TermChange } from '../../../../src/reports/history/change.ts';
-import { next, noHistory } from '../../../../src/reports/history/history.ts';
+import { nextStoredLock, type ObservedStoredLock } from '../../../../src/core/stored.ts';
+import { lockWriteEventFromWatch } from '../../../../src/reports/diagnosis/watched-write.ts';
+import type { LeadershipTermChange } from '../../../../src/reports/history/change.ts';
+import {
+  applyWriteToLeadershipHistory,
+  emptyLeadershipHistory,
+} from '../../../../src/reports/history/history.ts';
 import type { Fields, Request } from './story.ts';
 
 export interface AuditPolicy {
@@ -28,10 +31,13 @@ function leaseOf({ label, ...spec }: Fields, metadata: JsonObject = {}): JsonObj
   return { kind: 'Lease', metadata: { namespace, name, uid: 'uid', labels: { label }, ...metadata }, spec };
 }
 
-export function auditedChanges(requests: readonly Request[], policy: AuditPolicy): readonly TermChange[] {
-  const history = new AuditHistory();
+export function auditedChanges(
+  requests: readonly Request[],
+  policy: AuditPolicy,
+): readonly LeadershipTermChange[] {
+  const history = new AuditLogLockHistories();
   return requests
-    .map((each) => checkedEvent(auditEventOf(each, policy)))
+    .map((each) => validateAuditEventFields(auditEventOf(each, policy)))
     .flatMap((each) => history.read(each).flatMap(({ followed }) => followed.history.changes));
 }
 
@@ -81,23 +87,26 @@ class ManagedFields {
 }
 
 /** The watch starts with a list after `missed` requests. It does not show who has deleted a lock, so the history then starts anew. */
-export function watchedChanges(requests: readonly Request[], missed: number): readonly TermChange[] {
-  const changes: TermChange[] = [];
-  let [history, fields] = [noHistory, new ManagedFields()];
-  let stored: StoredLock | null = null;
+export function watchedChanges(
+  requests: readonly Request[],
+  missed: number,
+): readonly LeadershipTermChange[] {
+  const changes: LeadershipTermChange[] = [];
+  let [history, fields] = [emptyLeadershipHistory, new ManagedFields()];
+  let stored: ObservedStoredLock | null = null;
   for (const [index, request] of requests.entries()) {
     const { atMs, after, code } = request;
     if (code !== 200) continue;
-    if (after === null) [history, fields, stored] = [noHistory, new ManagedFields(), null];
+    if (after === null) [history, fields, stored] = [emptyLeadershipHistory, new ManagedFields(), null];
     else fields.add(request);
     if (after === null || index < missed) continue;
     const state = readLock('Lease', leaseOf(after, { managedFields: fields.entries }));
-    const before: StoredLock | null = stored;
+    const before: ObservedStoredLock | null = stored;
     const source = before === null && request.verb !== 'create' ? 'list' : 'watch';
     stored = nextStoredLock(before, state, source, { min: atMs, max: atMs });
-    const event = watchedEventOf(before, stored, () => atMs);
+    const event = lockWriteEventFromWatch(before, stored, () => atMs);
     if (event === null) continue;
-    history = next(history, event);
+    history = applyWriteToLeadershipHistory(history, event);
     changes.push(...history.changes);
   }
   return changes;
@@ -115,13 +124,15 @@ export function changesHolder({ code, before, after }: Request): boolean {
 /** lockwarden logs changes of holder and rejections, and no renewals. */
 export function loggedSpans(requests: readonly Request[]): readonly TimelineSpan[] {
   const entries = requests.flatMap((each) => logEntryOf(each) ?? []);
-  return entries.length === 0 ? [] : timelineOf(lock, entries).spans;
+  return entries.length === 0 ? [] : lockTimelineOf(lock, entries).spans;
 }
 
 function logEntryOf(request: Request): LockLogEntry | null {
   const { atMs, by, verb, code, before, after } = request;
   const operation = verb === 'patch' ? 'UPDATE' : verb.toUpperCase();
   const line = { ...lock, operation, holder: holderIn(before), pod: by.pod, reviewUid: String(atMs) };
-  if (code === 403) return parseRejection({ ...line, reason: 'LeaseNotExpired' }, 'Deny', atMs);
-  return changesHolder(request) ? parseChange({ ...line, newHolder: holderIn(after) }, atMs) : null;
+  if (code === 403) return parseLoggedViolation({ ...line, reason: 'LeaseNotExpired' }, 'Deny', atMs);
+  return changesHolder(request)
+    ? parseLoggedHolderChange({ ...line, newHolder: holderIn(after) }, atMs)
+    : null;
 }

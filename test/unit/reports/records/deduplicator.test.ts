@@ -2,17 +2,17 @@
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { monotonicMs } from '../../../../src/core/time.ts';
-import { Deduplicator } from '../../../../src/reports/records/deduplicator.ts';
+import { ViolationDeduplicator } from '../../../../src/reports/records/deduplicator.ts';
 import type { RejectionRecord } from '../../../../src/reports/records/record-schema.ts';
 import { record } from './support/records.ts';
 
 const t0 = Date.parse('2026-03-01T03:12:00.000Z');
 const at = (ms: number): string => new Date(t0 + ms).toISOString();
 
-let deduplicator: Deduplicator;
+let deduplicator: ViolationDeduplicator;
 
 beforeEach(() => {
-  deduplicator = new Deduplicator();
+  deduplicator = new ViolationDeduplicator();
 });
 
 /** A write `ms` after the beginning. */
@@ -47,7 +47,7 @@ describe('repeated writes', () => {
   it('are all accounted for at the end', () =>
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 200_000 }), { maxLength: 200 }), (gapsMs) => {
-        deduplicator = new Deduplicator();
+        deduplicator = new ViolationDeduplicator();
         let now = 0;
         let reported = 0;
         for (const gapMs of gapsMs) reported += sum(add((now += gapMs)));
@@ -102,7 +102,7 @@ describe('a storm', () => {
   });
 
   it('of dry runs leaves room for a real write', () => {
-    deduplicator = new Deduplicator(2);
+    deduplicator = new ViolationDeduplicator(2);
     const isAdded = (name: string, dryRun: boolean): boolean =>
       deduplicator.add(seen(0, { name, dryRun }), monotonicMs(0));
     expect(['a', 'b', 'c'].map((name) => isAdded(name, true))).toEqual([true, true, false]);
@@ -132,12 +132,12 @@ describe('a storm', () => {
   });
 
   it('does not count evicted groups against their writer', () => {
-    deduplicator = new Deduplicator(2);
+    deduplicator = new ViolationDeduplicator(2);
     for (let each = 0; each < 40; each += 1) expect(add(each, thief(each))).toHaveLength(1);
   });
 
   it('evicts the least recently seen group that has no pending report', () => {
-    deduplicator = new Deduplicator(2);
+    deduplicator = new ViolationDeduplicator(2);
     add(0, { name: 'a' });
     add(1, { name: 'b' });
     add(2, { name: 'a' });

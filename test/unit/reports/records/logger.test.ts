@@ -5,7 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { logLevels } from '../../../../src/reports/records/log-level.ts';
-import { createLogging, type Log, type LoggerOptions } from '../../../../src/reports/records/logger.ts';
+import {
+  createLoggerWithFlushAndClose,
+  type Log,
+  type LoggerOptions,
+} from '../../../../src/reports/records/logger.ts';
 
 let folder: string;
 const onDrop = vi.fn();
@@ -21,7 +25,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 async function logged(write: (log: Log) => void, options: Partial<LoggerOptions> = {}): Promise<string> {
   const path = join(folder, 'log');
   const fd = openSync(path, 'w');
-  const logging = createLogging({ level: 'info', pretty: false, fd, onDrop, ...options });
+  const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop, ...options });
   write(logging.log);
   await logging.close();
   expect(onDrop).toHaveBeenCalledTimes(0);
@@ -125,7 +129,7 @@ describe('the log', () => {
 
   it('may be flushed and closed more than once, and drops what comes after', async () => {
     const fd = openSync(join(folder, 'log'), 'w');
-    const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });
+    const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop });
     logging.log.info('one');
     logging.flush();
     expect(readFileSync(join(folder, 'log'), 'utf8')).toContain('one');
@@ -142,7 +146,7 @@ describe('a log that cannot be written', () => {
     skip(state === 'is full' && process.platform !== 'linux', 'only Linux has /dev/full');
     // Each write to /dev/full fails with ENOSPC.
     const fd = openSync(state === 'is full' ? '/dev/full' : join(folder, 'log'), 'w');
-    const logging = createLogging({ level: 'info', pretty: false, fd, onDrop });
+    const logging = createLoggerWithFlushAndClose({ level: 'info', pretty: false, fd, onDrop });
     if (state === 'is closed') closeSync(fd);
     for (let n = 0; n < 2_000; n++) logging.log.info('x'.repeat(1024));
     await logging.close();

@@ -1,16 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { RecentRejections, type RecentFilter } from '../../../../src/reports/records/recent-rejections.ts';
+import {
+  RecentRejectionsStore,
+  type RecentRejectionsFilter,
+} from '../../../../src/reports/records/recent-rejections.ts';
 import { report } from '../../replica/read-api/support/records.ts';
 
-const everything: RecentFilter = { namespace: null, sinceMs: null, before: null, limit: 100 };
+const everything: RecentRejectionsFilter = { namespace: null, sinceMs: null, before: null, limit: 100 };
 
-function uids(recent: RecentRejections, filter: Partial<RecentFilter> = {}): readonly string[] {
+function uids(
+  recent: RecentRejectionsStore,
+  filter: Partial<RecentRejectionsFilter> = {},
+): readonly string[] {
   return recent.list({ ...everything, ...filter }).rejections.map(({ record }) => record.reviewUid);
 }
 
 describe('RecentRejections', () => {
   it('lists the newest first, by namespace and time, in stable pages', () => {
-    const recent = new RecentRejections();
+    const recent = new RecentRejectionsStore();
     for (const [index, namespace] of ['a', 'b', 'a', 'b', 'a'].entries()) {
       const lastSeen = `2026-03-01T03:1${index}:00.000Z`;
       report(recent, namespace, `r${index}`, { firstSeen: lastSeen, lastSeen });
@@ -28,7 +34,7 @@ describe('RecentRejections', () => {
   });
 
   it('merges the reports of a group in place, and notifies subscribers', () => {
-    const recent = new RecentRejections();
+    const recent = new RecentRejectionsStore();
     const events: string[] = [];
     const unsubscribe = recent.subscribe(({ sequence, record }, kind) =>
       events.push(`${kind} ${sequence} x${record.count}`),
@@ -48,7 +54,7 @@ describe('RecentRejections', () => {
   });
 
   it('evicts from the namespace with the most groups', () => {
-    const recent = new RecentRejections(10);
+    const recent = new RecentRejectionsStore(10);
     report(recent, 'quiet', 'q0');
     report(recent, 'quiet', 'q1');
     for (let index = 0; index < 1_000; index += 1) report(recent, 'noisy', `n${index}`);
@@ -59,13 +65,13 @@ describe('RecentRejections', () => {
   });
 
   it('evicts the oldest group if namespaces have equally many', () => {
-    const recent = new RecentRejections(2);
+    const recent = new RecentRejectionsStore(2);
     for (const namespace of ['a', 'b', 'c']) report(recent, namespace, namespace);
     expect(uids(recent)).toEqual(['c', 'b']);
   });
 
   it('keeps a group that still repeats', () => {
-    const recent = new RecentRejections(2);
+    const recent = new RecentRejectionsStore(2);
     report(recent, 'a', 'repeated');
     report(recent, 'a', 'once');
     report(recent, 'a', 'repeated');

@@ -1,14 +1,24 @@
 import { describe, expect, it } from 'vitest';
-import { stampsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
+import { syntheticManagedFieldsAt, type LockRecord, type LockState } from '../../../../src/core/lock.ts';
 import { serverMs } from '../../../../src/core/time.ts';
-import { SharedIdentityDetector, sharedShownMs } from '../../../../src/reports/records/shared-identity.ts';
+import {
+  SharedIdentityDetector,
+  sharedIdentityEvidenceMaxAgeMs,
+} from '../../../../src/reports/records/shared-identity.ts';
 import { randomFrom, renewalsOf, type Renewal, type Renewer } from './support/renewers.ts';
 
 function stateAt(ms: number, changed: Partial<LockRecord> = {}): LockState {
   const timeOf = (at: number) => ({ raw: String(at), at: serverMs(at) });
   const held = { holder: 'node-0', leaseDurationMs: 15_000, transitions: 0, acquireTime: timeOf(0) };
   const reading = { kind: 'record', record: { ...held, renewTime: timeOf(ms), ...changed } } as const;
-  return { uid: 'uid', version: null, reading, stamps: stampsAt(null), createdAt: null, terminating: false };
+  return {
+    uid: 'uid',
+    version: null,
+    reading,
+    stamps: syntheticManagedFieldsAt(null),
+    createdAt: null,
+    terminating: false,
+  };
 }
 
 /** The times at which the detector gives a sign. */
@@ -44,7 +54,7 @@ describe.each([2_000, 5_000])('processes that renew every %d ms', (periodMs) => 
   const isFound = (...renewers: readonly Renewer[]): boolean => {
     const startMs = Math.max(...renewers.map((each) => each.startMs));
     const signs = [...signsOf(renewers, startMs + 300_000), startMs + 300_000];
-    const lasts = signs.every((ms, index) => ms - (signs[index - 1] ?? ms) < sharedShownMs);
+    const lasts = signs.every((ms, index) => ms - (signs[index - 1] ?? ms) < sharedIdentityEvidenceMaxAgeMs);
     return lasts && signs[0]! < startMs + 120_000;
   };
 

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { LineSink } from '../../../../src/reports/records/sink.ts';
+import { NonBlockingLogLineWriter } from '../../../../src/reports/records/sink.ts';
 import { patience } from '../../../support/patience.ts';
 
 /** A descriptor that does with each write what `script` says next: takes so many bytes, or fails with a code. */
@@ -8,11 +8,11 @@ class Descriptor {
   written = '';
   dropped = 0;
   readonly script: (number | string)[];
-  readonly sink: LineSink;
+  readonly sink: NonBlockingLogLineWriter;
 
   constructor(...script: (number | string)[]) {
     this.script = script;
-    this.sink = new LineSink(
+    this.sink = new NonBlockingLogLineWriter(
       -1,
       () => this.dropped++,
       (_fd, bytes) => {

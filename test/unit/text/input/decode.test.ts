@@ -2,7 +2,7 @@
 import { text } from 'node:stream/consumers';
 import { gzipSync, zstdCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { decodeStream, textBytesMax, decodeText } from '../../../../src/text/input/decode.ts';
+import { decodeStream, wholeFileBytesMax, decodeText } from '../../../../src/text/input/decode.ts';
 
 const original = '{"a":"é"}\n{"b":2}\n';
 const utf8 = Buffer.from(original);
@@ -54,7 +54,7 @@ describe('a file', () => {
   });
 
   it('is rejected if it is too large, also after decompression', () => {
-    const large = Buffer.alloc(textBytesMax, ' ');
+    const large = Buffer.alloc(wholeFileBytesMax, ' ');
     for (const bytes of [large, gzipSync(large), zstdCompressSync(large)])
       expect(() => decodeText(bytes)).toThrow();
   });

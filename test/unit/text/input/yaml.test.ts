@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { faultsMax, readYaml, type YamlFault, type YamlDocument } from '../../../../src/text/input/yaml.ts';
+import {
+  reportedYamlErrorsMax,
+  readYaml,
+  type YamlErrorAtPosition,
+  type YamlDocument,
+} from '../../../../src/text/input/yaml.ts';
 
 function documents(text: string): readonly YamlDocument[] {
   const yaml = readYaml(text);
@@ -7,7 +12,7 @@ function documents(text: string): readonly YamlDocument[] {
   return yaml.documents;
 }
 
-function faults(text: string): readonly YamlFault[] {
+function faults(text: string): readonly YamlErrorAtPosition[] {
   const yaml = readYaml(text);
   return 'faults' in yaml ? yaml.faults : [];
 }
@@ -54,7 +59,8 @@ describe('readYaml', () => {
     expect(first?.message).toContain(message);
   });
 
-  it('limits the number of errors', () => expect(faults('a: 1\n'.repeat(100))).toHaveLength(faultsMax));
+  it('limits the number of errors', () =>
+    expect(faults('a: 1\n'.repeat(100))).toHaveLength(reportedYamlErrorsMax));
 
   it('parses a megabyte of keys', () => {
     const keys = Array.from({ length: 100_000 }, (_, index) => `k${index}: 1`).join('\n');

@@ -4,20 +4,25 @@
  * INVARIANT: no scripts and no external resources (the Content-Security-Policy forbids both). All text goes through `escapeHtml`, because names
  * and identities are untrusted.
  */
-import { instantText } from '../../../../text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import { printable } from '../../../../text/print/text.ts';
-import { coverageLines, type Coverage } from '../../../../reports/records/coverage.ts';
-import { lockTitle, type Rejection } from '../../../inspect/logs/entry.ts';
-import { outcomeOf, outcomes, shortUsername, writerOf } from '../../../inspect/logs/rejections.ts';
+import { describeReportTimeCoverage, type ReportTimeCoverage } from '../../../../reports/records/coverage.ts';
+import { lockDisplayName, type LoggedViolation } from '../../../inspect/logs/entry.ts';
+import {
+  violationOutcomeLabelOf,
+  outcomeLabelByEnforcement,
+  shortUsername,
+  writerPodOrUsername,
+} from '../../../inspect/logs/rejections.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 import {
-  spanLabelOf,
-  lanesOf,
-  positionOf,
+  holderLabelOfTimelineSpan,
+  timelineLanesByHolder,
+  positionOnTimeAxis,
   timelineSummaryOf,
-  ticksOf,
-  spanTimesOf,
-  visibleRejections,
+  timeAxisTicks,
+  formatTimelineSpanTimes,
+  rejectionsInDrawnPeriod,
 } from './layout.ts';
 
 const width = 1160;
@@ -35,8 +40,8 @@ const barMin = 2;
 /** LIMIT: only this many of the latest rows and rejections are shown, so that the page opens instantly. */
 const listMax = 2_000;
 
-export function drawHtml(timeline: LockTimeline, coverage: Coverage): string {
-  const title = lockTitle(timeline.lock);
+export function renderTimelineHtmlPage(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
+  const title = lockDisplayName(timeline.lock);
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -44,30 +49,30 @@ export function drawHtml(timeline: LockTimeline, coverage: Coverage): string {
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>${escapeHtml(title)} - lockwarden</title>
-<style>${drawingStyles}</style>
+<style>${timelineCss}</style>
 </head>
 <body>
 <main>
 <h1>${escapeHtml(title)}</h1>
-<p>${escapeHtml(timelineSummaryOf(timeline))}. ${instantText(timeline.fromMs)} to ${instantText(timeline.toMs)}, UTC.</p>
-${drawFigure(timeline)}
+<p>${escapeHtml(timelineSummaryOf(timeline))}. ${formatRfc3339Seconds(timeline.fromMs)} to ${formatRfc3339Seconds(timeline.toMs)}, UTC.</p>
+${renderTimelineSvgFigure(timeline)}
 <h2>Holders</h2>
-${spanTable(timeline)}
+${renderHolderHistoryTable(timeline)}
 <h2>Rejections</h2>
 ${timeline.rejections.length === 0 ? '<p>None.</p>' : rejectionTable(timeline)}
-${drawCoverage(coverage)}
+${renderLogCoverageHtml(coverage)}
 </main>
 </body>
 </html>
 `;
 }
 
-export function drawCoverage(coverage: Coverage): string {
-  return `<p class="seen">${coverageLines(coverage).map(escapeHtml).join('<br>')}</p>`;
+export function renderLogCoverageHtml(coverage: ReportTimeCoverage): string {
+  return `<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>`;
 }
 
 /** The CSS that this page shares with `lockwarden ui`. */
-export const drawingStyles = `
+export const timelineCss = `
 :root { color-scheme: light dark; --ink: #1d2433; --soft: #5b6475; --line: #d8dce5; --paper: #fff; --stripe: #f5f7fa;
   --held: #2f7d5b; --free: #aab2c0; --unknown: #c9962c; --deny: #c8323c; --warn: #b87400; --audit: #6b7589; }
 @media (prefers-color-scheme: dark) { :root { --ink: #e6e9ef; --soft: #a2abbc; --line: #363d4a; --paper: #14181f;
@@ -95,10 +100,10 @@ const legend = {
   'held open': 'held, begin or end not known',
   free: 'nobody',
   unknown: 'not known',
-  ...outcomes,
+  ...outcomeLabelByEnforcement,
 };
 
-export function drawLegend(kinds = Object.keys(legend) as (keyof typeof legend)[]): string {
+export function renderTimelineLegend(kinds = Object.keys(legend) as (keyof typeof legend)[]): string {
   const items = kinds.map((kind) => `<span><i class="${kind}"></i>${legend[kind]}</span>`);
   return `<p class="key">${items.join('')}</p>`;
 }
@@ -107,36 +112,39 @@ export function drawLegend(kinds = Object.keys(legend) as (keyof typeof legend)[
 type Scale = (ms: number) => number;
 
 /** The drawing with its legend. If `linkTo` is given, each rejection is a link. */
-export function drawFigure(timeline: LockTimeline, linkTo?: (reviewUid: string) => string): string {
-  const x: Scale = (ms) => round(left + positionOf(timeline, ms) * (width - right - left));
-  const lanes = lanesOf(timeline);
+export function renderTimelineSvgFigure(
+  timeline: LockTimeline,
+  linkTo?: (reviewUid: string) => string,
+): string {
+  const x: Scale = (ms) => round(left + positionOnTimeAxis(timeline, ms) * (width - right - left));
+  const lanes = timelineLanesByHolder(timeline);
   const axisY = top + lanes.length * laneHeight + markHeight;
   const markY = axisY - markHeight / 2;
-  const marks = visibleRejections(timeline)
+  const marks = rejectionsInDrawnPeriod(timeline)
     .slice(-listMax)
     .map((rejection) => {
       const shape = mark(rejection, x, markY);
       return linkTo ? `<a href="${escapeHtml(linkTo(rejection.record.reviewUid))}">${shape}</a>` : shape;
     });
   return [
-    `<figure><svg viewBox="0 0 ${width} ${axisY + axisHeight}" role="img" aria-label="Timeline of ${escapeHtml(lockTitle(timeline.lock))}">`,
+    `<figure><svg viewBox="0 0 ${width} ${axisY + axisHeight}" role="img" aria-label="Timeline of ${escapeHtml(lockDisplayName(timeline.lock))}">`,
     '<defs><pattern id="hatch" width="7" height="7" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><line class="hatch" x1="0" y1="0" x2="0" y2="7"/></pattern></defs>',
     ...lanes.map(({ label }, index) => laneBackground(label, index)),
-    ...Array.from(ticksOf(timeline, 10), ([atMs, label]) => tick(label, x(atMs), axisY)),
+    ...Array.from(timeAxisTicks(timeline, 10), ([atMs, label]) => tick(label, x(atMs), axisY)),
     ...lanes.flatMap(({ spans, label }, index) =>
       spans.map((span) => bar(span, timeline, label, x, top + index * laneHeight)),
     ),
     ...(marks.length === 0 ? [] : [`<text x="8" y="${markY + 5}">rejections</text>`, ...marks]),
     '</svg></figure>',
-    drawLegend(),
+    renderTimelineLegend(),
   ].join('\n');
 }
 
 /** Draws all holders in one thin row of flexible width, for a list of locks. */
-export function drawStrip(timeline: LockTimeline): string {
-  const x: Scale = (ms) => round(positionOf(timeline, ms) * width);
-  const shapes = timeline.spans.map((span) => bar(span, timeline, spanLabelOf(span), x, 0));
-  for (const rejection of visibleRejections(timeline).slice(-listMax)) {
+export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
+  const x: Scale = (ms) => round(positionOnTimeAxis(timeline, ms) * width);
+  const shapes = timeline.spans.map((span) => bar(span, timeline, holderLabelOfTimelineSpan(span), x, 0));
+  for (const rejection of rejectionsInDrawnPeriod(timeline).slice(-listMax)) {
     const position = `x1="${x(rejection.atMs)}" x2="${x(rejection.atMs)}" y1="0" y2="${laneHeight}"`;
     shapes.push(`<line class="${rejection.record.enforcement}" ${position}>${tooltip(rejection)}</line>`);
   }
@@ -159,9 +167,9 @@ function tick(label: string, x: number, y: number): string {
 }
 
 function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale, y: number): string {
-  const { from, to, length } = spanTimesOf(span, timeline);
+  const { from, to, length } = formatTimelineSpanTimes(span, timeline);
   const prefix = span.kind === 'held' && span.holder !== lane ? `${lane}: ` : '';
-  const title = `${prefix}${spanLabelOf(span)}\n${from} to ${to} (${length})`;
+  const title = `${prefix}${holderLabelOfTimelineSpan(span)}\n${from} to ${to} (${length})`;
   const open = span.isFromKnown && span.isToKnown ? '' : ' open';
   const position = `x="${x(span.fromMs)}" y="${y + (laneHeight - barHeight) / 2}"`;
   const size = `width="${Math.max(barMin, round(x(span.toMs) - x(span.fromMs)))}" height="${barHeight}" rx="2"`;
@@ -169,7 +177,7 @@ function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale,
 }
 
 /** Draws a diamond, with a tail until the last repeat. A rejection also gets a thin line through the lanes. */
-function mark(rejection: Rejection, x: Scale, y: number): string {
+function mark(rejection: LoggedViolation, x: Scale, y: number): string {
   const { enforcement } = rejection.record;
   const [at, end] = [x(rejection.atMs), x(rejection.lastMs)];
   const line = `<line class="through" x1="${at}" x2="${at}" y1="${top}" y2="${y}"/>`;
@@ -178,24 +186,24 @@ function mark(rejection: Rejection, x: Scale, y: number): string {
   return `<g>${enforcement === 'Deny' ? line : ''}${end - at > 1 ? tail : ''}${diamond}${tooltip(rejection)}</g>`;
 }
 
-function tooltip({ record, atMs }: Rejection): string {
-  const what = `${instantText(atMs)} ${record.reason} (${outcomeOf({ record })}, ${record.count}x)`;
-  const who = `by ${writerOf(record)}, for ${record.wouldBeHolder ?? 'nobody'}`;
+function tooltip({ record, atMs }: LoggedViolation): string {
+  const what = `${formatRfc3339Seconds(atMs)} ${record.reason} (${violationOutcomeLabelOf({ record })}, ${record.count}x)`;
+  const who = `by ${writerPodOrUsername(record)}, for ${record.wouldBeHolder ?? 'nobody'}`;
   return `<title>${escapeHtml(`${what}\n${who}\n${record.reviewUid}`)}</title>`;
 }
 
 /** The holders, and below them the incidents if there are any. */
-export function spanTable(timeline: LockTimeline): string {
+export function renderHolderHistoryTable(timeline: LockTimeline): string {
   const holders = table(timeline.spans, {
-    From: (span) => cell(spanTimesOf(span, timeline).from, 'time'),
-    To: (span) => cell(spanTimesOf(span, timeline).to, 'time'),
-    For: (span) => cell(spanTimesOf(span, timeline).length, 'time'),
-    Holder: (span) => cell(spanLabelOf(span)),
+    From: (span) => cell(formatTimelineSpanTimes(span, timeline).from, 'time'),
+    To: (span) => cell(formatTimelineSpanTimes(span, timeline).to, 'time'),
+    For: (span) => cell(formatTimelineSpanTimes(span, timeline).length, 'time'),
+    Holder: (span) => cell(holderLabelOfTimelineSpan(span)),
     'Written by': (span) => cell(span.pod ?? shortUsername(span.requester ?? '')),
   });
   if (timeline.incidents.length === 0) return holders;
   const incidents = table(timeline.incidents, {
-    Time: ({ time }) => cell(instantText(Date.parse(time)), 'time'),
+    Time: ({ time }) => cell(formatRfc3339Seconds(Date.parse(time)), 'time'),
     Cause: ({ cause }) => cell(cause, 'time'),
     Evidence: ({ evidence }) => cell(evidence.join(' ')),
     'What to do': ({ advice }) => cell(advice),
@@ -205,12 +213,12 @@ export function spanTable(timeline: LockTimeline): string {
 
 function rejectionTable({ rejections }: LockTimeline): string {
   return table(rejections, {
-    Time: ({ atMs }) => cell(instantText(atMs), 'time'),
+    Time: ({ atMs }) => cell(formatRfc3339Seconds(atMs), 'time'),
     Holder: ({ record }) => cell(record.holder ?? ''),
     'Would-be holder': ({ record }) => cell(record.wouldBeHolder ?? ''),
-    Who: ({ record }) => cell(writerOf(record)),
+    Who: ({ record }) => cell(writerPodOrUsername(record)),
     Reason: ({ record }) => cell(`${record.reason} (${record.rule})`),
-    Outcome: ({ record }) => cell(outcomeOf({ record }), record.enforcement),
+    Outcome: ({ record }) => cell(violationOutcomeLabelOf({ record }), record.enforcement),
     Count: ({ record }) => cell(String(record.count), 'time'),
     UID: ({ record }) => cell(record.reviewUid),
   });

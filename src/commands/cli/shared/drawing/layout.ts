@@ -1,9 +1,9 @@
 /** The layout of both the text and the HTML timeline: lanes for holders, ticks at round times, and captions. */
-import { span as duration } from '../../../../core/span.ts';
-import { counted, instantText } from '../../../../text/print/words.ts';
-import type { Rejection } from '../../../inspect/logs/entry.ts';
-import { countWrites, isReplayed } from '../../../inspect/logs/rejections.ts';
-import { totalLengthMs, type Period } from '../../../../reports/records/coverage.ts';
+import { formatTimeSpan as duration } from '../../../../core/span.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/words.ts';
+import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
+import { countViolatingWrites, isFromAuditLogReplay } from '../../../inspect/logs/rejections.ts';
+import { totalLengthOfPeriodsMs, type TimePeriod } from '../../../../reports/records/coverage.ts';
 import type { TimelineSpan, LockTimeline } from '../../../inspect/logs/timeline.ts';
 
 interface Lane {
@@ -16,15 +16,15 @@ interface Lane {
 const lanesMax = 12;
 
 /** One lane for each of the longest holders, by first appearance. Then one each for the other holders, free spans and unknown spans. */
-export function lanesOf(timeline: LockTimeline): readonly Lane[] {
+export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
-  const holders = [...Map.groupBy(held, spanLabelOf)].map(([label, spans]): Lane => ({
+  const holders = [...Map.groupBy(held, holderLabelOfTimelineSpan)].map(([label, spans]): Lane => ({
     label,
     kind: 'held',
     spans,
   }));
   const longest = holders
-    .toSorted((a, b) => totalLengthMs(b.spans) - totalLengthMs(a.spans))
+    .toSorted((a, b) => totalLengthOfPeriodsMs(b.spans) - totalLengthOfPeriodsMs(a.spans))
     .slice(0, lanesMax);
   const others = holders.filter((lane) => !longest.includes(lane));
   const lanes: Lane[] = [
@@ -37,11 +37,15 @@ export function lanesOf(timeline: LockTimeline): readonly Lane[] {
 }
 
 /** The position of a time in the drawn period, from 0 to 1. */
-export function positionOf({ fromMs, toMs }: Period, atMs: number): number {
+export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): number {
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
 
-export function visibleRejections({ rejections, fromMs, toMs }: LockTimeline): readonly Rejection[] {
+export function rejectionsInDrawnPeriod({
+  rejections,
+  fromMs,
+  toMs,
+}: LockTimeline): readonly LoggedViolation[] {
   return rejections.filter(({ atMs, lastMs }) => lastMs >= fromMs && atMs <= toMs);
 }
 
@@ -54,8 +58,8 @@ const tickSteps = [
 ];
 
 /** The ticks of the time axis: round times (UTC) within the period, about `countMax` at most. */
-export function* ticksOf(
-  { fromMs, toMs }: Period,
+export function* timeAxisTicks(
+  { fromMs, toMs }: TimePeriod,
   countMax: number,
 ): Iterable<[atMs: number, label: string]> {
   const stepMinMs = (toMs - fromMs) / countMax;
@@ -70,37 +74,41 @@ export function* ticksOf(
  * The start, end and length of a span as text.
  * `-` means that the span reaches the border of the drawing, so the time is unknown.
  */
-export function spanTimesOf(
+export function formatTimelineSpanTimes(
   span: TimelineSpan,
   timeline: LockTimeline,
 ): Record<'from' | 'to' | 'length', string> {
   const { kind, fromMs, toMs, isFromKnown, isToKnown } = span;
   const hasStart = isFromKnown || fromMs > timeline.fromMs;
   const hasEnd = isToKnown || toMs < timeline.toMs;
-  const end = timeline.isLive && toMs === timeline.toMs ? 'now' : instantText(toMs);
+  const end = timeline.isLive && toMs === timeline.toMs ? 'now' : formatRfc3339Seconds(toMs);
   return {
-    from: hasStart ? `${isFromKnown || kind === 'unknown' ? '' : '<='}${instantText(fromMs)}` : '-',
+    from: hasStart ? `${isFromKnown || kind === 'unknown' ? '' : '<='}${formatRfc3339Seconds(fromMs)}` : '-',
     to: hasEnd ? `${isToKnown || kind === 'unknown' ? '' : '>='}${end}` : '-',
     length: hasStart && hasEnd ? duration(toMs - fromMs) : '-',
   };
 }
 
-export function spanLabelOf({ kind, holder, cause }: TimelineSpan): string {
+export function holderLabelOfTimelineSpan({ kind, holder, cause }: TimelineSpan): string {
   if (cause !== undefined) return `(nobody: not renewed, ${cause})`;
   return kind === 'unknown' ? '(not known)' : (holder ?? '(nobody)');
 }
 
 export function timelineSummaryOf({ spans, rejections, fromMs, toMs }: LockTimeline): string {
   const { held = [], free = [], unknown = [] } = Object.groupBy(spans, ({ kind }) => kind);
-  const freeMs = totalLengthMs(free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown));
-  const rejected = countWrites(
+  const freeMs = totalLengthOfPeriodsMs(
+    free.filter(({ isFromKnown, isToKnown }) => isFromKnown && isToKnown),
+  );
+  const rejected = countViolatingWrites(
     rejections.filter(({ record }) => record.enforcement === 'Deny' && !record.dryRun),
   );
   return [
     duration(toMs - fromMs),
-    counted(new Set(held.map(spanLabelOf)).size, 'holder'),
-    `${rejected} ${rejections.some(({ record }) => isReplayed(record)) ? 'would have been rejected' : 'rejected'}`,
+    countWithNoun(new Set(held.map(holderLabelOfTimelineSpan)).size, 'holder'),
+    `${rejected} ${rejections.some(({ record }) => isFromAuditLogReplay(record)) ? 'would have been rejected' : 'rejected'}`,
     ...(freeMs > 0 ? [`free for ${duration(freeMs)}`] : []),
-    ...(totalLengthMs(unknown) > 0 ? [`not known for ${duration(totalLengthMs(unknown))}`] : []),
+    ...(totalLengthOfPeriodsMs(unknown) > 0
+      ? [`not known for ${duration(totalLengthOfPeriodsMs(unknown))}`]
+      : []),
   ].join(', ');
 }

@@ -2,21 +2,26 @@
 import type { KubeClient } from '../../../../api-server/client.ts';
 import { KubeError } from '../../../../api-server/errors.ts';
 import type { Pod } from '../../../../api-server/objects.ts';
-import type { Collection } from '../../../../api-server/paths.ts';
+import type { ResourceCollection } from '../../../../api-server/paths.ts';
 import { pods as allPods } from '../../../../api-server/resources.ts';
-import { readPodNamed } from '../../../../api-server/pod-reports.ts';
-import { watchedObject, type WatchedResource } from '../../../../api-server/resource.ts';
-import { podNamesIn } from '../../../../core/holder-pod.ts';
-import { emptyMemory } from '../../../../core/lock-memory.ts';
+import { readPodByName } from '../../../../api-server/pod-reports.ts';
+import { parseWatchedObject, type WatchedResource } from '../../../../api-server/resource.ts';
+import { possiblePodNamesInIdentity } from '../../../../core/holder-pod.ts';
+import { emptyLockMemory } from '../../../../core/lock-memory.ts';
 import { parseLockRef } from '../../../../core/lock.ts';
 import type { Interval } from '../../../../core/time.ts';
-import type { PodFinder } from '../../../../reports/diagnosis/evidence.ts';
-import { setNewest } from '../../../../reports/records/lru.ts';
-import type { LockStore } from '../../../history/lock-store.ts';
-import { listEach, orError, orNull, type ClusterScope } from '../read.ts';
-import { holderAt, type Holder } from './holder.ts';
+import type { HolderPodFinder } from '../../../../reports/diagnosis/evidence.ts';
+import { setInLruMap } from '../../../../reports/records/lru.ts';
+import type { LockHistoryStore } from '../../../history/lock-store.ts';
+import {
+  forEachListedObject,
+  resultOrKubeError,
+  nullOnKubeError,
+  type ClientAndNamespaces,
+} from '../read.ts';
+import { holderOfLockAtTime, type HolderPodClues } from './holder.ts';
 import { PodIndex } from './pod-index.ts';
-import { Workloads } from './workloads.ts';
+import { WorkloadPodStore } from './workloads.ts';
 
 /**
  * Excludes finished pods. Their objects remain, but they hold no locks.
@@ -34,16 +39,16 @@ const askedMax = 10_000;
 
 interface PodList {
   readonly index: PodIndex;
-  readonly workloads: Workloads;
+  readonly workloads: WorkloadPodStore;
   /** The collection that the pods were listed from. */
-  readonly resource: WatchedResource<Pod> & Collection<Pod>;
+  readonly resource: WatchedResource<Pod> & ResourceCollection<Pod>;
   /** Each node with the last pod of the workload that was looked for, so that a watch asks again only after a change. */
   readonly askedNodes: Map<string, true>;
 }
 
 const noPods = new PodIndex([]);
 
-export class HolderPods {
+export class HolderPodLoader {
   /** Null if pods could not be listed. */
   listed: PodList | null = null;
   /** Set once a watch keeps `listed` up to date. */
@@ -57,12 +62,12 @@ export class HolderPods {
     return this.listed?.index ?? noPods;
   }
 
-  get workloads(): Workloads | null {
+  get workloads(): WorkloadPodStore | null {
     return this.listed?.workloads ?? null;
   }
 
   /** Lists the pods of the scope, and those of all namespaces if a holder is not among them. It repeats no list. */
-  async find(scope: ClusterScope, holders: readonly Holder[]): Promise<void> {
+  async find(scope: ClientAndNamespaces, holders: readonly HolderPodClues[]): Promise<void> {
     const own = await this.#list(scope.client, scope.namespace);
     if (own instanceof KubeError) {
       this.error = own;
@@ -83,23 +88,28 @@ export class HolderPods {
   }
 
   /** Reads the specs of the pods that may stand behind the names of nodes, because a list has only their metadata. */
-  async readNodes({ client }: ClusterScope, holders: readonly Holder[], list = this.listed): Promise<void> {
-    if (list !== null) await orNull(this.#readNodes(client, holders, list));
+  async readNodes(
+    { client }: ClientAndNamespaces,
+    holders: readonly HolderPodClues[],
+    list = this.listed,
+  ): Promise<void> {
+    if (list !== null) await nullOnKubeError(this.#readNodes(client, holders, list));
   }
 
   /** Resolves the present and earlier holders of `locks` for a diagnosis. */
-  finder(locks: LockStore, now: Interval | null): PodFinder {
-    return (lock, identity, heldMs) => this.index.resolve(holderIn(locks, { lock, identity, heldMs }, now));
+  finder(locks: LockHistoryStore, now: Interval | null): HolderPodFinder {
+    return (lock, identity, heldMs) =>
+      this.index.resolve(holderNamedInLogOrEvent(locks, { lock, identity, heldMs }, now));
   }
 
-  #mayBeElsewhere(holder: Holder): boolean {
+  #mayBeElsewhere(holder: HolderPodClues): boolean {
     const pod = this.index.resolve(holder);
-    return pod === null ? podNamesIn(holder.identity).length > 0 : pod.state === 'unknown';
+    return pod === null ? possiblePodNamesInIdentity(holder.identity).length > 0 : pod.state === 'unknown';
   }
 
   async #readNodes(
     client: KubeClient,
-    holders: readonly Holder[],
+    holders: readonly HolderPodClues[],
     { index, resource, askedNodes }: PodList,
   ): Promise<void> {
     let requests = 0;
@@ -109,31 +119,31 @@ export class HolderPods {
       const isFew = pods.length <= replicasMax;
       for (const pod of isFew ? pods : []) {
         requests += 1;
-        const read = watchedObject<Pod>(await readPodNamed(client, pod));
+        const read = parseWatchedObject<Pod>(await readPodByName(client, pod));
         if (read !== null) index.complete(read);
       }
       for (const node of isFew ? [] : nodeNamesIn(holder.identity)) {
         const question = `${node} ${pods.at(-1)?.uid ?? ''}`;
         if (askedNodes.has(question)) continue;
         requests += 1;
-        setNewest(askedNodes, question, true, askedMax);
+        setInLruMap(askedNodes, question, true, askedMax);
         const onNode = { ...allPods, namespace: resource.namespace, fieldSelector: `spec.nodeName=${node}` };
-        await listEach(client, onNode, (pod) => index.complete(pod));
+        await forEachListedObject(client, onNode, (pod) => index.complete(pod));
       }
     }
   }
 
   async #list(client: KubeClient, namespace: string | null): Promise<PodList | KubeError> {
-    const result = this.#tried.get(namespace) ?? (await orError(listPods(client, namespace)));
+    const result = this.#tried.get(namespace) ?? (await resultOrKubeError(listPods(client, namespace)));
     this.#tried.set(namespace, result);
     return result;
   }
 }
 
 async function listPods(client: KubeClient, namespace: string | null): Promise<PodList> {
-  const [index, workloads] = [new PodIndex(namespace === null ? null : [namespace]), new Workloads()];
+  const [index, workloads] = [new PodIndex(namespace === null ? null : [namespace]), new WorkloadPodStore()];
   const resource = { ...runningPods, namespace };
-  await listEach(client, resource, (pod) => {
+  await forEachListedObject(client, resource, (pod) => {
     index.put(pod);
     workloads.put(pod);
   });
@@ -141,13 +151,18 @@ async function listPods(client: KubeClient, namespace: string | null): Promise<P
 }
 
 /** The holder that a log or an Event names. Its lock may be gone. */
-export function holderIn(
-  locks: LockStore,
+export function holderNamedInLogOrEvent(
+  locks: LockHistoryStore,
   named: { readonly lock: string; readonly identity: string; readonly heldMs: number },
   now: Interval | null,
-): Holder {
+): HolderPodClues {
   const lock = parseLockRef(named.lock);
-  return holderAt(locks.get(lock) ?? { lock, memory: emptyMemory }, named.identity, named.heldMs, now);
+  return holderOfLockAtTime(
+    locks.get(lock) ?? { lock, memory: emptyLockMemory },
+    named.identity,
+    named.heldMs,
+    now,
+  );
 }
 
 /** The possible names of a node in an identity of the form `NODE`, `NODE_SUFFIX` or `NODE-SUFFIX`. */

@@ -4,13 +4,13 @@ import type { PodRef } from '../../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../../core/identity.ts';
 import type { LockMemory } from '../../../../core/lock-memory.ts';
 import type { LockRef, LockState } from '../../../../core/lock.ts';
-import { holderTimesOf } from '../../../../core/process.ts';
+import { holderAcquireAndRenewTimesOf } from '../../../../core/process.ts';
 import { holderPodOf } from '../../../../core/stored.ts';
 import type { Interval } from '../../../../core/time.ts';
-import { isHeartbeat } from '../../../../reports/diagnosis/elections.ts';
-import type { LockStore } from '../../../history/lock-store.ts';
+import { isNodeOrApiServerLease } from '../../../../reports/diagnosis/elections.ts';
+import type { LockHistoryStore } from '../../../history/lock-store.ts';
 
-export interface Holder {
+export interface HolderPodClues {
   readonly lock: LockRef;
   readonly identity: string;
   /** The field managers that renew the lock. They are usually named after the program. */
@@ -27,15 +27,18 @@ export interface Holder {
 }
 
 /** A lock as a command has read it. */
-export interface ReadLock {
+export interface LockRefWithMemory {
   readonly lock: LockRef;
   readonly memory: LockMemory;
 }
 
 /** The present holder of a lock; null if the lock is free. */
-export function presentHolder({ lock, memory }: ReadLock, now: Interval | null): Holder | null {
+export function currentHolderOfLock(
+  { lock, memory }: LockRefWithMemory,
+  now: Interval | null,
+): HolderPodClues | null {
   const { stored, known } = memory;
-  const tenancy = stored && holderTimesOf(stored.state);
+  const tenancy = stored && holderAcquireAndRenewTimesOf(stored.state);
   if (stored === null || tenancy === null) return null;
   const { state } = stored;
   const pod = holderPodOf(stored, known.asserted);
@@ -50,8 +53,13 @@ export function presentHolder({ lock, memory }: ReadLock, now: Interval | null):
 }
 
 /** The holder that had `identity` at `heldMs`. It may be the present one. */
-export function holderAt(read: ReadLock, identity: string, heldMs: number, now: Interval | null): Holder {
-  const present = presentHolder(read, now);
+export function holderOfLockAtTime(
+  read: LockRefWithMemory,
+  identity: string,
+  heldMs: number,
+  now: Interval | null,
+): HolderPodClues {
+  const present = currentHolderOfLock(read, now);
   if (present?.identity !== identity)
     return {
       lock: read.lock,
@@ -66,13 +74,18 @@ export function holderAt(read: ReadLock, identity: string, heldMs: number, now: 
   const isSamePod =
     judged !== null &&
     (isIdentityOfOnePod(identity, judged.pod) ||
-      heldMs >= (holderTimesOf(judged.state)?.acquiredAt ?? Infinity));
+      heldMs >= (holderAcquireAndRenewTimesOf(judged.state)?.acquiredAt ?? Infinity));
   return { ...present, heldMs, judged: isSamePod ? judged : null };
 }
 
 /** The present holders, without those of heartbeats, which are nodes and API servers. */
-export function holdersIn(locks: LockStore, now: Interval | null): readonly Holder[] {
-  return [...locks.all()].flatMap((each) => (isHeartbeat(each.lock) ? null : presentHolder(each, now)) ?? []);
+export function currentHoldersOfLocks(
+  locks: LockHistoryStore,
+  now: Interval | null,
+): readonly HolderPodClues[] {
+  return [...locks.all()].flatMap(
+    (each) => (isNodeOrApiServerLease(each.lock) ? null : currentHolderOfLock(each, now)) ?? [],
+  );
 }
 
 function managersOf({ stored }: LockMemory): readonly string[] {

@@ -1,17 +1,21 @@
 /** Finds the pod that holds a lock, and whether it still runs. `resolve` gives that answer to every command. */
 import type { Pod } from '../../../../api-server/objects.ts';
-import { podNamesIn, staticPodName } from '../../../../core/holder-pod.ts';
+import { possiblePodNamesInIdentity, staticPodName } from '../../../../core/holder-pod.ts';
 import type { PodRef } from '../../../../core/facts.ts';
 import { isIdentityOfOnePod } from '../../../../core/identity.ts';
 import type { LockState } from '../../../../core/lock.ts';
-import { hasNodeName, hasPodName, workloadOf } from '../../../../core/pod-names.ts';
-import { mayBeSharedIdentity, identityOutlastsPod, holderTimesOf } from '../../../../core/process.ts';
-import { stampResolutionMs } from '../../../../core/time.ts';
-import { isHeartbeat } from '../../../../reports/diagnosis/elections.ts';
+import { identityContainsNodeName, identityContainsPodName, workloadOf } from '../../../../core/pod-names.ts';
+import {
+  mayBeSharedIdentity,
+  identitySurvivesPodRecreation,
+  holderAcquireAndRenewTimesOf,
+} from '../../../../core/process.ts';
+import { serverTimestampResolutionMs } from '../../../../core/time.ts';
+import { isNodeOrApiServerLease } from '../../../../reports/diagnosis/elections.ts';
 import { addOnNamespace } from '../../../../policy/add-ons.ts';
-import { setNewest } from '../../../../reports/records/lru.ts';
-import type { Holder } from './holder.ts';
-import { indexedPod, PodPrograms, type IndexedPod } from './pod-programs.ts';
+import { setInLruMap } from '../../../../reports/records/lru.ts';
+import type { HolderPodClues } from './holder.ts';
+import { toIndexedPod, PodsByWorkloadName, type IndexedPod } from './pod-programs.ts';
 
 export interface HolderPod {
   readonly namespace: string;
@@ -26,7 +30,7 @@ export interface HolderPod {
  * Whether a pod was found only by its name, in another namespace than the lock's. Teams give their pods the same names, so it may have
  * nothing to do with the lock.
  */
-export function isGuessedPod({ told, namespace }: HolderPod, lockNamespace: string): boolean {
+export function isPodGuessedAcrossNamespaces({ told, namespace }: HolderPod, lockNamespace: string): boolean {
   return told === 'identity' && namespace !== lockNamespace;
 }
 
@@ -44,7 +48,7 @@ export class PodIndex {
   readonly namespaces: readonly string[] | null;
   /** Running pods, by name and by host name. */
   readonly #running = new Map<string, readonly IndexedPod[]>();
-  readonly #programs = new PodPrograms();
+  readonly #programs = new PodsByWorkloadName();
   /** Pods that were seen to end, by namespace and name. */
   readonly #ended = new Map<string, true>();
 
@@ -64,22 +68,22 @@ export class PodIndex {
   put(pod: ListedPod): void {
     const { namespace, name, uid, object } = pod;
     this.#ended.delete(`${namespace}/${name}`);
-    if (this.#get(namespace, name)?.uid !== uid) this.#replace(namespace, name, [indexedPod(pod, object)]);
+    if (this.#get(namespace, name)?.uid !== uid) this.#replace(namespace, name, [toIndexedPod(pod, object)]);
   }
 
   /** Adds the spec of a pod that is known to run. */
   complete(pod: ListedPod): void {
     const { namespace, name, uid, object } = pod;
-    if (this.#get(namespace, name)?.uid === uid) this.#replace(namespace, name, [indexedPod(pod, object)]);
+    if (this.#get(namespace, name)?.uid === uid) this.#replace(namespace, name, [toIndexedPod(pod, object)]);
   }
 
   remove({ namespace, name }: Omit<PodRef, 'uid'>): void {
-    setNewest(this.#ended, `${namespace}/${name}`, true, endedMax);
+    setInLruMap(this.#ended, `${namespace}/${name}`, true, endedMax);
     this.#replace(namespace, name, []);
   }
 
   /** The pod of a holder: by the token that took the lock, else by its name in the identity, else by its node. Null if there is no sign of one. */
-  resolve(holder: Holder): HolderPod | null {
+  resolve(holder: HolderPodClues): HolderPod | null {
     const { lock, identity, judged, isLive } = holder;
     const taker = judged && this.byToken(judged.pod, judged.state, judged.isWrittenSince);
     if (judged !== null && isIdentityOfOnePod(identity, judged.pod)) return taker;
@@ -96,16 +100,16 @@ export class PodIndex {
   }
 
   /** The pods whose specs `resolve` needs for a holder. */
-  withUnreadNode(holder: Holder): readonly PodRef[] {
+  withUnreadNode(holder: HolderPodClues): readonly PodRef[] {
     if (this.resolve(holder)?.state === 'runs' || this.#replicasOf(holder.identity).length > 0) return [];
     return this.#ofProgram(holder).filter(({ node }) => node === null);
   }
 
   /** Whether `resolve` could give a pod of `namespace`, once all namespaces are listed. */
-  mayBeIn(namespace: string, holder: Holder): boolean {
+  mayBeIn(namespace: string, holder: HolderPodClues): boolean {
     const { identity, judged } = holder;
     if (judged !== null) return judged.pod.namespace === namespace;
-    const named = [identity, ...podNamesIn(identity)].flatMap((name) => this.#named(name));
+    const named = [identity, ...possiblePodNamesInIdentity(identity)].flatMap((name) => this.#named(name));
     return [...named, ...this.#replicasOf(identity), ...this.#ofProgram(holder)].some(
       (pod) => pod.namespace === namespace,
     );
@@ -117,8 +121,8 @@ export class PodIndex {
    */
   byToken(pod: PodRef, lock: LockState, isWrittenSince: boolean): HolderPod {
     const { namespace, name, uid } = pod;
-    const tenancy = holderTimesOf(lock);
-    const isByName = tenancy !== null && identityOutlastsPod(tenancy.holder, name);
+    const tenancy = holderAcquireAndRenewTimesOf(lock);
+    const isByName = tenancy !== null && identitySurvivesPodRecreation(tenancy.holder, name);
     const runs = this.#named(name).some(
       (each) => each.uid === uid || (isByName && each.namespace === namespace && each.name === name),
     );
@@ -131,7 +135,7 @@ export class PodIndex {
   /** Finds the pod that an identity names. Prefers the lock's `namespace`, and accepts a single match elsewhere. */
   byIdentity(identity: string, namespace: string, isLive = true): HolderPod | null {
     // A pod's own name may have dots, at which an identity is split.
-    const guesses = podNamesIn(identity);
+    const guesses = possiblePodNamesInIdentity(identity);
     const names = [...new Set([identity, ...guesses])];
     const ended = names.find((name) => this.#ended.has(`${namespace}/${name}`));
     // Tenants run StatefulSets of the same name, so another tenant's pod must not be taken for a holder that has died.
@@ -160,19 +164,22 @@ export class PodIndex {
 
   /** The running pods of the Deployment whose pod an identity names. */
   #replicasOf(identity: string): readonly IndexedPod[] {
-    return this.#programs.of(workloadOf(podNamesIn(identity).find(isOfDeployment) ?? '')?.name ?? '');
+    return this.#programs.of(
+      workloadOf(possiblePodNamesInIdentity(identity).find(isOfDeployment) ?? '')?.name ?? '',
+    );
   }
 
   /**
    * Finds the pod of a holder whose identity names a node. It must be the only pod on that node that is named like the lock or its field
    * manager, and must use the host's network or get `spec.nodeName` as a variable. No rejection or early release depends on this guess.
    */
-  #byNode(holder: Holder): HolderPod | null {
+  #byNode(holder: HolderPodClues): HolderPod | null {
     const { lock, identity, heldMs } = holder;
     if (!this.#isListed(lock.namespace)) return null;
     const onNode = this.#ofProgram(holder).filter(
       ({ node, createdMs }) =>
-        hasNodeName(identity, node ?? '') && (createdMs ?? 0) <= (heldMs ?? Infinity) + stampResolutionMs,
+        identityContainsNodeName(identity, node ?? '') &&
+        (createdMs ?? 0) <= (heldMs ?? Infinity) + serverTimestampResolutionMs,
     );
     // `worker-2` also contains the name of the node `worker`.
     const byLength = Map.groupBy(onNode, ({ node }) => node?.length ?? 0);
@@ -180,14 +187,14 @@ export class PodIndex {
   }
 
   /** Whether an identity may name a node although it looks like a pod's name. Cluster API names nodes as a Deployment names its pods. */
-  #isNamedLikeNodes(holder: Holder): boolean {
+  #isNamedLikeNodes(holder: HolderPodClues): boolean {
     return this.#ofProgram(holder).some(({ node }) =>
-      hasPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
+      identityContainsPodName(holder.identity, workloadOf(node ?? '')?.name ?? ''),
     );
   }
 
-  #ofProgram({ lock, managers }: Holder): readonly IndexedPod[] {
-    if (isHeartbeat(lock)) return [];
+  #ofProgram({ lock, managers }: HolderPodClues): readonly IndexedPod[] {
+    if (isNodeOrApiServerLease(lock)) return [];
     // A lock may be named after the Service or volume that it is about, so the writer's name comes first.
     const ofWriter = this.#programs.namedLike(managers);
     return ofWriter.length > 0 ? ofWriter : this.#programs.namedLike([lock.name]);

@@ -1,6 +1,6 @@
 /** Groups pods by the names of their workloads, and finds the workload that a lock is named after. Pure. */
 import type { Pod } from '../../../../api-server/objects.ts';
-import { unixMs } from '../../../../api-server/unix-ms.ts';
+import { timestampToUnixMs } from '../../../../api-server/unix-ms.ts';
 import type { PodRef } from '../../../../core/facts.ts';
 import { workloadOf } from '../../../../core/pod-names.ts';
 
@@ -14,7 +14,7 @@ export interface IndexedPod extends PodRef {
 }
 
 /** `object` is the Pod, or only its metadata. */
-export function indexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
+export function toIndexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): IndexedPod {
   const owner = object.metadata?.ownerReferences?.find(({ kind }) => kind === 'Node');
   const suffix = `-${owner?.name ?? ''}`;
   return {
@@ -22,7 +22,7 @@ export function indexedPod({ namespace, name, uid }: PodRef, object: Pod = {}): 
     name,
     uid,
     program: name.endsWith(suffix) ? name.slice(0, -suffix.length) : (workloadOf(name)?.name ?? name),
-    createdMs: owner === undefined ? unixMs(object.metadata?.creationTimestamp) : null,
+    createdMs: owner === undefined ? timestampToUnixMs(object.metadata?.creationTimestamp) : null,
     node: knownNodeOf(object),
   };
 }
@@ -41,7 +41,7 @@ const commonWords = new Set(
   'agent app controller election k8s kube leader lease lock main manager node operator server'.split(' '),
 );
 
-export class PodPrograms {
+export class PodsByWorkloadName {
   /** The pods by program, and then by namespace and name. */
   readonly #pods = new Map<string, Map<string, IndexedPod>>();
   /** The programs with a word in their names, so that a lock is not compared with all of them. */

@@ -1,23 +1,27 @@
 /** Keeps the pods of a cluster with their workloads and revisions, from which the candidates of locks are found. Pure. */
 import type { Pod } from '../../../../api-server/objects.ts';
 import type { WatchedObject } from '../../../../api-server/resource.ts';
-import { areReplicas } from '../../../../core/pod-names.ts';
-import { listedPodOf, ownerOf, type ListedPod } from '../../../../reports/diagnosis/candidates.ts';
+import { arePodsOfSameWorkload } from '../../../../core/pod-names.ts';
+import {
+  podWithWorkloadAndState,
+  workloadOwningPod,
+  type PodWithWorkloadAndState,
+} from '../../../../reports/diagnosis/candidates.ts';
 
 type NamedPod = Pick<WatchedObject<Pod>, 'namespace' | 'name'>;
 
 /** A pod that is not being deleted, as its metadata shows it. */
-export interface WorkloadPod extends ListedPod, NamedPod {
+export interface WorkloadPod extends PodWithWorkloadAndState, NamedPod {
   /** The hash of the pod's template. */
   readonly revision: string;
   readonly createdMs: number;
 }
 
-export class Workloads {
+export class WorkloadPodStore {
   readonly #byNamespace = new Map<string, Map<string, WorkloadPod>>();
 
   put({ namespace, name, object }: WatchedObject<Pod>): void {
-    const listed = listedPodOf(object);
+    const listed = podWithWorkloadAndState(object);
     if (listed.state === 'gone') {
       this.remove({ namespace, name });
       return;
@@ -45,13 +49,13 @@ export class Workloads {
   /** Whether any pod is named like those of this pod's workload, in any revision. */
   hasReplicaOf(pod: NamedPod): boolean {
     const names = [...(this.#byNamespace.get(pod.namespace)?.keys() ?? [])];
-    return names.some((name) => areReplicas({ ...pod, name }, pod));
+    return names.some((name) => arePodsOfSameWorkload({ ...pod, name }, pod));
   }
 }
 
 /** The pod's owner as kubectl names it, such as `deployment/NAME`. For a pod without an owner, it is the pod itself. */
 export function workloadNameOf(name: string, pod: Pod): string {
-  const owner = ownerOf(pod) ?? { kind: 'Pod', name };
+  const owner = workloadOwningPod(pod) ?? { kind: 'Pod', name };
   return `${owner.kind.toLowerCase()}/${owner.name}`;
 }
 
@@ -60,6 +64,6 @@ function revisionOf({ metadata }: Pod): string {
 }
 
 /** Whether `replica` is meant to replace `leader`. */
-export function isSuccessor(replica: WorkloadPod, leader: WorkloadPod): boolean {
+export function isPodOfNewerRevision(replica: WorkloadPod, leader: WorkloadPod): boolean {
   return replica.revision !== leader.revision && replica.createdMs >= leader.createdMs;
 }

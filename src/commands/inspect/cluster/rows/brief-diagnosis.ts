@@ -3,27 +3,35 @@
  * a new one. Events and pods that cannot be read are left out, because those commands have another job.
  */
 import type { Pod } from '../../../../api-server/objects.ts';
-import { readPodNamed } from '../../../../api-server/pod-reports.ts';
+import { readPodByName } from '../../../../api-server/pod-reports.ts';
 import { coreEvents } from '../../../../api-server/resources.ts';
 import { describeLock } from '../../../../core/lock.ts';
-import { addStoredLockEvidence, mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
-import { addEvent } from '../../../../reports/diagnosis/event-facts.ts';
-import { noEvidence, type DiagnosisEvidence } from '../../../../reports/diagnosis/evidence.ts';
-import { diagnosisOf, type Incident } from '../../../../reports/diagnosis/incident.ts';
-import { withPodsCorrected } from '../../../../reports/diagnosis/known-pods.ts';
-import { mergedLosses } from '../../../../reports/diagnosis/merge.ts';
-import { nodeFacts, podFacts, podOfHolder } from '../../../../reports/diagnosis/pod-facts.ts';
-import { describeRestarts } from '../../../../reports/diagnosis/restarts.ts';
+import { addEvidenceFromLockObject, mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
+import { addEvidenceFromKubernetesEvent } from '../../../../reports/diagnosis/event-facts.ts';
+import { emptyDiagnosisEvidence, type DiagnosisEvidence } from '../../../../reports/diagnosis/evidence.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../../../reports/diagnosis/incident.ts';
+import { evidenceWithPodNamesCorrected } from '../../../../reports/diagnosis/known-pods.ts';
+import { mergeDuplicateLockLosses } from '../../../../reports/diagnosis/merge.ts';
+import {
+  factsFromNodeLease,
+  lifecycleFactsOfPod,
+  guessPodFromHolderIdentity,
+} from '../../../../reports/diagnosis/pod-facts.ts';
+import { describeRepeatedHolderRestarts } from '../../../../reports/diagnosis/restarts.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { presentHolder } from '../pods/holder.ts';
-import { abandonedUnread, holdingFacts, readGoneWorkloads } from '../pods/workload-facts.ts';
-import { listEach, orNull, readNodeLease, type ClusterScope } from '../read.ts';
-import type { ClusterReading } from '../reading.ts';
-import type { SnapshotFindings } from '../snapshot.ts';
+import { currentHolderOfLock } from '../pods/holder.ts';
+import {
+  abandonedLocksUnknownMessage,
+  evidenceOfPodsHoldingLocks,
+  readDeletedOrScaledDownWorkloads,
+} from '../pods/workload-facts.ts';
+import { forEachListedObject, nullOnKubeError, readNodeLease, type ClientAndNamespaces } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import type { EvidenceForLockFindings } from '../snapshot.ts';
 
-export interface BriefDiagnosis extends Pick<SnapshotFindings, 'diagnosed' | 'abandoned'> {
+export interface DiagnosisWithoutLogs extends Pick<EvidenceForLockFindings, 'diagnosed' | 'abandoned'> {
   /** The incidents, without orderly handovers, and without old locks that a program has left behind. */
-  readonly incidents: readonly Incident[];
+  readonly incidents: readonly LockLossIncident[];
   readonly evidence: DiagnosisEvidence;
 }
 
@@ -32,44 +40,56 @@ const recentMs = 3_600_000;
 /** LIMIT: each pod takes two small requests, and all are sent at once. `lockwarden diagnose` reads more. */
 const podsMax = 30;
 
-export async function readBriefDiagnosis(
-  reading: ClusterReading,
+export async function diagnoseLocksWithoutLogs(
+  reading: BestEffortClusterReader,
   loader: LockLoader,
   agoMs = recentMs,
-): Promise<BriefDiagnosis> {
+): Promise<DiagnosisWithoutLogs> {
   const { client, namespace, ownNamespace } = reading;
   const { locks, pods: holderPods } = loader;
   const now = loader.now();
   const nowMs = now.min;
-  const evidence = { ...noEvidence(), findPod: holderPods.finder(locks, now) };
+  const evidence = { ...emptyDiagnosisEvidence(), findPod: holderPods.finder(locks, now) };
   const holders = new Map<string, string | null>();
   for (const history of locks.all()) {
     const { lock, last, record } = history;
     if (last === null || !mayBeElectionLock(lock, ownNamespace)) continue;
-    addStoredLockEvidence(evidence, lock, last.state, nowMs);
-    const [key, holder] = [describeLock(lock), presentHolder(history, now)];
+    addEvidenceFromLockObject(evidence, lock, last.state, nowMs);
+    const [key, holder] = [describeLock(lock), currentHolderOfLock(history, now)];
     const pod = holder && holderPods.index.resolve(holder);
     // The list lacks finished pods, so a guess is worth a request. No incident names it unless it exists.
-    holders.set(key, pod === null ? podOfHolder(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`);
+    holders.set(
+      key,
+      pod === null ? guessPodFromHolderIdentity(key, record?.holder ?? '') : `${pod.namespace}/${pod.name}`,
+    );
   }
   const events = { ...coreEvents, namespace, fieldSelector: 'involvedObject.kind=Lease' };
-  await orNull(listEach(client, events, ({ object }) => addEvent(evidence, object)));
+  await nullOnKubeError(
+    forEachListedObject(client, events, ({ object }) => addEvidenceFromKubernetesEvent(evidence, object)),
+  );
 
-  const losses = mergedLosses(withPodsCorrected(evidence)).filter(
+  const losses = mergeDuplicateLockLosses(evidenceWithPodNamesCorrected(evidence)).filter(
     ({ lock, next }) => holders.has(lock) && (next?.atMs ?? nowMs) > nowMs - agoMs,
   );
   const newestFirst = losses.toSorted((a, b) => b.atMs - a.atMs);
   const wanted = new Set(
     newestFirst
-      .flatMap(({ lock, pod, holder }) => [pod ?? podOfHolder(lock, holder ?? ''), holders.get(lock) ?? null])
+      .flatMap(({ lock, pod, holder }) => [
+        pod ?? guessPodFromHolderIdentity(lock, holder ?? ''),
+        holders.get(lock) ?? null,
+      ])
       .filter((each) => each !== null),
   );
-  const read = async (key: string) => [key, await orNull(readPod(reading, key, evidence, nowMs))] as const;
+  const read = async (key: string) =>
+    [key, await nullOnKubeError(readPod(reading, key, evidence, nowMs))] as const;
   const pods = new Map(await Promise.all([...wanted].slice(0, podsMax).map(read)));
-  const gone = await reading.attempt(abandonedUnread, readGoneWorkloads(client, losses, holderPods));
-  const whole = { ...evidence, facts: evidence.facts.concat(holdingFacts(loader), gone ?? []) };
+  const gone = await reading.attempt(
+    abandonedLocksUnknownMessage,
+    readDeletedOrScaledDownWorkloads(client, losses, holderPods),
+  );
+  const whole = { ...evidence, facts: evidence.facts.concat(evidenceOfPodsHoldingLocks(loader), gone ?? []) };
 
-  const diagnosis = diagnosisOf(whole);
+  const diagnosis = diagnoseLockLosses(whole);
   const abandoned = [...diagnosis.incidents, ...diagnosis.abandoned].flatMap(({ lock, abandoned: why }) =>
     why === undefined ? [] : [[lock, why] as const],
   );
@@ -80,22 +100,22 @@ export async function readBriefDiagnosis(
       (Date.parse(ledAgain ?? time) >= nowMs - agoMs || (ongoing && pods.get(pod ?? '') != null)),
   );
   const diagnosed = [...Map.groupBy(incidents, ({ lock }) => lock)].map(([lock, ofLock]) => {
-    const restarts = describeRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
+    const restarts = describeRepeatedHolderRestarts(pods.get(holders.get(lock) ?? '') ?? null, ofLock, nowMs);
     return [lock, { open: ofLock.filter(({ ongoing }) => ongoing), restarts }] as const;
   });
   return { incidents, evidence: whole, diagnosed: new Map(diagnosed), abandoned: new Map(abandoned) };
 }
 
 async function readPod(
-  { client }: ClusterScope,
+  { client }: ClientAndNamespaces,
   key: string,
   { facts }: DiagnosisEvidence,
   nowMs: number,
 ): Promise<Pod | null> {
   const [namespace = '', name = ''] = key.split('/');
-  const pod = await readPodNamed(client, { namespace, name });
+  const pod = await readPodByName(client, { namespace, name });
   if (pod === null) return null;
-  const lease = await orNull(readNodeLease(client, pod));
-  facts.push(...podFacts(pod, nowMs), ...nodeFacts(key, lease, nowMs));
+  const lease = await nullOnKubeError(readNodeLease(client, pod));
+  facts.push(...lifecycleFactsOfPod(pod, nowMs), ...factsFromNodeLease(key, lease, nowMs));
   return pod;
 }

@@ -1,32 +1,32 @@
 /** Finds the candidates of each lock without logs, and reads those pods that are suspect. */
-import { readPodNamed } from '../../../../api-server/pod-reports.ts';
+import { readPodByName } from '../../../../api-server/pod-reports.ts';
 import { coreEvents } from '../../../../api-server/resources.ts';
-import { describeLock, releasedLeaseMs } from '../../../../core/lock.ts';
-import { renewalStampedAt } from '../../../../core/stamps.ts';
-import { candidatesIn } from '../../../../reports/diagnosis/candidates.ts';
-import { takeoverGraceMs } from '../../../../reports/diagnosis/classify.ts';
-import { addEvent } from '../../../../reports/diagnosis/event-facts.ts';
+import { describeLock, releasedLeaseDurationMs } from '../../../../core/lock.ts';
+import { serverTimeOfLastRenewal } from '../../../../core/stamps.ts';
+import { findCandidatesByLock } from '../../../../reports/diagnosis/candidates.ts';
+import { allowedLeaderlessTimeMs } from '../../../../reports/diagnosis/classify.ts';
+import { addEvidenceFromKubernetesEvent } from '../../../../reports/diagnosis/event-facts.ts';
 import {
-  noEvidence,
-  type Acquisition,
+  emptyDiagnosisEvidence,
+  type LockAcquisition,
   type DiagnosisEvidence,
 } from '../../../../reports/diagnosis/evidence.ts';
-import { describeRivals, isSharedByDesign } from '../../../../reports/diagnosis/rivals.ts';
-import { roundingMs, usualLeaseMs } from '../../../../reports/diagnosis/timing.ts';
-import type { Candidate } from '../../../../reports/history/candidates.ts';
-import { counted } from '../../../../text/print/words.ts';
-import type { ElectionHazards } from '../../../history/lock-findings.ts';
+import { describeCompetingWorkloads, isLockSharedByDesign } from '../../../../reports/diagnosis/rivals.ts';
+import { kubernetesTimestampResolutionMs, usualLeaseMs } from '../../../../reports/diagnosis/timing.ts';
+import type { ElectionCandidatePod } from '../../../../reports/history/candidates.ts';
+import { countWithNoun } from '../../../../text/print/words.ts';
+import type { ElectionRiskMessages } from '../../../history/lock-findings.ts';
 import type { LockHistory } from '../../../history/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { holderAt, presentHolder } from '../pods/holder.ts';
-import { isSuccessor, type WorkloadPod, type Workloads } from '../pods/workloads.ts';
-import { listEach } from '../read.ts';
-import type { ClusterReading } from '../reading.ts';
+import { holderOfLockAtTime, currentHolderOfLock } from '../pods/holder.ts';
+import { isPodOfNewerRevision, type WorkloadPod, type WorkloadPodStore } from '../pods/workloads.ts';
+import { forEachListedObject } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
 import {
-  restartsOften,
-  hazardsWhileHeld,
-  hazardsWhileVacant,
-  type ReadWorkloadPod,
+  hasPodRestartedRepeatedly,
+  rolloutRisksOfHeldLock,
+  candidateRisksOfLeaderlessLock,
+  type WorkloadPodWithObject,
 } from './replica-findings.ts';
 import { describeRenamedLock, type LockWithLeader } from './two-locks.ts';
 
@@ -36,12 +36,12 @@ const podReadsMax = 200;
 const unchecked = 'stuck rollouts and idle candidates were not checked';
 
 /** The hazards of `elections`, by lock. `evidence` is that of `readBriefDiagnosis`. */
-export async function readCandidateHazards(
-  reading: ClusterReading,
+export async function readCandidatePodRisks(
+  reading: BestEffortClusterReader,
   loader: LockLoader,
   elections: readonly LockHistory[],
   evidence: DiagnosisEvidence,
-): Promise<ReadonlyMap<string, ElectionHazards>> {
+): Promise<ReadonlyMap<string, ElectionRiskMessages>> {
   const { workloads, index, error } = loader.pods;
   if (workloads === null) {
     reading.note(unchecked, error);
@@ -49,7 +49,7 @@ export async function readCandidateHazards(
   }
   const acquisitions = evidence.acquisitions.concat(elections.flatMap((each) => knownTerms(each, loader)));
   const isListed = (namespace: string): boolean => index.namespaces?.includes(namespace) ?? true;
-  const candidates = candidatesIn({ ...evidence, acquisitions }, workloads.all(), isListed);
+  const candidates = findCandidatesByLock({ ...evidence, acquisitions }, workloads.all(), isListed);
   const locks = elections.map((history) => {
     const ofLock = candidates.get(describeLock(history.lock)) ?? [];
     return { history, candidates: ofLock, holder: lastHolderOf(history, ofLock, loader) };
@@ -59,13 +59,13 @@ export async function readCandidateHazards(
   );
   if (unknown.length > 0)
     reading.note(
-      `idle candidates were not checked for ${counted(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
+      `idle candidates were not checked for ${countWithNoun(unknown.length, 'released lock')}, because the last holder’s pod is not known`,
     );
   const reader = new CandidateReader(reading, loader, workloads, locks);
-  const hazards = new Map<string, ElectionHazards>();
+  const hazards = new Map<string, ElectionRiskMessages>();
   for (const each of locks) {
     const lock = describeLock(each.history.lock);
-    const rivals = describeRivals(lock, each.candidates);
+    const rivals = describeCompetingWorkloads(lock, each.candidates);
     const ofReplicas = await reading.attempt(unchecked, reader.read(each));
     hazards.set(lock, { ...(rivals !== null && { 'two-workloads': rivals }), ...ofReplicas });
   }
@@ -74,19 +74,19 @@ export async function readCandidateHazards(
 
 interface WantedLock {
   readonly history: LockHistory;
-  readonly candidates: readonly Candidate[];
+  readonly candidates: readonly ElectionCandidatePod[];
   /** The lock's present holder, or the last one if it is free. Null if that pod is not known. */
-  readonly holder: Candidate | null;
+  readonly holder: ElectionCandidatePod | null;
 }
 
 /** The terms that outlast Events: those in the shared facts, and the last one that the command has seen itself. */
-function knownTerms(history: LockHistory, loader: LockLoader): readonly Acquisition[] {
+function knownTerms(history: LockHistory, loader: LockLoader): readonly LockAcquisition[] {
   const { lock, memory, last, lastHeld } = history;
   const termOf = (
     holder: string,
     found: Pick<WorkloadPod, 'namespace' | 'name'> | null,
     atMs: number,
-  ): Acquisition[] => {
+  ): LockAcquisition[] => {
     const pod = found && `${found.namespace}/${found.name}`;
     if (pod === null || Number.isNaN(atMs)) return [];
     return [
@@ -97,18 +97,18 @@ function knownTerms(history: LockHistory, loader: LockLoader): readonly Acquisit
     .filter(({ uid }) => uid === last?.state.uid)
     .flatMap(({ holder, pod, acquireTime }) => termOf(holder, pod, Date.parse(acquireTime ?? '')));
   const { holder = null, acquireTime = null } = lastHeld?.record ?? {};
-  const heldMs = last && renewalStampedAt(last.state);
+  const heldMs = last && serverTimeOfLastRenewal(last.state);
   if (holder === null || heldMs === null) return shared;
-  const pod = loader.pods.index.resolve(holderAt(history, holder, heldMs, loader.now()));
+  const pod = loader.pods.index.resolve(holderOfLockAtTime(history, holder, heldMs, loader.now()));
   return [...shared, ...termOf(holder, pod, Math.min(acquireTime?.at ?? heldMs, heldMs))];
 }
 
 function lastHolderOf(
   history: LockHistory,
-  candidates: readonly Candidate[],
+  candidates: readonly ElectionCandidatePod[],
   loader: LockLoader,
-): Candidate | null {
-  const holder = presentHolder(history, loader.now());
+): ElectionCandidatePod | null {
+  const holder = currentHolderOfLock(history, loader.now());
   if (holder === null) return candidates.findLast(({ did }) => did === 'held') ?? null;
   const found = loader.pods.index.resolve(holder);
   return (found && candidates.find(({ pod }) => pod === `${found.namespace}/${found.name}`)) ?? null;
@@ -116,36 +116,38 @@ function lastHolderOf(
 
 /** Whether the holder has renewed the lock. The holder of a mutex or a timer writes it only once. */
 function isRenewed({ record }: LockHistory): boolean {
-  return (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= roundingMs;
+  return (
+    (record?.renewTime?.at ?? 0) - (record?.acquireTime?.at ?? Infinity) >= kubernetesTimestampResolutionMs
+  );
 }
 
 /** Since when a lock has had no leader. Null unless it is an election, and has been vacant for longer than a candidate needs. */
 function vacancyOf(history: LockHistory, loader: LockLoader) {
   const { last, record, lastHeld } = history;
-  const sinceMs = last && renewalStampedAt(last.state);
+  const sinceMs = last && serverTimeOfLastRenewal(last.state);
   const isReleased = record?.holder == null;
-  const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseMs : isRenewed(history);
+  const isElection = isReleased ? record?.leaseDurationMs === releasedLeaseDurationMs : isRenewed(history);
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
   // A new candidate waits for the whole lease of a holder that has not released the lock.
-  const waitMs = isReleased ? takeoverGraceMs(leaseMs) : leaseMs + takeoverGraceMs(0);
+  const waitMs = isReleased ? allowedLeaderlessTimeMs(leaseMs) : leaseMs + allowedLeaderlessTimeMs(0);
   if (sinceMs === null || !isElection || loader.now().min - sinceMs < waitMs) return null;
-  return presentHolder(history, loader.now())?.isLive === true
+  return currentHolderOfLock(history, loader.now())?.isLive === true
     ? null
     : { sinceMs, isReleased, graceMs: waitMs };
 }
 
 class CandidateReader {
-  readonly #reading: ClusterReading;
+  readonly #reading: BestEffortClusterReader;
   readonly #loader: LockLoader;
-  readonly #workloads: Workloads;
+  readonly #workloads: WorkloadPodStore;
   /** The locks that each workload holds. */
   readonly #led: ReadonlyMap<string, readonly LockWithLeader[]>;
-  readonly #pods = new Map<string, ReadWorkloadPod | null>();
+  readonly #pods = new Map<string, WorkloadPodWithObject | null>();
 
   constructor(
-    reading: ClusterReading,
+    reading: BestEffortClusterReader,
     loader: LockLoader,
-    workloads: Workloads,
+    workloads: WorkloadPodStore,
     locks: readonly WantedLock[],
   ) {
     this.#reading = reading;
@@ -158,7 +160,7 @@ class CandidateReader {
   }
 
   /** @throws KubeError */
-  async read({ history, candidates, holder }: WantedLock): Promise<ElectionHazards> {
+  async read({ history, candidates, holder }: WantedLock): Promise<ElectionRiskMessages> {
     if (holder === null) return {};
     const replicas = candidates.flatMap(({ pod, workload, state }) =>
       workload === holder.workload && state === 'runs' ? (this.#workloads.get(pod) ?? []) : [],
@@ -169,7 +171,7 @@ class CandidateReader {
     const hazards =
       vacancy === null
         ? await this.#whileHeld(history, holder, replicas, led)
-        : hazardsWhileVacant(
+        : candidateRisksOfLeaderlessLock(
             await this.#readPods(replicas),
             { ...vacancy, holder: name, holdsOtherLock: led.length > 0 },
             this.#loader.now().min,
@@ -180,21 +182,22 @@ class CandidateReader {
 
   async #whileHeld(
     history: LockHistory,
-    holder: Candidate,
+    holder: ElectionCandidatePod,
     replicas: readonly WorkloadPod[],
     led: readonly LockWithLeader[],
-  ): Promise<ElectionHazards> {
+  ): Promise<ElectionRiskMessages> {
     const listed = this.#workloads.get(holder.pod);
     if (history.record?.holder == null || listed === null) return {};
     const own = led.find(({ lock }) => lock === describeLock(history.lock));
-    const hasOlderLeader = own !== undefined && led.some(({ leader }) => isSuccessor(listed, leader));
-    if (!hasOlderLeader && !replicas.some((each) => isSuccessor(each, listed))) return {};
+    const hasOlderLeader =
+      own !== undefined && led.some(({ leader }) => isPodOfNewerRevision(listed, leader));
+    if (!hasOlderLeader && !replicas.some((each) => isPodOfNewerRevision(each, listed))) return {};
     const read = await this.#readPods(replicas);
     const leader = read.find(({ pod }) => pod === holder.pod);
     if (leader === undefined) return {};
     const others = read.filter((each) => each !== leader);
     return {
-      ...hazardsWhileHeld(leader, others, this.#loader.now().min),
+      ...rolloutRisksOfHeldLock(leader, others, this.#loader.now().min),
       ...(hasOlderLeader && { 'two-locks': describeRenamedLock(own, led, read) }),
     };
   }
@@ -202,15 +205,15 @@ class CandidateReader {
   #ledLock({ history, candidates, holder }: WantedLock): LockWithLeader | null {
     const lock = describeLock(history.lock);
     const leader = holder && this.#workloads.get(holder.pod);
-    const isLive = presentHolder(history, this.#loader.now())?.isLive === true;
-    if (leader === null || !isLive || !isRenewed(history) || isSharedByDesign(lock)) return null;
+    const isLive = currentHolderOfLock(history, this.#loader.now())?.isLive === true;
+    if (leader === null || !isLive || !isRenewed(history) || isLockSharedByDesign(lock)) return null;
     const earlierPods = candidates.flatMap(({ pod, workload, did }) =>
       did === 'held' && workload === leader.workload && pod !== leader.pod ? pod : [],
     );
     return { lock, createdMs: history.last?.state.createdAt ?? 0, leader, earlierPods };
   }
 
-  async #readPods(replicas: readonly WorkloadPod[]): Promise<readonly ReadWorkloadPod[]> {
+  async #readPods(replicas: readonly WorkloadPod[]): Promise<readonly WorkloadPodWithObject[]> {
     const unread = replicas.filter(({ pod }) => !this.#pods.has(pod));
     if (this.#pods.size + unread.length > podReadsMax) {
       this.#reading.note(
@@ -222,27 +225,30 @@ class CandidateReader {
     return replicas.flatMap(({ pod }) => this.#pods.get(pod) ?? []);
   }
 
-  async #readPod(replica: WorkloadPod): Promise<ReadWorkloadPod | null> {
-    const object = await readPodNamed(this.#reading.client, replica);
+  async #readPod(replica: WorkloadPod): Promise<WorkloadPodWithObject | null> {
+    const object = await readPodByName(this.#reading.client, replica);
     if (object === null || object.metadata?.deletionTimestamp != null) return null;
     const isKilled =
-      restartsOften(object) && (await this.#reading.attempt(unchecked, this.#isKilledByProbe(replica)));
+      hasPodRestartedRepeatedly(object) &&
+      (await this.#reading.attempt(unchecked, this.#isKilledByProbe(replica)));
     return { ...replica, object, isKilledByProbe: isKilled === true };
   }
 
   async #isKilledByProbe({ namespace, name }: WorkloadPod): Promise<boolean> {
-    const evidence = noEvidence();
+    const evidence = emptyDiagnosisEvidence();
     const events = { ...coreEvents, namespace, fieldSelector: `involvedObject.name=${name}` };
-    await listEach(this.#reading.client, events, ({ object }) => addEvent(evidence, object));
+    await forEachListedObject(this.#reading.client, events, ({ object }) =>
+      addEvidenceFromKubernetesEvent(evidence, object),
+    );
     return evidence.facts.some((fact) => fact.kind === 'probeKill' && fact.pod === `${namespace}/${name}`);
   }
 }
 
 /** Teams give their pods the same names, so a finding is uncertain if only a name has led to a pod in another namespace. */
-function markedAsGuess(hazards: ElectionHazards, namespace: string): ElectionHazards {
+function markedAsGuess(hazards: ElectionRiskMessages, namespace: string): ElectionRiskMessages {
   const marked = Object.entries(hazards).map(([code, message]) => [
     code,
     message && `if the holder is in ${namespace}, which is a guess from names: ${message}`,
   ]);
-  return Object.fromEntries(marked) as ElectionHazards;
+  return Object.fromEntries(marked) as ElectionRiskMessages;
 }

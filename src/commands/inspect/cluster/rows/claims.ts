@@ -4,46 +4,51 @@
  * INVARIANT: an answer is null if it depends on something that could not be read.
  */
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../../../core/lock.ts';
-import { secondIntervalOf, serverMs, type Interval } from '../../../../core/time.ts';
-import { dualLockKindOf } from '../../../../enforcement/failover/dual-lock.ts';
-import { missingPermission } from '../../../../enforcement/failover/obstacles.ts';
-import { failoverOutlookOf, type FailoverOutlook } from '../../../../enforcement/failover/outlook.ts';
+import { oneSecondIntervalFrom, serverMs, type Interval } from '../../../../core/time.ts';
+import { legacyLockKindAlsoHeld } from '../../../../enforcement/failover/dual-lock.ts';
+import { missingPatchPermissionMessage } from '../../../../enforcement/failover/obstacles.ts';
+import {
+  forecastFailoverIfHolderDies,
+  type FailoverForecast,
+} from '../../../../enforcement/failover/outlook.ts';
 import {
   protectionOf,
-  protectionWithoutDuration,
+  protectionWithoutLeaseDuration,
   type Protection,
 } from '../../../../enforcement/claims/protection.ts';
 import { theftMethodsFor, type TheftTarget } from '../../../../enforcement/claims/thefts.ts';
 import type { EffectivePolicy } from '../../../../policy/effective.ts';
-import { waitForExpiry } from '../../../../policy/policy.ts';
-import { lacksReleasePermission } from '../policies.ts';
-import type { Snapshot } from '../snapshot.ts';
+import { defaultDeadHolderSettings } from '../../../../policy/policy.ts';
+import { lacksPermissionToReleaseLocks } from '../policies.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
 
-export function theftTargetIn(
-  { locks, seenAt, context, objects }: Snapshot,
+export function theftSimulationInputsFor(
+  { locks, seenAt, context, objects }: ClusterSnapshot,
   lock: LockRef,
 ): TheftTarget & { readonly now: Interval } {
   const key = describeLock(lock);
   return {
     lock,
     memory: locks.memoryOf(lock),
-    now: locks.serverTimeAt(seenAt[lock.kind]) ?? secondIntervalOf(serverMs(objects.nowMs)),
+    now: locks.serverTimeAt(seenAt[lock.kind]) ?? oneSecondIntervalFrom(serverMs(objects.nowMs)),
     holder: context.accounts.get(key) ?? null,
     holderProcess: context.holderDetails?.get(key)?.process ?? 'running',
   };
 }
 
 /** Whether it is known what checks the writes to locks (the webhook, the stand-in or nothing), and by which settings. */
-export function isJudgeKnown({ own: { state, doubt, guard, standIn } }: Snapshot): boolean {
-  if (state === 'NotInstalled' && standIn === 'Off' && guard.webhook === 'absent') return true;
+export function isEnforcementStateKnown({
+  own: { state, doubt, installation, standIn },
+}: ClusterSnapshot): boolean {
+  if (state === 'NotInstalled' && standIn === 'Off' && installation.webhook === 'absent') return true;
   // A wrong namespace hides the heartbeat and the suspension.
   if (doubt !== null || state === 'Elsewhere') return false;
-  return guard.webhook === 'called' || guard.isSuspended || standIn !== 'Unknown';
+  return installation.webhook === 'called' || installation.isSuspended || standIn !== 'Unknown';
 }
 
-export function protectionIn(snapshot: Snapshot, lock: LockRef): Protection | null {
+export function lockProtectionInSnapshot(snapshot: ClusterSnapshot, lock: LockRef): Protection | null {
   const { leaseless, policies, hasFacts } = snapshot.context;
-  const target = theftTargetIn(snapshot, lock);
+  const target = theftSimulationInputsFor(snapshot, lock);
   const isLeaseless = leaseless.has(describeLock(lock));
   // The API server does not send such an object to lockwarden, whatever the policies say.
   if (
@@ -54,47 +59,52 @@ export function protectionIn(snapshot: Snapshot, lock: LockRef): Protection | nu
       state: 'Nothing',
       gaps: [{ cause: isLeaseless ? 'Untimed' : 'NoRecord', ways: theftMethodsFor(lock), subjects: [] }],
     };
-  if (!isJudgeKnown(snapshot)) return null;
+  if (!isEnforcementStateKnown(snapshot)) return null;
   const protection = protectionOf(
-    snapshot.own.guard,
+    snapshot.own.installation,
     target,
     policies.store.effectiveFor(lock)?.settings ?? null,
   );
-  if (isLeaseless) return protectionWithoutDuration(lock, protection);
+  if (isLeaseless) return protectionWithoutLeaseDuration(lock, protection);
   if (hasFacts || protection.gaps.length === 0) return protection;
   const gaps = protection.gaps.filter(({ cause }) => cause !== 'HolderUnknown');
   return gaps.length === 0 ? null : { ...protection, gaps };
 }
 
-export function releasesEarly(effective: EffectivePolicy | null): boolean {
+export function policyReleasesDeadHolderLock(effective: EffectivePolicy | null): boolean {
   const action = effective?.deadHolder.action;
   return action === 'Release' || action === 'ReleaseSilent';
 }
 
 /** What would become of the lock if its holder died now. Null if that is not known, or if nobody holds the lock. */
-export function failoverOutlookIn(snapshot: Snapshot, lock: LockRef): FailoverOutlook | null {
+export function predictFailoverIfHolderDies(
+  snapshot: ClusterSnapshot,
+  lock: LockRef,
+): FailoverForecast | null {
   const { locks, context } = snapshot;
   const stateOf = (each: LockRef): LockState | null => locks.get(each)?.last?.state ?? null;
   const state = stateOf(lock);
   if (state === null || context.policies.errors.length > 0) return null;
   const effective = context.policies.store.effectiveFor(lock);
-  const obstacle = releasesEarly(effective) ? releaseObstacleIn(snapshot, lock.namespace) : null;
+  const obstacle = policyReleasesDeadHolderLock(effective)
+    ? releaseObstacleIn(snapshot, lock.namespace)
+    : null;
   const needsFacts = (effective?.deadHolder.action ?? 'Wait') !== 'Wait' && obstacle === null;
   if (obstacle === undefined || (needsFacts && !context.hasFacts)) return null;
-  return failoverOutlookOf({
+  return forecastFailoverIfHolderDies({
     kind: lock.kind,
     state,
     pod: locks.holderPod(lock),
-    deadHolder: effective?.deadHolder ?? waitForExpiry,
+    deadHolder: effective?.deadHolder ?? defaultDeadHolderSettings,
     obstacle,
-    olderKind: dualLockKindOf(lock, stateOf),
+    olderKind: legacyLockKindAlsoHeld(lock, stateOf),
     ...context.holderDetails?.get(describeLock(lock)),
   });
 }
 
 /** Why lockwarden releases no lock of a namespace early. Null if it does, and undefined if that is not known. */
 function releaseObstacleIn(
-  { own, objects, context }: Snapshot,
+  { own, objects, context }: ClusterSnapshot,
   namespace: string,
 ): string | null | undefined {
   if (own.state === 'Suspended') return 'lockwarden is suspended';
@@ -102,5 +112,10 @@ function releaseObstacleIn(
   if (own.doubt !== null || own.state === 'Elsewhere') return undefined;
   if (own.state === 'Down') return 'lockwarden does not answer';
   const stop = context.releaseStops.get(namespace);
-  return stop ?? (lacksReleasePermission(context.policies, namespace) ? missingPermission(namespace) : stop);
+  return (
+    stop ??
+    (lacksPermissionToReleaseLocks(context.policies, namespace)
+      ? missingPatchPermissionMessage(namespace)
+      : stop)
+  );
 }

@@ -7,28 +7,28 @@ import { configurationName } from '../../../../enforcement/cel/webhook-configura
 import { mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
 import type { DiagnosisEvidence } from '../../../../reports/diagnosis/evidence.ts';
 import { usualLeaseMs } from '../../../../reports/diagnosis/timing.ts';
-import type { ElectionHazards } from '../../../history/lock-findings.ts';
+import type { ElectionRiskMessages } from '../../../history/lock-findings.ts';
 import type { LockHistory } from '../../../history/lock-history.ts';
 import type { LockLoader } from '../lock-loader.ts';
 import type { LoadedPolicies } from '../policies.ts';
-import { listEach } from '../read.ts';
-import type { ClusterReading } from '../reading.ts';
-import type { SnapshotFindings } from '../snapshot.ts';
-import { readCandidateHazards } from './candidate-hazards.ts';
-import { readLockEvents } from './lock-events.ts';
-import { webhookHazard, type ForeignWebhook } from './other-webhooks.ts';
+import { forEachListedObject } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import type { EvidenceForLockFindings } from '../snapshot.ts';
+import { readCandidatePodRisks } from './candidate-hazards.ts';
+import { readLockFindingsFromEvents } from './lock-events.ts';
+import { describeWebhookRiskToRenewals, type ThirdPartyWebhook } from './other-webhooks.ts';
 
 /** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.37.0/pkg/features/kube_features.go (ManifestBasedAdmissionControlConfig) */
 const webhooksFromFilesMinor = 37;
 
 /** Finds the risks to each election. `evidence` comes from `readBriefDiagnosis`. */
-export async function readHazards(
-  reading: ClusterReading,
+export async function readElectionRisks(
+  reading: BestEffortClusterReader,
   loader: LockLoader,
   policies: LoadedPolicies,
   evidence: DiagnosisEvidence,
-): Promise<Pick<SnapshotFindings, 'hazards' | 'blindSpots'>> {
-  const hazards = new Map<string, ElectionHazards>();
+): Promise<Pick<EvidenceForLockFindings, 'hazards' | 'blindSpots'>> {
+  const hazards = new Map<string, ElectionRiskMessages>();
   const elections = [...loader.locks.all()].filter(
     ({ lock, record }) => record !== null && mayBeElectionLock(lock, reading.ownNamespace),
   );
@@ -36,10 +36,10 @@ export async function readHazards(
   const webhooks = await reading.attempt('other webhooks were not checked', readWebhooks(reading));
   const events = await reading.attempt(
     'earlier near misses were not checked',
-    readLockEvents(reading, loader.now().min),
+    readLockFindingsFromEvents(reading, loader.now().min),
   );
   const acquisitions = evidence.acquisitions.concat(events?.formerTerms ?? []);
-  const ofCandidates = await readCandidateHazards(reading, loader, elections, { ...evidence, acquisitions });
+  const ofCandidates = await readCandidatePodRisks(reading, loader, elections, { ...evidence, acquisitions });
   for (const history of elections) {
     const key = describeLock(history.lock);
     const webhook = webhooks && hazardOfWebhooks(history, webhooks, policies);
@@ -55,7 +55,7 @@ export async function readHazards(
   return { hazards, blindSpots: await readBlindSpots(reading) };
 }
 
-async function readBlindSpots({ client }: ClusterReading): Promise<readonly string[]> {
+async function readBlindSpots({ client }: BestEffortClusterReader): Promise<readonly string[]> {
   const { body } = await client.request({ method: 'GET', path: '/version' });
   const version: VersionInfo = fieldsOf(body);
   // Providers append to the minor version, as in `37+`. An API server that does not say its version may be a new one.
@@ -63,11 +63,11 @@ async function readBlindSpots({ client }: ClusterReading): Promise<readonly stri
   return isOlder ? [] : ['webhooks that the API server loads from files, because the API does not list them'];
 }
 
-async function readWebhooks({ client }: ClusterReading): Promise<readonly ForeignWebhook[]> {
-  const webhooks: ForeignWebhook[] = [];
+async function readWebhooks({ client }: BestEffortClusterReader): Promise<readonly ThirdPartyWebhook[]> {
+  const webhooks: ThirdPartyWebhook[] = [];
   const resources = { validating: webhookConfigurations, mutating: mutatingWebhookConfigurations };
   for (const [type, resource] of Object.entries(resources)) {
-    await listEach(client, resource, ({ name, object }) => {
+    await forEachListedObject(client, resource, ({ name, object }) => {
       if (type === 'validating' && name === configurationName) return;
       const configuration = `${type}webhookconfiguration/${name}`;
       for (const entry of object.webhooks ?? []) webhooks.push({ configuration, entry });
@@ -78,10 +78,12 @@ async function readWebhooks({ client }: ClusterReading): Promise<readonly Foreig
 
 function hazardOfWebhooks(
   { lock, last, lastHeld }: LockHistory,
-  webhooks: readonly ForeignWebhook[],
+  webhooks: readonly ThirdPartyWebhook[],
   { store, errors }: LoadedPolicies,
 ): string | null {
   const namespaceLabels = errors.length === 0 ? store.labelsOf(lock.namespace) : null;
   const leaseMs = lastHeld?.record.leaseDurationMs ?? usualLeaseMs;
-  return last && webhookHazard(webhooks, { lock, object: last.object, leaseMs, namespaceLabels });
+  return (
+    last && describeWebhookRiskToRenewals(webhooks, { lock, object: last.object, leaseMs, namespaceLabels })
+  );
 }

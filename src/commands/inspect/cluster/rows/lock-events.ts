@@ -3,30 +3,30 @@ import type { CoreEvent } from '../../../../api-server/objects.ts';
 import type { WatchedResource } from '../../../../api-server/resource.ts';
 import { coreEvents } from '../../../../api-server/resources.ts';
 import { flappingWindowMs } from '../../../../core/flapping.ts';
-import type { Acquisition } from '../../../../reports/diagnosis/evidence.ts';
+import type { LockAcquisition } from '../../../../reports/diagnosis/evidence.ts';
 import { printable } from '../../../../text/print/text.ts';
-import { instantText } from '../../../../text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import {
-  flappingReason,
-  formerPodAnnotation,
-  twoWorkloadsReason,
+  lockFlappingEventReason,
+  formerHolderPodAnnotation,
+  twoWorkloadsOneLockEventReason,
 } from '../../../../reports/records/holder-changes.ts';
-import { nearMissReason } from '../../../../reports/records/near-miss.ts';
+import { lockNearlyLostEventReason } from '../../../../reports/records/near-miss.ts';
 import {
-  evidenceAnnotation,
-  sharedIdentityReason,
-  sharedShownMs,
+  sharedIdentityEvidenceAnnotation,
+  sharedIdentityEventReason,
+  sharedIdentityEvidenceMaxAgeMs,
 } from '../../../../reports/records/shared-identity.ts';
-import { listEach, type ClusterScope } from '../read.ts';
+import { forEachListedObject, type ClientAndNamespaces } from '../read.ts';
 
 /** What Events say about locks. The key of each map is the lock. */
-export interface LockEvents {
+export interface LockFindingsFromEvents {
   /** A sentence about the latest near miss that a replica has seen. */
   readonly nearMisses: ReadonlyMap<string, string>;
   /** A sentence, if a replica has seen the lock flap within the last window. */
   readonly flapping: ReadonlyMap<string, string>;
   /** The terms after which a replica has seen a lock move to another workload. */
-  readonly formerTerms: readonly Acquisition[];
+  readonly formerTerms: readonly LockAcquisition[];
 }
 
 /** LIMIT: lockwarden's notes are shorter, but anybody in a namespace can write an Event. */
@@ -34,12 +34,15 @@ const noteMax = 200;
 const evidenceMax = 900;
 
 /** @throws KubeError */
-export async function readLockEvents(scope: ClusterScope, nowMs: number): Promise<LockEvents> {
+export async function readLockFindingsFromEvents(
+  scope: ClientAndNamespaces,
+  nowMs: number,
+): Promise<LockFindingsFromEvents> {
   const messageOf = ({ message = '' }: CoreEvent): string => printable(message, noteMax);
-  const nearMisses = await readNotes(scope, nearMissReason, messageOf);
-  const flapping = await readNotes(scope, flappingReason, messageOf);
-  const moves = await readNotes(scope, twoWorkloadsReason, (event) =>
-    printable(event.metadata?.annotations?.[formerPodAnnotation] ?? '', evidenceMax),
+  const nearMisses = await readNotes(scope, lockNearlyLostEventReason, messageOf);
+  const flapping = await readNotes(scope, lockFlappingEventReason, messageOf);
+  const moves = await readNotes(scope, twoWorkloadsOneLockEventReason, (event) =>
+    printable(event.metadata?.annotations?.[formerHolderPodAnnotation] ?? '', evidenceMax),
   );
   return {
     nearMisses: latestSentences(nearMisses),
@@ -57,14 +60,16 @@ export async function readLockEvents(scope: ClusterScope, nowMs: number): Promis
 }
 
 /** The evidence of the shared identities that replicas still see at `nowMs`, by lock. @throws KubeError */
-export async function readSharedIdentities(
-  scope: ClusterScope,
+export async function readSharedHolderIdentityEvents(
+  scope: ClientAndNamespaces,
   nowMs: number,
 ): Promise<ReadonlyMap<string, string>> {
-  const notes = await readNotes(scope, sharedIdentityReason, (event) =>
-    printable(event.metadata?.annotations?.[evidenceAnnotation] ?? '', evidenceMax),
+  const notes = await readNotes(scope, sharedIdentityEventReason, (event) =>
+    printable(event.metadata?.annotations?.[sharedIdentityEvidenceAnnotation] ?? '', evidenceMax),
   );
-  const current = notes.filter(({ atMs, note }) => note !== '' && nowMs - atMs < sharedShownMs);
+  const current = notes.filter(
+    ({ atMs, note }) => note !== '' && nowMs - atMs < sharedIdentityEvidenceMaxAgeMs,
+  );
   // The newest Event wins, because a proof comes after the suspicion, and replicas may go on updating both.
   const sorted = current.toSorted((a, b) => a.firstMs - b.firstMs);
   return new Map(sorted.map(({ lock, note }) => [lock, note]));
@@ -80,12 +85,12 @@ interface Note {
 
 /** lockwarden's Events with one reason, oldest first. */
 async function readNotes(
-  scope: ClusterScope,
+  scope: ClientAndNamespaces,
   reason: string,
   noteOf: (event: CoreEvent) => string,
 ): Promise<readonly Note[]> {
   const notes: Note[] = [];
-  await listEach(scope.client, eventsWith(reason, scope), ({ namespace, object }) => {
+  await forEachListedObject(scope.client, eventsWith(reason, scope), ({ namespace, object }) => {
     const { kind = '', namespace: ofLock, name = '' } = object.involvedObject ?? {};
     const firstMs = Date.parse(object.eventTime ?? '');
     const atMs = Date.parse(object.series?.lastObservedTime ?? '') || firstMs;
@@ -98,10 +103,12 @@ async function readNotes(
 }
 
 function latestSentences(notes: readonly Note[]): ReadonlyMap<string, string> {
-  return new Map(notes.map(({ lock, atMs, note }) => [lock, `${note} (seen at ${instantText(atMs)})`]));
+  return new Map(
+    notes.map(({ lock, atMs, note }) => [lock, `${note} (seen at ${formatRfc3339Seconds(atMs)})`]),
+  );
 }
 
-function eventsWith(reason: string, { namespace }: ClusterScope): WatchedResource<CoreEvent> {
+function eventsWith(reason: string, { namespace }: ClientAndNamespaces): WatchedResource<CoreEvent> {
   return { ...coreEvents, namespace, fieldSelector: `reason=${reason}` };
 }
 

@@ -1,47 +1,51 @@
 /** Builds one row for each lock of a cluster: its holder, lease state, policies, protection and findings. Pure. */
 import { describeLock, hasRecordInAnnotation, type LockRef } from '../../../../core/lock.ts';
-import type { FoundHolder, LeaselessLock } from '../../../../core/locks/leaseless-holders.ts';
-import type { LeaselessProgram } from '../../../../core/locks/leaseless.ts';
+import type { HolderWithPodState, DurationlessLock } from '../../../../core/locks/leaseless-holders.ts';
+import type { DurationlessLockProgram } from '../../../../core/locks/leaseless.ts';
 import { mayBeLock } from '../../../../core/locks/registry.ts';
 import type { Interval } from '../../../../core/time.ts';
-import type { FailoverOutlook } from '../../../../enforcement/failover/outlook.ts';
+import type { FailoverForecast } from '../../../../enforcement/failover/outlook.ts';
 import type { ProtectionGap } from '../../../../enforcement/claims/gaps.ts';
-import { lockViewOf, printableName, type LockView } from '../../../../enforcement/judge/lock-view.ts';
+import {
+  lockDisplayStateOf,
+  printableTruncatedName,
+  type LockDisplayState,
+} from '../../../../enforcement/judge/lock-view.ts';
 import type { ProtectionState } from '../../../../enforcement/claims/protection.ts';
 import { isAddOnLock } from '../../../../policy/add-ons.ts';
 import { isNodeLease, whyExcluded } from '../../../../policy/built-in.ts';
-import { isCamel } from '../../../history/client-form.ts';
-import { neededPolicy } from '../../../history/exception.ts';
-import { isProblem } from '../../../history/finding-codes.ts';
+import { hasApacheCamelLabel } from '../../../history/client-form.ts';
+import { policyYamlForApacheCamelLock } from '../../../history/exception.ts';
+import { findingNeedsAttention } from '../../../history/finding-codes.ts';
 import type { LockFinding } from '../../../history/lock-findings.ts';
 import type { LockHistory } from '../../../history/lock-history.ts';
 import { compareLocksByName } from '../../../history/lock-store.ts';
-import { onePodPolicy } from '../../../history/one-pod-policy.ts';
+import { onePodPerIdentityPolicyYaml } from '../../../history/one-pod-policy.ts';
 import type { KnownLockState } from '../../../history/seen-write.ts';
-import { presentHolder, type Holder } from '../pods/holder.ts';
+import { currentHolderOfLock, type HolderPodClues } from '../pods/holder.ts';
 import type { HolderPod } from '../pods/pod-index.ts';
-import type { Snapshot } from '../snapshot.ts';
-import { failoverOutlookIn, protectionIn } from './claims.ts';
-import { findingsAbout, leaselessFindings } from './row-findings.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { predictFailoverIfHolderDies, lockProtectionInSnapshot } from './claims.ts';
+import { findingsForLockRow, findingsForDurationlessLock } from './row-findings.ts';
 
 /** The program and the holders of a lock without lease semantics. Its texts are safe to print. */
-export interface LeaselessView {
-  readonly program: LeaselessProgram;
-  readonly holders: readonly Pick<FoundHolder, 'identity' | 'role' | 'pod'>[];
+export interface DurationlessLockHolders {
+  readonly program: DurationlessLockProgram;
+  readonly holders: readonly Pick<HolderWithPodState, 'identity' | 'role' | 'pod'>[];
 }
 
-export interface LockRow extends LockView, ShownProtection {
+export interface LockRow extends LockDisplayState, ShownProtection {
   readonly pod: HolderPod | null;
   readonly renewedEveryMs: number | null;
   /** Bounds on the holder's clock minus the API server's. Without a watch, they come from the field manager's last stamp. */
   readonly clockOffsetMs: Interval | null;
   readonly client: string | null;
   /** The outlook if the holder died now, according to policies and pods; null if the lock is free, or if that is not known. */
-  readonly ifHolderDies: FailoverOutlook | null;
+  readonly ifHolderDies: FailoverForecast | null;
   /** The fences that reject late writes of its old holders; null without permission to read fences. */
   readonly fences: readonly string[] | null;
   readonly findings: readonly LockFinding[];
-  readonly leaseless: LeaselessView | null;
+  readonly leaseless: DurationlessLockHolders | null;
 }
 
 interface ShownProtection {
@@ -61,7 +65,7 @@ interface ShownProtection {
 }
 
 /** The part of a snapshot that is about locks, and the part of a row that follows from it. */
-type SeenLocks = Omit<Snapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
+type SeenLocks = Omit<ClusterSnapshot, 'objects' | 'own' | 'hasAllLocks' | 'lockLimits'>;
 type PlainRow = Omit<LockRow, keyof ShownProtection | 'ifHolderDies'>;
 
 export interface LockProblem extends LockFinding {
@@ -69,15 +73,15 @@ export interface LockProblem extends LockFinding {
 }
 
 /** The rows of all locks that exist, by namespace, name and kind. */
-export function rowsOf(snapshot: Snapshot): readonly LockRow[] {
-  return locksIn(snapshot).flatMap((lock) => rowOf(snapshot, lock) ?? []);
+export function lockRowsOf(snapshot: ClusterSnapshot): readonly LockRow[] {
+  return locksIn(snapshot).flatMap((lock) => lockRowOf(snapshot, lock) ?? []);
 }
 
 /** The problems of all locks, in the same order. They do not depend on lockwarden's own objects. */
-export function problemsIn(seen: SeenLocks): readonly LockProblem[] {
+export function problemsOfAllLocks(seen: SeenLocks): readonly LockProblem[] {
   return locksIn(seen).flatMap((lock) =>
     (plainRowOf(seen, lock, true)?.findings ?? [])
-      .filter(({ code }) => isProblem(code))
+      .filter(({ code }) => findingNeedsAttention(code))
       .map((finding) => ({ lock: describeLock(lock), ...finding })),
   );
 }
@@ -90,10 +94,14 @@ function locksIn({ locks, context }: SeenLocks): readonly LockRef[] {
 }
 
 /** Null if the object does not exist, or is no lock. A ConfigMap or Endpoints object that has lost its record is none. */
-export function rowOf(snapshot: Snapshot, lock: LockRef): LockRow | null {
+export function lockRowOf(snapshot: ClusterSnapshot, lock: LockRef): LockRow | null {
   const row = plainRowOf(snapshot, lock, snapshot.objects.configuration.kind !== 'missing');
   return (
-    row && { ...row, ifHolderDies: failoverOutlookIn(snapshot, lock), ...shownProtection(snapshot, lock) }
+    row && {
+      ...row,
+      ifHolderDies: predictFailoverIfHolderDies(snapshot, lock),
+      ...shownProtection(snapshot, lock),
+    }
   );
 }
 
@@ -106,10 +114,10 @@ function plainRowOf(seen: SeenLocks, lock: LockRef, isRegistered: boolean): Plai
   return found !== undefined && hasRecordInAnnotation(lock.kind) ? rowWithoutRecord(found) : null;
 }
 
-function shownProtection(snapshot: Snapshot, lock: LockRef): ShownProtection {
+function shownProtection(snapshot: ClusterSnapshot, lock: LockRef): ShownProtection {
   const { locks, context, ownNamespace } = snapshot;
   const { record = null, last = null } = locks.get(lock) ?? {};
-  const { state = null, gaps = null } = protectionIn(snapshot, lock) ?? {};
+  const { state = null, gaps = null } = lockProtectionInSnapshot(snapshot, lock) ?? {};
   // The gaps tell of a missing lease only while lockwarden is called.
   const lacksLease =
     context.leaseless.has(describeLock(lock)) ||
@@ -118,7 +126,7 @@ function shownProtection(snapshot: Snapshot, lock: LockRef): ShownProtection {
       record.leaseDurationMs === null &&
       context.policies.store.effectiveFor(lock) !== null);
   // No policy covers lockwarden's own namespace, and a plain one would reject the takeovers that Camel makes by design.
-  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !isCamel(last?.object);
+  const isAddOn = isAddOnLock(lock) && lock.namespace !== ownNamespace && !hasApacheCamelLabel(last?.object);
   const arePoliciesKnown = knowsPolicies(snapshot, lock);
   return { protection: state, gaps, arePoliciesKnown, hasLease: !lacksLease, ...(isAddOn && { isAddOn }) };
 }
@@ -128,26 +136,30 @@ function knowsPolicies({ context, ownNamespace }: SeenLocks, lock: LockRef): boo
   return context.policies.errors.length === 0 || isNodeLease(lock) || lock.namespace === ownNamespace;
 }
 
-function rowWithoutRecord(found: LeaselessLock): PlainRow {
+function rowWithoutRecord(found: DurationlessLock): PlainRow {
   const { lock, state, program, holders } = found;
   const identities = [...new Set(holders.map(({ identity }) => identity))];
   return {
-    ...lockViewOf({ lock, state, observation: null, effective: null }, null),
-    ...(holders.length > 0 && { holder: printableName(identities.join(', ')), lease: 'untimed' }),
+    ...lockDisplayStateOf({ lock, state, observation: null, effective: null }, null),
+    ...(holders.length > 0 && { holder: printableTruncatedName(identities.join(', ')), lease: 'untimed' }),
     pod: identities.length === 1 ? (holders[0]?.pod ?? null) : null,
     renewedEveryMs: null,
     clockOffsetMs: null,
     client: program,
     fences: [],
-    findings: leaselessFindings(found),
-    leaseless: leaselessViewOf(found),
+    findings: findingsForDurationlessLock(found),
+    leaseless: durationlessLockHoldersOf(found),
   };
 }
 
-export function leaselessViewOf({ program, holders }: LeaselessLock): LeaselessView {
+export function durationlessLockHoldersOf({ program, holders }: DurationlessLock): DurationlessLockHolders {
   return {
     program,
-    holders: holders.map(({ identity, role, pod }) => ({ identity: printableName(identity), role, pod })),
+    holders: holders.map(({ identity, role, pod }) => ({
+      identity: printableTruncatedName(identity),
+      role,
+      pod,
+    })),
   };
 }
 
@@ -166,12 +178,12 @@ function rowWithRecord(
   const seen = locks.shown(lock, at)?.observation ?? null;
   // A watch may have shown a renewal after the moment of the snapshot, which would make the age negative.
   const observation = seen && { ...seen, ageMs: { ...seen.ageMs, max: Math.max(0, seen.ageMs.max) } };
-  const view = lockViewOf({ lock, state: last.state, observation, effective }, serverNow);
+  const view = lockDisplayStateOf({ lock, state: last.state, observation, effective }, serverNow);
   const key = describeLock(lock);
   const found = !hasRecordInAnnotation(lock.kind) ? context.leaseless.get(key) : undefined;
   // A watch may have shown another holder since the lock's pods were read.
   const leaseless = found !== undefined && view.leaseDurationMs === null ? ofHolder(found, history) : null;
-  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, presentHolder(history, serverNow));
+  const pod = leaseless?.holders[0]?.pod ?? podOf(snapshot, currentHolderOfLock(history, serverNow));
   const unguardedWhy = isRegistered
     ? whyNotJudged(view, snapshot)
     : 'lockwarden is not registered in this cluster';
@@ -183,7 +195,7 @@ function rowWithRecord(
     clockOffsetMs: history.clockOffset(),
     client: leaseless?.program ?? history.client()?.name ?? null,
     fences: context.fences && (context.fences.get(key) ?? []),
-    findings: findingsAbout({
+    findings: findingsForLockRow({
       view,
       pod,
       history,
@@ -194,21 +206,21 @@ function rowWithRecord(
       diagnosed: findings.diagnosed.get(key),
       abandoned: findings.abandoned.get(key),
       hazards: { ...findings.hazards.get(key), 'shared-identity': findings.sharedIdentities.get(key) },
-      onePodPolicy: () => onePodPolicy(lock, store),
+      onePodPolicy: () => onePodPerIdentityPolicyYaml(lock, store),
       leaseless,
-      policy: neededPolicy(lock, last.object, effective, context.accounts.get(key) ?? null),
+      policy: policyYamlForApacheCamelLock(lock, last.object, effective, context.accounts.get(key) ?? null),
     }),
-    leaseless: leaseless && leaselessViewOf(leaseless),
+    leaseless: leaseless && durationlessLockHoldersOf(leaseless),
   };
 }
 
 /** A pod that is missing from an outdated list may have started since. */
-function podOf({ pods, arePodsCurrent }: SeenLocks, holder: Holder | null): HolderPod | null {
+function podOf({ pods, arePodsCurrent }: SeenLocks, holder: HolderPodClues | null): HolderPod | null {
   const pod = holder && pods.resolve(holder);
   return pod?.state === 'gone' && !arePodsCurrent ? { ...pod, state: 'unknown' } : pod;
 }
 
-function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock {
+function ofHolder(found: DurationlessLock, { record }: LockHistory): DurationlessLock {
   const identity = record?.holder ?? null;
   if (identity === (found.holders[0]?.identity ?? null)) return found;
   return {
@@ -217,20 +229,20 @@ function ofHolder(found: LeaselessLock, { record }: LockHistory): LeaselessLock 
   };
 }
 
-function whyNotJudged(view: LockView, snapshot: SeenLocks): string | null {
+function whyNotJudged(view: LockDisplayState, snapshot: SeenLocks): string | null {
   return view.guarded || !knowsPolicies(snapshot, view) ? null : whyExcluded(view, snapshot.ownNamespace);
 }
 
-export function problemsOf({ findings }: LockRow): readonly LockFinding[] {
-  return findings.filter(({ code }) => isProblem(code));
+export function problemsOfLockRow({ findings }: LockRow): readonly LockFinding[] {
+  return findings.filter(({ code }) => findingNeedsAttention(code));
 }
 
 /** The findings that a list prints. It shows `unguarded` as the lock's protection. */
-export function shownFindings({ findings }: LockRow): readonly LockFinding[] {
+export function findingsToPrintForLock({ findings }: LockRow): readonly LockFinding[] {
   return findings.filter(({ code }) => code !== 'unguarded');
 }
 
 /** Only logs can show that a pod still fails to take such a lock, so it gets no all-clear. */
-export function isAbandoned({ findings }: Pick<LockRow, 'findings'>): boolean {
+export function isAbandonedLock({ findings }: Pick<LockRow, 'findings'>): boolean {
   return findings.some(({ code }) => code === 'abandoned');
 }

@@ -4,20 +4,25 @@
  */
 import type { KubeObject, LabelSelector, Webhook } from '../../../../api-server/objects.ts';
 import { labelsOf } from '../../../../api-server/resource.ts';
-import { kindTraits, type LockRef } from '../../../../core/lock.ts';
-import { seconds } from '../../../../core/message.ts';
-import { printableName } from '../../../../enforcement/judge/lock-view.ts';
-import { celVariables, conditionHolds } from '../../../policy-tests/model/expressions.ts';
-import { nameLabel, requirementsOf, selectorMatches, type Labels } from '../../../../policy/selector.ts';
-import { listed } from '../../../../text/print/words.ts';
+import { lockKindApiInfo, type LockRef } from '../../../../core/lock.ts';
+import { formatDurationInSeconds } from '../../../../core/message.ts';
+import { printableTruncatedName } from '../../../../enforcement/judge/lock-view.ts';
+import { jsonToCelVariables, evaluateCelCondition } from '../../../policy-tests/model/expressions.ts';
+import {
+  namespaceNameLabel,
+  selectorAsRequirements,
+  selectorMatches,
+  type Labels,
+} from '../../../../policy/selector.ts';
+import { joinAsEnglishList } from '../../../../text/print/words.ts';
 
-export interface ForeignWebhook {
+export interface ThirdPartyWebhook {
   /** The webhook's configuration as kubectl names it: `validatingwebhookconfiguration/NAME`. */
   readonly configuration: string;
   readonly entry: Webhook;
 }
 
-export interface RenewedLock {
+export interface LockForWebhookMatching {
   readonly lock: LockRef;
   readonly object: KubeObject;
   readonly leaseMs: number;
@@ -34,7 +39,10 @@ const patienceShare = 1 / 3;
 const namedMax = 3;
 
 /** Describes the webhooks whose outage would end the holder's term. Null if there are none. */
-export function webhookHazard(webhooks: readonly ForeignWebhook[], renewed: RenewedLock): string | null {
+export function describeWebhookRiskToRenewals(
+  webhooks: readonly ThirdPartyWebhook[],
+  renewed: LockForWebhookMatching,
+): string | null {
   const called = webhooks.flatMap((webhook) => calledFor(webhook, renewed) ?? []);
   const patienceMs = patienceShare * renewed.leaseMs;
   const alone = called.filter(({ failsClosed, timeoutMs }) => failsClosed || timeoutMs >= patienceMs);
@@ -47,7 +55,7 @@ export function webhookHazard(webhooks: readonly ForeignWebhook[], renewed: Rene
   const series = [...mutating, ...validating.sort((a, b) => b.timeoutMs - a.timeoutMs).slice(0, 1)];
   const totalMs = series.reduce((sum, { timeoutMs }) => sum + timeoutMs, 0);
   if (series.length === 0 || totalMs < patienceMs) return null;
-  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${seconds(totalMs)}: renewals go through ${namesOf(series)}`;
+  return `its leader loses it if other webhooks hang together, because their timeouts add up to ${formatDurationInSeconds(totalMs)}: renewals go through ${namesOf(series)}`;
 }
 
 interface CalledWebhook {
@@ -59,11 +67,14 @@ interface CalledWebhook {
 
 function namesOf(webhooks: readonly CalledWebhook[]): string {
   const more = webhooks.length > namedMax ? [`${webhooks.length - namedMax} more`] : [];
-  return listed([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
+  return joinAsEnglishList([...webhooks.slice(0, namedMax).map(({ description }) => description), ...more]);
 }
 
 /** How a webhook affects the renewals of a lock. Null if they do not reach it. */
-function calledFor({ configuration, entry }: ForeignWebhook, renewed: RenewedLock): CalledWebhook | null {
+function calledFor(
+  { configuration, entry }: ThirdPartyWebhook,
+  renewed: LockForWebhookMatching,
+): CalledWebhook | null {
   const timeoutMs = 1_000 * (entry.timeoutSeconds ?? 10);
   const failsClosed = entry.failurePolicy !== 'Ignore';
   if (!entry.rules?.some((rule) => coversRenewals(rule, renewed.lock))) return null;
@@ -73,17 +84,19 @@ function calledFor({ configuration, entry }: ForeignWebhook, renewed: RenewedLoc
   if (conditions.includes(false)) return null;
   const facts = [
     configuration,
-    failsClosed ? 'fails closed' : `waits ${seconds(timeoutMs)}, with a lease of ${seconds(renewed.leaseMs)}`,
+    failsClosed
+      ? 'fails closed'
+      : `waits ${formatDurationInSeconds(timeoutMs)}, with a lease of ${formatDurationInSeconds(renewed.leaseMs)}`,
     ...(inNamespace === null ? ['its namespaceSelector was not checked'] : []),
     ...(conditions.includes(null) ? ['its matchConditions were not checked'] : []),
   ];
-  const description = `${printableName(entry.name ?? '')} (${facts.join('; ')})`;
+  const description = `${printableTruncatedName(entry.name ?? '')} (${facts.join('; ')})`;
   return { isMutating: configuration.startsWith('mutating'), failsClosed, timeoutMs, description };
 }
 
 /** Whether a webhook's rule matches renewals. Both PUT and PATCH are the operation UPDATE. `leases/*` includes the resource itself. */
 function coversRenewals(rule: NonNullable<Webhook['rules']>[number], { kind }: LockRef): boolean {
-  const { group, version, resource } = kindTraits[kind];
+  const { group, version, resource } = lockKindApiInfo[kind];
   const has = (list: readonly string[] | undefined, ...values: readonly string[]): boolean =>
     ['*', ...values].some((value) => list?.includes(value));
   return (
@@ -96,18 +109,24 @@ function coversRenewals(rule: NonNullable<Webhook['rules']>[number], { kind }: L
 }
 
 /** Whether a namespaceSelector matches the lock's namespace. Null if that depends on labels that are not known. */
-function selectsNamespace(selector: LabelSelector, { lock, namespaceLabels }: RenewedLock): boolean | null {
+function selectsNamespace(
+  selector: LabelSelector,
+  { lock, namespaceLabels }: LockForWebhookMatching,
+): boolean | null {
   if (namespaceLabels !== null) return selectorMatches(selector, namespaceLabels);
-  const all = requirementsOf(selector);
-  const byName = all.filter(({ key }) => key === nameLabel);
-  if (!selectorMatches({ matchExpressions: byName }, { [nameLabel]: lock.namespace })) return false;
+  const all = selectorAsRequirements(selector);
+  const byName = all.filter(({ key }) => key === namespaceNameLabel);
+  if (!selectorMatches({ matchExpressions: byName }, { [namespaceNameLabel]: lock.namespace })) return false;
   return byName.length === all.length ? true : null;
 }
 
 /** The result of each condition for a renewal. Null if it asks for more than is known here, such as the user or the authorizer. */
-function meetsConditions(entry: Webhook, { lock, object }: RenewedLock): readonly (boolean | null)[] {
+function meetsConditions(
+  entry: Webhook,
+  { lock, object }: LockForWebhookMatching,
+): readonly (boolean | null)[] {
   const { kind, namespace, name } = lock;
-  const { group, version, resource: plural } = kindTraits[kind];
+  const { group, version, resource: plural } = lockKindApiInfo[kind];
   const resource = { group, version, resource: plural };
   const type = { group, version, kind };
   const types = { resource, requestResource: resource, kind: type, requestKind: type };
@@ -116,7 +135,7 @@ function meetsConditions(entry: Webhook, { lock, object }: RenewedLock): readonl
     // A renewal differs from the stored object in a way that is not known here.
     if (expression.includes('oldObject')) return null;
     try {
-      return conditionHolds(expression, celVariables({ request, object }));
+      return evaluateCelCondition(expression, jsonToCelVariables({ request, object }));
     } catch {
       return null;
     }

@@ -5,37 +5,37 @@ import { webhookConfigurations } from '../../../../api-server/resources.ts';
 import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
 import { mayBeElectionLock } from '../../../../reports/diagnosis/elections.ts';
 import type { LockLoader } from '../lock-loader.ts';
-import { presentHolder } from '../pods/holder.ts';
+import { currentHolderOfLock } from '../pods/holder.ts';
 import type { LoadedPolicies } from '../policies.ts';
-import { orError, type ClusterScope } from '../read.ts';
-import type { ClusterReading } from '../reading.ts';
-import { noFindings, type SnapshotFindings } from '../snapshot.ts';
-import { readBriefDiagnosis } from './brief-diagnosis.ts';
-import { readHazards } from './hazards.ts';
-import { readSharedIdentities } from './lock-events.ts';
+import { resultOrKubeError, type ClientAndNamespaces } from '../read.ts';
+import type { BestEffortClusterReader } from '../reading.ts';
+import { noEvidenceForLockFindings, type EvidenceForLockFindings } from '../snapshot.ts';
+import { diagnoseLocksWithoutLogs } from './brief-diagnosis.ts';
+import { readElectionRisks } from './hazards.ts';
+import { readSharedHolderIdentityEvents } from './lock-events.ts';
 
 /**
  * @param isThorough whether to look for restarts and risks too. Otherwise it only tells an abandoned lock from an outage, and reads shared
  * identities, which is one request while all locks have leaders.
  */
-export async function readFindings(
-  reading: ClusterReading,
+export async function readEvidenceForLockFindings(
+  reading: BestEffortClusterReader,
   loader: LockLoader,
   policies: LoadedPolicies,
   isThorough: boolean,
-): Promise<SnapshotFindings> {
+): Promise<EvidenceForLockFindings> {
   const brief =
-    isThorough || hasVacantLock(reading, loader) ? await readBriefDiagnosis(reading, loader) : null;
+    isThorough || hasLeaderlessLock(reading, loader) ? await diagnoseLocksWithoutLogs(reading, loader) : null;
   const hazards =
-    isThorough && brief !== null ? await readHazards(reading, loader, policies, brief.evidence) : null;
+    isThorough && brief !== null ? await readElectionRisks(reading, loader, policies, brief.evidence) : null;
   // Only replicas report shared identities.
-  const mayShare = loader.locks.size > 0 && (await readIsRegistered(reading)) !== false;
+  const mayShare = loader.locks.size > 0 && (await readIsWebhookRegistered(reading)) !== false;
   const unread = 'shared identities were not checked';
   const shared = mayShare
-    ? await reading.attempt(unread, readSharedIdentities(reading, loader.now().min))
+    ? await reading.attempt(unread, readSharedHolderIdentityEvents(reading, loader.now().min))
     : null;
   return {
-    ...noFindings,
+    ...noEvidenceForLockFindings,
     ...(brief && { diagnosed: brief.diagnosed, abandoned: brief.abandoned }),
     ...hazards,
     sharedIdentities: shared ?? new Map(),
@@ -43,15 +43,17 @@ export async function readFindings(
   };
 }
 
-export function hasVacantLock({ ownNamespace }: ClusterScope, loader: LockLoader): boolean {
+export function hasLeaderlessLock({ ownNamespace }: ClientAndNamespaces, loader: LockLoader): boolean {
   const elections = [...loader.locks.all()].filter(
     ({ lock, record }) => record !== null && mayBeElectionLock(lock, ownNamespace),
   );
-  return elections.some((each) => presentHolder(each, loader.now())?.isLive !== true);
+  return elections.some((each) => currentHolderOfLock(each, loader.now())?.isLive !== true);
 }
 
 /** Whether lockwarden's webhook configuration exists. Null if it cannot be read. */
-export async function readIsRegistered({ client }: ClusterReading): Promise<boolean | null> {
-  const configuration = await orError(get(client, { ...webhookConfigurations, name: configurationName }));
+export async function readIsWebhookRegistered({ client }: BestEffortClusterReader): Promise<boolean | null> {
+  const configuration = await resultOrKubeError(
+    get(client, { ...webhookConfigurations, name: configurationName }),
+  );
   return configuration instanceof KubeError ? null : configuration !== null;
 }

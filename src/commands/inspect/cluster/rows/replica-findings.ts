@@ -4,16 +4,16 @@
  */
 import type { ContainerStatus, Pod } from '../../../../api-server/objects.ts';
 import { workloadOf } from '../../../../core/pod-names.ts';
-import { span } from '../../../../core/span.ts';
-import { areOtherRevisions } from '../../../../reports/diagnosis/abandoned.ts';
-import { electionFlagOf } from '../../../../reports/diagnosis/remedy/election-flags.ts';
+import { formatTimeSpan } from '../../../../core/span.ts';
+import { arePodsOfDifferentReplicaSets } from '../../../../reports/diagnosis/abandoned.ts';
+import { findLeaderElectFlagInPod } from '../../../../reports/diagnosis/remedy/election-flags.ts';
 import { printable } from '../../../../text/print/text.ts';
-import { counted, instantText } from '../../../../text/print/words.ts';
-import type { ElectionHazards } from '../../../history/lock-findings.ts';
-import { isSuccessor, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
+import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/words.ts';
+import type { ElectionRiskMessages } from '../../../history/lock-findings.ts';
+import { isPodOfNewerRevision, workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
 
 /** A replica with its whole Pod. */
-export interface ReadWorkloadPod extends WorkloadPod {
+export interface WorkloadPodWithObject extends WorkloadPod {
   readonly object: Pod;
   /** Whether the kubelet has lately restarted one of its containers because a probe failed. */
   readonly isKilledByProbe: boolean;
@@ -25,11 +25,11 @@ const readyWithinMs = 60_000;
 const restartsMin = 2;
 
 /** The findings of a lock that `leader` holds. */
-export function hazardsWhileHeld(
-  leader: ReadWorkloadPod,
-  others: readonly ReadWorkloadPod[],
+export function rolloutRisksOfHeldLock(
+  leader: WorkloadPodWithObject,
+  others: readonly WorkloadPodWithObject[],
   nowMs: number,
-): ElectionHazards {
+): ElectionRiskMessages {
   // If the leader has the same flag, that flag is about another election.
   const off = others.filter(
     (each) => isOff(each) && !isOff(leader) && runningMs(each, nowMs) > readyWithinMs,
@@ -43,13 +43,13 @@ export function hazardsWhileHeld(
  * leading.
  */
 function stuckRollout(
-  leader: ReadWorkloadPod,
-  others: readonly ReadWorkloadPod[],
+  leader: WorkloadPodWithObject,
+  others: readonly WorkloadPodWithObject[],
   nowMs: number,
 ): string | undefined {
   if (!isReady(leader) || others.some(isReady)) return undefined;
   const [sign] = others.flatMap((each) =>
-    isSuccessor(each, leader) ? (signOfWaiting(each, nowMs) ?? []) : [],
+    isPodOfNewerRevision(each, leader) ? (signOfWaiting(each, nowMs) ?? []) : [],
   );
   return (
     sign &&
@@ -58,24 +58,24 @@ function stuckRollout(
 }
 
 /** The sign that a new pod waits for the lock. Null for one that crashes by itself, or is still within its startup probe. */
-function signOfWaiting(replica: ReadWorkloadPod, nowMs: number): string | null {
+function signOfWaiting(replica: WorkloadPodWithObject, nowMs: number): string | null {
   const { name, object, isKilledByProbe } = replica;
   if (isKilledByProbe)
     return `the new pod ${name} fails its liveness or startup probe, and has been restarted ${restartsOf(object)} times`;
   const forMs = runningMs(replica, nowMs);
   const hasStarted = statusesOf(object).every(({ started }) => started !== false);
   return hasStarted && forMs > readyWithinMs + initialDelayMs(object)
-    ? `the new pod ${name} has run for ${span(forMs)} without becoming ready`
+    ? `the new pod ${name} has run for ${formatTimeSpan(forMs)} without becoming ready`
     : null;
 }
 
 /** Whether it is worth asking for the pod's Events. */
-export function restartsOften(pod: Pod): boolean {
+export function hasPodRestartedRepeatedly(pod: Pod): boolean {
   return restartsOf(pod) >= restartsMin;
 }
 
 /** A lock that has been free or expired for longer than a candidate needs to take it. */
-export interface Vacancy {
+export interface LeaderlessLockInfo {
   /** The name of the last holder's pod. */
   readonly holder: string;
   /** The time of the lock's release or last renewal. */
@@ -87,11 +87,11 @@ export interface Vacancy {
 }
 
 /** The findings of a vacant lock. `replicas` are the pods of its last holder's workload, in all revisions. */
-export function hazardsWhileVacant(
-  replicas: readonly ReadWorkloadPod[],
-  vacancy: Vacancy,
+export function candidateRisksOfLeaderlessLock(
+  replicas: readonly WorkloadPodWithObject[],
+  vacancy: LeaderlessLockInfo,
   nowMs: number,
-): ElectionHazards {
+): ElectionRiskMessages {
   const { sinceMs, isReleased, graceMs, holdsOtherLock } = vacancy;
   const { changed = [], same = [] } = Object.groupBy(
     replicas.filter((each) => runningMs(each, nowMs) > graceMs),
@@ -99,13 +99,13 @@ export function hazardsWhileVacant(
   );
   const off = changed.filter(isOff);
   if (off.length > 1)
-    return { 'no-election': `${turnedOff(off)}, and nobody has led since ${instantText(sinceMs)}` };
+    return { 'no-election': `${turnedOff(off)}, and nobody has led since ${formatRfc3339Seconds(sinceMs)}` };
   // A single pod needs no election, and a new revision may use another lock.
   const idle = holdsOtherLock ? [] : changed.filter((each) => !isOff(each));
-  const [first, second] = idle.filter(({ object }) => electionFlagOf(object) === null);
+  const [first, second] = idle.filter(({ object }) => findLeaderElectFlagInPod(object) === null);
   if (first !== undefined && second !== undefined)
     return {
-      'no-election': `the election of ${workloadNameOf(first.name, first.object)} seems to be off: nobody has led since ${instantText(sinceMs)}, although the newer ${podsRun(idle)}. If they fail to get the lock instead, \`lockwarden diagnose\` finds that in their logs`,
+      'no-election': `the election of ${workloadNameOf(first.name, first.object)} seems to be off: nobody has led since ${formatRfc3339Seconds(sinceMs)}, although the newer ${podsRun(idle)}. If they fail to get the lock instead, \`lockwarden diagnose\` finds that in their logs`,
     };
   if (!isReleased || same.length + idle.length === 0) return {};
   const hint =
@@ -113,7 +113,7 @@ export function hazardsWhileVacant(
       ? '. A newer pod may fail to get the lock, which `lockwarden diagnose` finds in its log'
       : '';
   return {
-    'no-candidate': `it was released at ${instantText(sinceMs)}, and nobody has stood for it since, although the ${podsRun([...same, ...idle])}${hint}`,
+    'no-candidate': `it was released at ${formatRfc3339Seconds(sinceMs)}, and nobody has stood for it since, although the ${podsRun([...same, ...idle])}${hint}`,
   };
 }
 
@@ -121,25 +121,25 @@ export function hazardsWhileVacant(
 function mayHaveChanged(
   replica: WorkloadPod,
   replicas: readonly WorkloadPod[],
-  { holder, sinceMs }: Vacancy,
+  { holder, sinceMs }: LeaderlessLockInfo,
 ): boolean {
   const own = replicas.find(({ name, createdMs }) => name === holder && !(createdMs > sinceMs));
   if (own !== undefined) return replica.revision !== own.revision;
-  return workloadOf(holder)?.kind !== 'Deployment' || areOtherRevisions(holder, replica.name);
+  return workloadOf(holder)?.kind !== 'Deployment' || arePodsOfDifferentReplicaSets(holder, replica.name);
 }
 
-function isOff({ object }: ReadWorkloadPod): boolean {
-  return electionFlagOf(object)?.isOn === false;
+function isOff({ object }: WorkloadPodWithObject): boolean {
+  return findLeaderElectFlagInPod(object)?.isOn === false;
 }
 
-function turnedOff(replicas: readonly ReadWorkloadPod[]): string {
+function turnedOff(replicas: readonly WorkloadPodWithObject[]): string {
   const { name = '', object = {} } = replicas[0] ?? {};
-  const flag = printable(electionFlagOf(object)?.text ?? '');
+  const flag = printable(findLeaderElectFlagInPod(object)?.text ?? '');
   return `the election of ${workloadNameOf(name, object)} is off: the ${podsRun(replicas)} with ${flag}`;
 }
 
 function podsRun([first, ...others]: readonly WorkloadPod[]): string {
-  return `pod ${first?.name ?? ''} ${others.length === 0 ? 'runs' : `and ${counted(others.length, 'other')} run`}`;
+  return `pod ${first?.name ?? ''} ${others.length === 0 ? 'runs' : `and ${countWithNoun(others.length, 'other')} run`}`;
 }
 
 function statusesOf(pod: Pod): readonly ContainerStatus[] {
@@ -151,13 +151,13 @@ function restartsOf(pod: Pod): number {
 }
 
 /** Whether all containers of a pod are ready. The pod's own condition also depends on its node and on readiness gates. */
-function isReady({ object }: ReadWorkloadPod): boolean {
+function isReady({ object }: WorkloadPodWithObject): boolean {
   const statuses = statusesOf(object);
   return statuses.length > 0 && statuses.every((status) => status.ready === true);
 }
 
 /** For how long all its containers have been running; 0 if one is not. */
-function runningMs({ object }: ReadWorkloadPod, nowMs: number): number {
+function runningMs({ object }: WorkloadPodWithObject, nowMs: number): number {
   const starts = statusesOf(object).map(({ state }) => Date.parse(state?.running?.startedAt ?? ''));
   const lastMs = Math.max(...starts);
   return Number.isFinite(lastMs) ? nowMs - lastMs : 0;

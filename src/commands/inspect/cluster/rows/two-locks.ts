@@ -1,9 +1,12 @@
 /** Finds a rollout that has renamed the lock, so that the old and the new revision each have a leader. Pure. */
 import { parseLockRef } from '../../../../core/lock.ts';
-import { hasNodeName, hasPodName } from '../../../../core/pod-names.ts';
-import { isLockRenamed, type HolderSuccession } from '../../../../reports/diagnosis/renamed.ts';
+import { identityContainsNodeName, identityContainsPodName } from '../../../../core/pod-names.ts';
+import {
+  wasLockRenamedByRollout,
+  type HolderPodWithPredecessors,
+} from '../../../../reports/diagnosis/renamed.ts';
 import { workloadNameOf, type WorkloadPod } from '../pods/workloads.ts';
-import type { ReadWorkloadPod } from './replica-findings.ts';
+import type { WorkloadPodWithObject } from './replica-findings.ts';
 
 /** A lock that a pod holds and renews. */
 export interface LockWithLeader {
@@ -20,7 +23,7 @@ export interface LockWithLeader {
 export function describeRenamedLock(
   newer: LockWithLeader,
   led: readonly LockWithLeader[],
-  replicas: readonly ReadWorkloadPod[],
+  replicas: readonly WorkloadPodWithObject[],
 ): string | undefined {
   const { own = [], older = [] } = Object.groupBy(led, ({ leader }) =>
     leader.name === newer.leader.name ? 'own' : 'older',
@@ -38,21 +41,23 @@ export function describeRenamedLock(
   // A new sidecar brings its own election.
   const hasNewContainer = containersOf(newPod) > containersOf(oldPod);
   if (!isNew || !isOld || hasNewContainer || isOwnLock(newer, newPod)) return undefined;
-  if (!isLockRenamed(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
+  if (!wasLockRenamedByRollout(successionOf(newPod, own), successionOf(oldPod, older))) return undefined;
   const others = older.map(({ lock }) => lock).join(' and ');
   return `${workloadNameOf(newPod.name, newPod.object)} seems to have two leaders, because a rollout has changed its lock: the new pod ${newPod.name} holds this one, and the old pod ${oldPod.name} holds ${others}`;
 }
 
-function successionOf({ pod }: WorkloadPod, locks: readonly LockWithLeader[]): HolderSuccession {
+function successionOf({ pod }: WorkloadPod, locks: readonly LockWithLeader[]): HolderPodWithPredecessors {
   return { pod, earlierPods: locks.flatMap(({ earlierPods }) => earlierPods) };
 }
 
-function containersOf({ object }: ReadWorkloadPod): number {
+function containersOf({ object }: WorkloadPodWithObject): number {
   return object.spec?.containers?.length ?? 0;
 }
 
 /** Whether a Lease is named after its pod or node. Some programs keep one for each, and those are no elections. */
-function isOwnLock({ lock }: LockWithLeader, { name, object }: ReadWorkloadPod): boolean {
+function isOwnLock({ lock }: LockWithLeader, { name, object }: WorkloadPodWithObject): boolean {
   const ofLock = parseLockRef(lock).name;
-  return hasPodName(ofLock, name) || hasNodeName(ofLock, object.spec?.nodeName ?? '');
+  return (
+    identityContainsPodName(ofLock, name) || identityContainsNodeName(ofLock, object.spec?.nodeName ?? '')
+  );
 }

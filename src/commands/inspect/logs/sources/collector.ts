@@ -1,25 +1,25 @@
-import { probeIdentity } from '../../../../core/canary.ts';
-import { piecesByChunk } from '../../../../text/input/log-pieces.ts';
+import { dryRunHolderIdentity } from '../../../../core/canary.ts';
+import { splitLogIntoLinesOrObjects } from '../../../../text/input/log-pieces.ts';
 import { FormatDetector } from '../../../../text/input/looks-like.ts';
-import { counted } from '../../../../text/print/words.ts';
-import { unseenBefore } from '../../../../reports/records/bypass.ts';
+import { countWithNoun } from '../../../../text/print/words.ts';
+import { unverifiedPeriodBeforeBypass } from '../../../../reports/records/bypass.ts';
 import {
-  coverageOf,
-  extentOf,
-  type Coverage,
-  type CoverageGap,
+  computeReportTimeCoverage,
+  periodSpanningAll,
+  type ReportTimeCoverage,
+  type PeriodMissingFromReport,
 } from '../../../../reports/records/coverage.ts';
-import type { Summary } from '../../../../stored/summary.ts';
-import { FilePeriods, type ReplicaLog } from '../log-periods.ts';
-import { periodSeen, type PeriodQuestion } from '../period-seen.ts';
-import { parseLine, type LockLogEntry, type LoggedIncident } from '../entry.ts';
-import { mayBeViolation, UnreadableLines } from '../unreadable.ts';
+import type { ReplicaActivitySummary } from '../../../../stored/summary.ts';
+import { PeriodsCoveredByLogFile, type PeriodsCoveredByReplicaLog } from '../log-periods.ts';
+import { logCoverageOfPeriod, type LogCoverageQuery } from '../period-seen.ts';
+import { parseLockwardenLogLine, type LockLogEntry, type LoggedLockLoss } from '../entry.ts';
+import { mayBeDamagedViolationLine, UnreadableLogPeriodTracker } from '../unreadable.ts';
 
 /** The state of the log that is being read. */
 interface OpenLog {
   readonly detector: FormatDetector;
-  readonly periods: FilePeriods;
-  readonly unreadable: UnreadableLines;
+  readonly periods: PeriodsCoveredByLogFile;
+  readonly unreadable: UnreadableLogPeriodTracker;
 }
 
 /** Receives the entries of all sources, and counts what was read. */
@@ -28,17 +28,17 @@ export class LogEntryCollector {
   /** The number of all rejections, before any filter. */
   rejections = 0;
   /** The logs of the replicas that were found first. One that is found later has replaced one of these. */
-  readonly #replicaLogs = new Map<string, ReplicaLog>();
+  readonly #replicaLogs = new Map<string, PeriodsCoveredByReplicaLog>();
   #incomplete = 0;
-  readonly #filePeriods: FilePeriods[] = [];
-  readonly #bypassed: CoverageGap[] = [];
-  readonly #unreadable = new Set<UnreadableLines>();
+  readonly #filePeriods: PeriodsCoveredByLogFile[] = [];
+  readonly #bypassed: PeriodMissingFromReport[] = [];
+  readonly #unreadable = new Set<UnreadableLogPeriodTracker>();
   readonly #onEntry: (entry: LockLogEntry) => void;
-  readonly #onIncident: (incident: LoggedIncident) => void;
+  readonly #onIncident: (incident: LoggedLockLoss) => void;
 
   constructor(
     onEntry: (entry: LockLogEntry) => void,
-    onIncident: (incident: LoggedIncident) => void = () => undefined,
+    onIncident: (incident: LoggedLockLoss) => void = () => undefined,
   ) {
     this.#onEntry = onEntry;
     this.#onIncident = onIncident;
@@ -47,10 +47,10 @@ export class LogEntryCollector {
   /** A sentence about incomplete records, or null if there were none. */
   get caveat(): string | null {
     if (this.#incomplete === 0) return null;
-    return `${this.#incomplete} of ${counted(this.lines, 'line')} cut short or incomplete: those records are missing`;
+    return `${this.#incomplete} of ${countWithNoun(this.lines, 'line')} cut short or incomplete: those records are missing`;
   }
 
-  get replicaLogs(): readonly ReplicaLog[] {
+  get replicaLogs(): readonly PeriodsCoveredByReplicaLog[] {
     return [...this.#replicaLogs.values()];
   }
 
@@ -61,25 +61,35 @@ export class LogEntryCollector {
       this.#replicaLogs.set(name, { replica: name, isRunning, periods: [] });
   }
 
-  covered(log: ReplicaLog): void {
+  covered(log: PeriodsCoveredByReplicaLog): void {
     if (this.#replicaLogs.has(log.replica)) this.#replicaLogs.set(log.replica, log);
   }
 
   /** The part of a period that the summary and the logs read so far cover. */
-  coverage(summary: Summary, question: Omit<PeriodQuestion, 'of'>): Coverage {
+  coverage(summary: ReplicaActivitySummary, question: Omit<LogCoverageQuery, 'of'>): ReportTimeCoverage {
     const { fromMs, nowMs } = question;
     const lost = [...this.#bypassed, ...[...this.#unreadable].flatMap(({ gaps }) => gaps)];
     if (this.#filePeriods.length === 0)
-      return periodSeen({ summary, logs: this.replicaLogs }, { ...question, of: 'violations' }, lost);
+      return logCoverageOfPeriod(
+        { summary, logs: this.replicaLogs },
+        { ...question, of: 'violations' },
+        lost,
+      );
     const periods = this.#filePeriods.flatMap((file) => file.periods);
     const asked =
-      fromMs === null ? extentOf([...periods, ...lost.filter(datedUnreadable)]) : { fromMs, toMs: nowMs };
-    return coverageOf(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
+      fromMs === null
+        ? periodSpanningAll([...periods, ...lost.filter(datedUnreadable)])
+        : { fromMs, toMs: nowMs };
+    return computeReportTimeCoverage(asked ?? { fromMs: nowMs, toMs: nowMs }, periods, lost);
   }
 
   /** Takes an entry, unless it is a probe of `suspend` or `resume`. Anybody can use their identity, but a dry run takes no lock. */
   add(entry: LockLogEntry): void {
-    if (entry.kind === 'rejection' && entry.record.dryRun && entry.record.wouldBeHolder === probeIdentity)
+    if (
+      entry.kind === 'rejection' &&
+      entry.record.dryRun &&
+      entry.record.wouldBeHolder === dryRunHolderIdentity
+    )
       return;
     if (entry.kind === 'rejection') this.rejections += 1;
     this.#onEntry(entry);
@@ -88,10 +98,10 @@ export class LogEntryCollector {
   /** Reads one log. If nothing in it is from lockwarden, resolves to a description of its content, else to null. */
   async addLog(chunks: AsyncIterable<Buffer>): Promise<string | null> {
     const detector = new FormatDetector('a log of lockwarden');
-    const periods = new FilePeriods();
-    const log = { detector, periods, unreadable: new UnreadableLines() };
+    const periods = new PeriodsCoveredByLogFile();
+    const log = { detector, periods, unreadable: new UnreadableLogPeriodTracker() };
     if (this.#replicaLogs.size === 0) this.#filePeriods.push(periods);
-    for await (const pieces of piecesByChunk(chunks))
+    for await (const pieces of splitLogIntoLinesOrObjects(chunks))
       for (const piece of pieces) {
         if ('tooLong' in piece) {
           this.lines += 1;
@@ -106,14 +116,14 @@ export class LogEntryCollector {
     if (line.trim() === '') return;
     this.lines += 1;
     const { detector, periods, unreadable } = log;
-    const records = parseLine(line, (own) => {
+    const records = parseLockwardenLogLine(line, (own) => {
       periods.add(own);
       unreadable.addReadable(own.atMs);
     });
     for (const record of records) {
       if (typeof record === 'object' && record.kind === 'incident') this.#onIncident(record);
       else if (typeof record === 'object' && record.kind === 'bypass')
-        this.#bypassed.push({ ...unseenBefore(record.bypass.atMs), cause: 'Bypassed' });
+        this.#bypassed.push({ ...unverifiedPeriodBeforeBypass(record.bypass.atMs), cause: 'Bypassed' });
       else if (typeof record === 'object') this.add(record);
       if (record === 'incomplete') this.#addIncomplete(line, log);
       if (record === 'incomplete' || record === 'foreign') detector.foundNothingIn(line);
@@ -123,13 +133,13 @@ export class LogEntryCollector {
 
   #addIncomplete(line: string, { unreadable }: OpenLog): void {
     this.#incomplete += 1;
-    if (!mayBeViolation(line)) return;
+    if (!mayBeDamagedViolationLine(line)) return;
     unreadable.addDamaged(line);
     this.#unreadable.add(unreadable);
   }
 }
 
 /** A report about whole files includes their unreadable lines, also those of a file that has no others. */
-function datedUnreadable({ cause, fromMs, toMs }: CoverageGap): boolean {
+function datedUnreadable({ cause, fromMs, toMs }: PeriodMissingFromReport): boolean {
   return cause === 'Unreadable' && Number.isFinite(toMs - fromMs);
 }

@@ -2,7 +2,7 @@
 import type { Clock } from '../../../../runtime/clock.ts';
 
 /** The logs or replicas to read. The flags of `lockwarden review` describe each field. */
-export interface LogSources {
+export interface LogSourceOptions {
   readonly namespace?: string | undefined;
   /** How far to look back; null: as far as the sources go. */
   readonly sinceMs: number | null;
@@ -23,7 +23,7 @@ export interface LogSources {
   readonly readPort?: string;
 }
 
-export interface SourceIo {
+export interface LogReaderIo {
   readonly clock: Clock;
   /** Resolves after `ms`, or when `signal` aborts. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
@@ -35,6 +35,9 @@ export interface SourceIo {
 }
 
 /** The Unix time at which the period starts, or null if it has no limit. */
-export function startTimeOf({ sinceMs }: LogSources, { clock }: Pick<SourceIo, 'clock'>): number | null {
+export function logPeriodStartMs(
+  { sinceMs }: LogSourceOptions,
+  { clock }: Pick<LogReaderIo, 'clock'>,
+): number | null {
   return sinceMs === null ? null : clock.wallMs() - sinceMs;
 }

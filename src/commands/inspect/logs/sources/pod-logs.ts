@@ -1,9 +1,20 @@
 /** `--cluster`: the logs of all replicas, as `kubectl logs` reads them. */
-import { isKind, KubeError } from '../../../../api-server/errors.ts';
-import { openLog, readReplicaLog, replicaPodOf, type ReplicaLog, type ReplicaPod } from '../log-periods.ts';
+import { isKubeErrorOfKind, KubeError } from '../../../../api-server/errors.ts';
+import {
+  openReplicaPodLog,
+  readPeriodsCoveredByReplicaLog,
+  replicaPodOf,
+  type PeriodsCoveredByReplicaLog,
+  type ReplicaPod,
+} from '../log-periods.ts';
 import type { LogEntryCollector } from './collector.ts';
-import type { LogSources, SourceIo } from './options.ts';
-import { NoReplicas, type Cluster, type ReplicaRef, type ReplicaSource } from './replicas.ts';
+import type { LogSourceOptions, LogReaderIo } from './options.ts';
+import {
+  NoReplicasError,
+  type LazyClusterConnection,
+  type ReplicaRef,
+  type ReplicaLogSource,
+} from './replicas.ts';
 
 interface Pod extends ReplicaRef, ReplicaPod {
   /** The time of the last line, from which a broken stream resumes. Repeated lines are removed later by `entryKey`. */
@@ -17,20 +28,25 @@ const timestampLengthMax = 36;
  */
 const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed'];
 
-export class ReplicaPodLogs implements ReplicaSource<Pod> {
+export class ReplicaPodLogs implements ReplicaLogSource<Pod> {
   readonly attemptsMax = Infinity;
-  readonly noReplicas: NoReplicas;
-  readonly #cluster: Cluster;
-  readonly #sources: LogSources;
-  readonly #io: SourceIo;
+  readonly noReplicas: NoReplicasError;
+  readonly #cluster: LazyClusterConnection;
+  readonly #sources: LogSourceOptions;
+  readonly #io: LogReaderIo;
   readonly #collector: LogEntryCollector;
 
-  constructor(cluster: Cluster, sources: LogSources, io: SourceIo, collector: LogEntryCollector) {
+  constructor(
+    cluster: LazyClusterConnection,
+    sources: LogSourceOptions,
+    io: LogReaderIo,
+    collector: LogEntryCollector,
+  ) {
     this.#cluster = cluster;
     this.#sources = sources;
     this.#io = io;
     this.#collector = collector;
-    this.noReplicas = new NoReplicas(
+    this.noReplicas = new NoReplicasError(
       `there is no pod of lockwarden in the namespace \`${sources.lockwardenNamespace}\`: run \`lockwarden status\` to see whether it is installed`,
     );
   }
@@ -68,13 +84,13 @@ export class ReplicaPodLogs implements ReplicaSource<Pod> {
       await this.#collector.addLog(trackTime(chunks, pod, onProgress));
       return 'ended';
     } catch (error) {
-      if (isKind(error, 'not-found')) return 'deleted';
+      if (isKubeErrorOfKind(error, 'not-found')) return 'deleted';
       throw error;
     }
   }
 
-  #logOf(pod: Pod, withPrevious: boolean): Promise<ReplicaLog> {
-    return readReplicaLog(this.#cluster.client, pod, withPrevious);
+  #logOf(pod: Pod, withPrevious: boolean): Promise<PeriodsCoveredByReplicaLog> {
+    return readPeriodsCoveredByReplicaLog(this.#cluster.client, pod, withPrevious);
   }
 
   #open(pod: Pod, flags: object, signal: AbortSignal): Promise<AsyncIterable<Buffer>> {
@@ -83,7 +99,7 @@ export class ReplicaPodLogs implements ReplicaSource<Pod> {
     // The API server accepts sinceTime or sinceSeconds, but not both.
     if (pod.sinceTime !== undefined) query['sinceTime'] = pod.sinceTime;
     else if (sinceMs !== null) query['sinceSeconds'] = String(Math.ceil(sinceMs / 1_000));
-    return openLog(this.#cluster.client, pod, query, signal);
+    return openReplicaPodLog(this.#cluster.client, pod, query, signal);
   }
 
   /** Reports and returns the error if a replica is gone or has not started, so that the other logs are still read. */

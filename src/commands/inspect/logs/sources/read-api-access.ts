@@ -1,9 +1,9 @@
 /** Finds the endpoints of the read API, the CAs to trust and the token to send. */
 import { readFile } from 'node:fs/promises';
 import type { Pod } from '../../../../api-server/objects.ts';
-import { addressOf } from '../../../../api-server/proxy.ts';
+import { hostAndPortOfUrl } from '../../../../api-server/proxy.ts';
 import { contextNamespace } from '../../../../api-server/login/kubeconfig.ts';
-import { forwardTo } from '../../../../api-server/port-forward.ts';
+import { openPortForward } from '../../../../api-server/port-forward.ts';
 import { create, get } from '../../../../api-server/requests.ts';
 import { serviceAccountTokens, webhookConfigurations } from '../../../../api-server/resources.ts';
 import { configurationName } from '../../../../enforcement/cel/webhook-configuration.ts';
@@ -12,9 +12,9 @@ import { LockwardenError, usageError } from '../../../../runtime/errors.ts';
 import { unreadableFileError } from '../../../../text/input/files.ts';
 import { readApiAudience } from '../../../../stored/names.ts';
 import { replicaPodOf } from '../log-periods.ts';
-import type { LogSources } from './options.ts';
+import type { LogSourceOptions } from './options.ts';
 import type { ReadApiEndpoint } from './read-api-client.ts';
-import type { Cluster } from './replicas.ts';
+import type { LazyClusterConnection } from './replicas.ts';
 
 /** The name and number of the read API's port in the manifests. */
 const portName = 'review';
@@ -23,16 +23,16 @@ const portDefault = '9444';
 const expirationSeconds = 3_600;
 
 /** The address of `--server`, or else a port-forward to each ready replica. */
-export async function findEndpoints(
-  cluster: Cluster,
-  options: LogSources,
+export async function findReadApiEndpoints(
+  cluster: LazyClusterConnection,
+  options: LogSourceOptions,
   signal: AbortSignal,
 ): Promise<readonly ReadApiEndpoint[]> {
   const { caFile, server, readPort = portDefault, lockwardenNamespace: namespace } = options;
   const { ca, host } = caFile === undefined ? await registration(cluster) : { ca: await readText(caFile) };
   if (server !== undefined) {
     const url = parseServer(server);
-    const given = addressOf(url);
+    const given = hostAndPortOfUrl(url);
     const address = { host: given.host, port: Number(given.port) };
     const serverName = options.serverName ?? host ?? address.host;
     return [{ id: url.host, name: url.host, ca, serverName, transport: () => address }];
@@ -40,14 +40,17 @@ export async function findEndpoints(
   const serverName = options.serverName ?? host ?? `lockwarden.${namespace}.svc`;
   return (await cluster.replicaPods(signal)).filter(isReady).map((pod) => {
     const target = { namespace, pod: pod.metadata?.name ?? '', port: readPortOf(pod, readPort) };
-    const transport = async () => ({ socket: await forwardTo(cluster.config, target) });
+    const transport = async () => ({ socket: await openPortForward(cluster.config, target) });
     const { startedMs } = replicaPodOf(pod, namespace);
     return { id: pod.metadata?.uid ?? '', name: target.pod, startedMs, ca, serverName, transport };
   });
 }
 
 /** Requests a bearer token or reads it from the file. It is never cached. */
-export async function fetchToken(cluster: Cluster, options: LogSources): Promise<string> {
+export async function fetchReadApiToken(
+  cluster: LazyClusterConnection,
+  options: LogSourceOptions,
+): Promise<string> {
   const { serviceAccount = '', tokenFile } = options;
   if (tokenFile !== undefined) return (await readText(tokenFile)).trim();
   const [name = '', ownNamespace] = serviceAccount.split('/').toReversed();
@@ -59,7 +62,7 @@ export async function fetchToken(cluster: Cluster, options: LogSources): Promise
 }
 
 /** The CA bundle and the host name in the webhook configuration. */
-async function registration({ client }: Cluster): Promise<{ ca: string; host?: string }> {
+async function registration({ client }: LazyClusterConnection): Promise<{ ca: string; host?: string }> {
   const configuration = await get(client, { ...webhookConfigurations, name: configurationName });
   if (configuration === null) {
     const advice = 'run `lockwarden status` to see whether it is installed';
@@ -72,7 +75,7 @@ async function registration({ client }: Cluster): Promise<{ ca: string; host?: s
   }
   const ca = Buffer.from(caBundle, 'base64').toString('utf8');
   if (service !== undefined) return { ca, host: `${service.name ?? ''}.${service.namespace ?? ''}.svc` };
-  return url !== undefined && URL.canParse(url) ? { ca, host: addressOf(new URL(url)).host } : { ca };
+  return url !== undefined && URL.canParse(url) ? { ca, host: hostAndPortOfUrl(new URL(url)).host } : { ca };
 }
 
 function isReady(pod: Pod): boolean {

@@ -3,7 +3,7 @@ import { Agent, request, type IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import type { Writable } from 'node:stream';
 import { checkServerIdentity, connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
-import { jsonLines } from '../../../../api-server/json-lines.ts';
+import { parseJsonLineStream } from '../../../../api-server/json-lines.ts';
 import { isObject, listAt, objectAt, textAt, type JsonObject } from '../../../../core/locks/json.ts';
 import { LockwardenError, messageOf } from '../../../../runtime/errors.ts';
 import { readApiRoot } from '../../../../stored/names.ts';
@@ -56,7 +56,7 @@ type Get = (params: ReadApiQuery['params']) => Promise<IncomingMessage>;
  * Lists the records of a replica, newest first. All pages use one connection, because a Service may route a new one to a replica that does
  * not know the continue token. If the connection breaks between pages, the list starts again.
  */
-export async function listRecords(
+export async function listRejectionRecords(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
   onRecord: OnRecord,
@@ -82,7 +82,7 @@ export async function listRecords(
 }
 
 /** Receives existing and then new records until the replica ends the stream. */
-export function watchRecords(
+export function watchRejectionRecords(
   endpoint: ReadApiEndpoint,
   query: ReadApiQuery,
   onRecord: OnRecord,
@@ -91,7 +91,7 @@ export function watchRecords(
   return withConnection(endpoint, query, async (get) => {
     const response = await get({ watch: 'true' });
     onAccepted();
-    for await (const event of jsonLines(response, lineBytesMax)) {
+    for await (const event of parseJsonLineStream(response, lineBytesMax)) {
       const type = textAt(event, 'type');
       if (type === 'ERROR') throw statusError(endpoint, objectAt(event, 'object'));
       if (type === 'ADDED' || type === 'MODIFIED') onRecord(objectAt(event, 'object'));

@@ -1,39 +1,39 @@
 /** `--live`: rejections from the read API. All replicas are asked, because each knows only its own. */
 import { KubeError } from '../../../../api-server/errors.ts';
-import { enforcements } from '../../../../core/reasons.ts';
+import { enforcementActions } from '../../../../core/reasons.ts';
 import type { JsonObject } from '../../../../core/locks/json.ts';
 import { messageOf, usageError } from '../../../../runtime/errors.ts';
-import { setNewest } from '../../../../reports/records/lru.ts';
-import { startTimeOf, type LogSources, type SourceIo } from './options.ts';
-import { parseRejection, type Rejection } from '../entry.ts';
-import { groupKey } from '../rejections.ts';
+import { setInLruMap } from '../../../../reports/records/lru.ts';
+import { logPeriodStartMs, type LogSourceOptions, type LogReaderIo } from './options.ts';
+import { parseLoggedViolation, type LoggedViolation } from '../entry.ts';
+import { repeatedRejectionKey } from '../rejections.ts';
 import type { LogEntryCollector } from './collector.ts';
-import { fetchToken, findEndpoints } from './read-api-access.ts';
+import { fetchReadApiToken, findReadApiEndpoints } from './read-api-access.ts';
 import {
-  listRecords,
+  listRejectionRecords,
   ReadApiError,
-  watchRecords,
+  watchRejectionRecords,
   type ReadApiEndpoint,
   type ReadApiQuery,
 } from './read-api-client.ts';
-import { NoReplicas, type Cluster, type ReplicaSource } from './replicas.ts';
+import { NoReplicasError, type LazyClusterConnection, type ReplicaLogSource } from './replicas.ts';
 
 /** LIMIT: as many groups as ten replicas keep. */
 const groupsMax = 10_000;
 const permanentErrors = ['forbidden', 'unauthorized', 'not-found', 'malformed', 'invalid'];
 
-export function readApiSource(
-  cluster: Cluster,
-  options: LogSources,
-  io: SourceIo,
+export function createReadApiRejectionSource(
+  cluster: LazyClusterConnection,
+  options: LogSourceOptions,
+  io: LogReaderIo,
   collector: LogEntryCollector,
-): ReplicaSource<ReadApiEndpoint> {
+): ReplicaLogSource<ReadApiEndpoint> {
   if (options.serviceAccount === undefined && options.tokenFile === undefined)
     throw usageError('--live needs a token: give --service-account NAME (with -n), or --token-file');
   const counts = new Map<string, number>();
 
   function onRecord(raw: JsonObject): void {
-    const rejection = newWrites(raw, counts);
+    const rejection = entryForNewlyCountedWrites(raw, counts);
     if (rejection === null) return;
     collector.lines += 1;
     collector.add(rejection);
@@ -46,22 +46,22 @@ export function readApiSource(
   }
 
   async function createQuery(signal: AbortSignal): Promise<ReadApiQuery> {
-    const startMs = startTimeOf(options, io);
+    const startMs = logPeriodStartMs(options, io);
     const params = {
       ...(options.namespace !== undefined && { namespace: options.namespace }),
       ...(startMs !== null && { since: new Date(startMs).toISOString() }),
     };
-    return { token: await fetchToken(cluster, options), params, signal };
+    return { token: await fetchReadApiToken(cluster, options), params, signal };
   }
 
   return {
-    noReplicas: new NoReplicas(
+    noReplicas: new NoReplicasError(
       `there is no pod of lockwarden that is ready in the namespace \`${options.lockwardenNamespace}\`: name another with --lockwarden-namespace, or give --server`,
     ),
     // LIMIT: about 15 s with the back-off. A failed port-forward does not show whether the pod still exists.
     attemptsMax: 5,
     async find(signal) {
-      const endpoints = await findEndpoints(cluster, options, signal);
+      const endpoints = await findReadApiEndpoints(cluster, options, signal);
       collector.expectLogs(endpoints.map(({ name }) => ({ name, isRunning: true })));
       return endpoints;
     },
@@ -69,7 +69,7 @@ export function readApiSource(
     async readAll(endpoints, signal) {
       const query = await createQuery(signal);
       const results = await Promise.allSettled(
-        endpoints.map((each) => listRecords(each, query, onRecord).then(() => covered(each))),
+        endpoints.map((each) => listRejectionRecords(each, query, onRecord).then(() => covered(each))),
       );
       const failures = results.filter((result) => result.status === 'rejected');
       if (failures.length === endpoints.length) throw failures[0]?.reason;
@@ -77,7 +77,7 @@ export function readApiSource(
     },
 
     async stream(endpoint, signal, onProgress) {
-      await watchRecords(endpoint, await createQuery(signal), onRecord, () => {
+      await watchRejectionRecords(endpoint, await createQuery(signal), onRecord, () => {
         covered(endpoint);
         onProgress();
       });
@@ -95,14 +95,17 @@ export function readApiSource(
  * The read API reports the total count of each group, and repeats all groups after a reconnection. This returns an entry for the new
  * writes only, like a summary line of a log, and updates `counts`. Null if nothing is new or the record is invalid.
  */
-export function newWrites(raw: JsonObject, counts: Map<string, number>): Rejection | null {
-  const enforcement = enforcements.find((each) => each === raw['enforcement']);
-  const rejection = enforcement === undefined ? null : parseRejection(raw, enforcement, null);
+export function entryForNewlyCountedWrites(
+  raw: JsonObject,
+  counts: Map<string, number>,
+): LoggedViolation | null {
+  const enforcement = enforcementActions.find((each) => each === raw['enforcement']);
+  const rejection = enforcement === undefined ? null : parseLoggedViolation(raw, enforcement, null);
   if (rejection === null) return null;
   const { record, lastMs } = rejection;
-  const key = groupKey(rejection);
+  const key = repeatedRejectionKey(rejection);
   const previous = counts.get(key);
-  setNewest(counts, key, record.count, groupsMax);
+  setInLruMap(counts, key, record.count, groupsMax);
   if (previous === undefined) return rejection;
   if (previous === record.count) return null;
   // INVARIANT: a lower count means that the replica forgot the group and restarted it, so all its writes are new.

@@ -2,20 +2,20 @@
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../../../runtime/errors.ts';
-import { inputNameOf, readLog } from '../../../../text/input/files.ts';
-import { emptyInputClause } from '../../../../text/input/looks-like.ts';
-import type { LogSources, SourceIo } from './options.ts';
+import { displayNameOfInputFile, streamLogAsUtf8 } from '../../../../text/input/files.ts';
+import { emptyInputMessage } from '../../../../text/input/looks-like.ts';
+import type { LogSourceOptions, LogReaderIo } from './options.ts';
 import type { LogEntryCollector } from './collector.ts';
 import { ReplicaPodLogs } from './pod-logs.ts';
-import { readApiSource } from './read-api.ts';
-import { Cluster, readReplicas } from './replicas.ts';
+import { createReadApiRejectionSource } from './read-api.ts';
+import { LazyClusterConnection, readOrFollowReplicaLogs } from './replicas.ts';
 
 /** LIMIT: a delay that users do not notice. */
 const tailEveryMs = 250;
 const chunkBytes = 64 * 1024;
 
 /** @throws LockwardenError for sources that exclude each other */
-export function checkSources({ live = false, cluster, files }: LogSources): void {
+export function validateLogSourceFlags({ live = false, cluster, files }: LogSourceOptions): void {
   if (live && (cluster || files.length > 0))
     throw usageError('--live reads no logs: give neither files nor --cluster');
   if (cluster && files.length > 0) throw usageError('give files or --cluster, not both');
@@ -26,20 +26,21 @@ export function checkSources({ live = false, cluster, files }: LogSources): void
  *
  * @throws LockwardenError if there is no lockwarden log to read; KubeError if a request to the cluster fails
  */
-export async function readEntries(
-  cluster: Cluster,
-  sources: LogSources,
-  io: SourceIo,
+export async function readLogEntries(
+  cluster: LazyClusterConnection,
+  sources: LogSourceOptions,
+  io: LogReaderIo,
   collector: LogEntryCollector,
   until?: AbortSignal,
 ): Promise<void> {
-  if (sources.live === true) await readReplicas(readApiSource(cluster, sources, io, collector), io, until);
+  if (sources.live === true)
+    await readOrFollowReplicaLogs(createReadApiRejectionSource(cluster, sources, io, collector), io, until);
   else if (sources.cluster)
-    await readReplicas(new ReplicaPodLogs(cluster, sources, io, collector), io, until);
+    await readOrFollowReplicaLogs(new ReplicaPodLogs(cluster, sources, io, collector), io, until);
   else if (until === undefined) await readFiles(filesOf(sources, io), io, collector);
   else {
     const logs = filesOf(sources, io).map((file) =>
-      readLog(file, file === '-' ? io.stdin(until) : tail(file, io, until)),
+      streamLogAsUtf8(file, file === '-' ? io.stdin(until) : tail(file, io, until)),
     );
     await Promise.all(logs.map((log) => collector.addLog(log)));
   }
@@ -47,18 +48,18 @@ export async function readEntries(
 }
 
 /** `readEntries` until `until` aborts. */
-export async function followEntries(
-  sources: LogSources,
-  io: SourceIo,
+export async function followLogEntries(
+  sources: LogSourceOptions,
+  io: LogReaderIo,
   collector: LogEntryCollector,
   until: AbortSignal,
 ): Promise<void> {
-  checkSources(sources);
-  const cluster = new Cluster(sources);
-  await readEntries(cluster, sources, io, collector, until).finally(() => cluster.close());
+  validateLogSourceFlags(sources);
+  const cluster = new LazyClusterConnection(sources);
+  await readLogEntries(cluster, sources, io, collector, until).finally(() => cluster.close());
 }
 
-function filesOf({ files }: LogSources, { stdinIsTerminal }: SourceIo): readonly string[] {
+function filesOf({ files }: LogSourceOptions, { stdinIsTerminal }: LogReaderIo): readonly string[] {
   if (files.filter((file) => file === '-').length > 1) throw usageError('give `-` once only');
   if (files.length > 0) return files;
   if (!stdinIsTerminal) return ['-'];
@@ -67,20 +68,20 @@ function filesOf({ files }: LogSources, { stdinIsTerminal }: SourceIo): readonly
 
 async function readFiles(
   files: readonly string[],
-  io: SourceIo,
+  io: LogReaderIo,
   collector: LogEntryCollector,
 ): Promise<void> {
   const skipped: string[] = [];
   let empty = 0;
   for (const file of files) {
     const chunks = file === '-' ? io.stdin(new AbortController().signal) : createReadStream(file);
-    const why = await collector.addLog(readLog(file, chunks));
+    const why = await collector.addLog(streamLogAsUtf8(file, chunks));
     // A quiet day, a `grep` without a match and a clean replay all give empty input.
-    if (why === emptyInputClause) {
+    if (why === emptyInputMessage) {
       empty += 1;
-      io.onCaveat(`${inputNameOf(file)} is empty`);
+      io.onCaveat(`${displayNameOfInputFile(file)} is empty`);
     } else if (why !== null)
-      skipped.push(`\`${inputNameOf(file)}\` holds nothing that lockwarden has logged: ${why}`);
+      skipped.push(`\`${displayNameOfInputFile(file)}\` holds nothing that lockwarden has logged: ${why}`);
   }
   if (skipped.length > 0 && skipped.length + empty === files.length)
     throw new LockwardenError('StorageFailed', skipped.join('; '));
@@ -88,7 +89,7 @@ async function readFiles(
 }
 
 /** Follows a file like `tail -F`. Starts from the beginning again if the file is replaced or truncated. */
-async function* tail(path: string, io: SourceIo, signal: AbortSignal): AsyncGenerator<Buffer> {
+async function* tail(path: string, io: LogReaderIo, signal: AbortSignal): AsyncGenerator<Buffer> {
   let file = await open(path);
   let position = 0;
   try {

@@ -2,25 +2,25 @@
 import type { KubeConfig } from '@kubernetes/client-node';
 import { Backoff } from '../../../../runtime/backoff.ts';
 import { createKubeClient, type KubeClient } from '../../../../api-server/client.ts';
-import { listOnce } from '../../../../api-server/list.ts';
+import { listWithoutPaging } from '../../../../api-server/list.ts';
 import type { Pod } from '../../../../api-server/objects.ts';
 import { pods } from '../../../../api-server/resources.ts';
 import { parseNamespace } from '../../../../replica/config.ts';
 import { LockwardenError, messageOf } from '../../../../runtime/errors.ts';
 import { replicaSelector } from '../../../../stored/names.ts';
 import { kubeconfigOf } from '../../cluster/connect.ts';
-import type { LogSources, SourceIo } from './options.ts';
+import type { LogSourceOptions, LogReaderIo } from './options.ts';
 
 /** LIMIT: a new replica gets no reviews until it is ready, which takes about this long. */
 const findEveryMs = 5_000;
 
 /** The cluster of the replicas. The kubeconfig is loaded on first use: with --server, --ca-file and --token-file, none is needed. */
-export class Cluster {
-  readonly #options: LogSources;
+export class LazyClusterConnection {
+  readonly #options: LogSourceOptions;
   #config: KubeConfig | undefined;
   #client: KubeClient | undefined;
 
-  constructor(options: LogSources) {
+  constructor(options: LogSourceOptions) {
     this.#options = options;
   }
 
@@ -34,7 +34,7 @@ export class Cluster {
 
   async replicaPods(signal: AbortSignal): Promise<readonly Pod[]> {
     const namespace = parseNamespace(this.#options.lockwardenNamespace);
-    return listOnce(this.client, { ...pods, namespace, labelSelector: replicaSelector }, { signal });
+    return listWithoutPaging(this.client, { ...pods, namespace, labelSelector: replicaSelector }, { signal });
   }
 
   close(): void {
@@ -48,15 +48,15 @@ export interface ReplicaRef {
   readonly name: string;
 }
 
-export class NoReplicas extends LockwardenError {
+export class NoReplicasError extends LockwardenError {
   constructor(message: string) {
     super('StorageFailed', message);
   }
 }
 
-export interface ReplicaSource<R extends ReplicaRef> {
+export interface ReplicaLogSource<R extends ReplicaRef> {
   /** The error if there is no replica to read. */
-  readonly noReplicas: NoReplicas;
+  readonly noReplicas: NoReplicasError;
   /** After this many attempts without progress, a replica is dropped until `find` returns it again. */
   readonly attemptsMax: number;
   find(signal: AbortSignal): Promise<readonly R[]>;
@@ -68,9 +68,9 @@ export interface ReplicaSource<R extends ReplicaRef> {
 }
 
 /** Reads all replicas once, or follows them if `until` is given. */
-export async function readReplicas(
-  source: ReplicaSource<ReplicaRef>,
-  io: SourceIo,
+export async function readOrFollowReplicaLogs(
+  source: ReplicaLogSource<ReplicaRef>,
+  io: LogReaderIo,
   until?: AbortSignal,
 ): Promise<void> {
   if (until !== undefined) return new Follower(source, io, until).run();
@@ -82,8 +82,8 @@ export async function readReplicas(
 
 /** Follows each replica separately, and picks up new ones. The first permanent error ends all streams. */
 class Follower {
-  readonly #source: ReplicaSource<ReplicaRef>;
-  readonly #io: SourceIo;
+  readonly #source: ReplicaLogSource<ReplicaRef>;
+  readonly #io: LogReaderIo;
   readonly #failure = new AbortController();
   readonly #signal: AbortSignal;
   readonly #followed = new Map<string, Promise<void>>();
@@ -93,7 +93,7 @@ class Follower {
   #dropped = new AbortController();
   #hasConnected = false;
 
-  constructor(source: ReplicaSource<ReplicaRef>, io: SourceIo, until: AbortSignal) {
+  constructor(source: ReplicaLogSource<ReplicaRef>, io: LogReaderIo, until: AbortSignal) {
     this.#source = source;
     this.#io = io;
     this.#signal = AbortSignal.any([until, this.#failure.signal]);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
-import { certsRotate } from '../../../../../src/commands/cli/certs/rotate.ts';
+import { runCertsRotateCommand } from '../../../../../src/commands/cli/certs/rotate.ts';
 import { processIo } from '../../../../../src/commands/cli/io.ts';
 import {
   failure,
@@ -55,7 +55,7 @@ async function rotate(): Promise<number> {
       return true;
     },
   };
-  return certsRotate(
+  return runCertsRotateCommand(
     { kubeconfig, namespace: 'lockwarden-system', what: 'leaf', wait: true, timeout: '1m' },
     {
       ...processIo(),

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { complete } from '../../../../../src/commands/cli/completion/completion.ts';
-import { buildProgram } from '../../../../../src/commands/cli/program.ts';
+import { completeCommandLine } from '../../../../../src/commands/cli/completion/completion.ts';
+import { buildCommandTree } from '../../../../../src/commands/cli/program.ts';
 
-const program = buildProgram('1.2.3');
+const program = buildCommandTree('1.2.3');
 
 /** The candidates for the last word, followed by `files` if the shell should complete file names. */
 function candidates(line: string): readonly string[] {
-  const output = complete(program, line.split(' ')).replace(/^:0$/m, 'files');
+  const output = completeCommandLine(program, line.split(' ')).replace(/^:0$/m, 'files');
   return output.match(/^[^:\s]+/gm) ?? [];
 }
 
@@ -108,23 +108,24 @@ describe('completion', () => {
   ])('of `%s` offers %j', (line, expected) => expect(candidates(line)).toEqual(expected));
 
   it('prints a description on the line of its value', () => {
-    const extended = buildProgram('').option('--two', 'two\n  lines');
-    expect(complete(extended, ['--t'])).toBe('--two\ttwo lines\n:4\n');
-    expect(complete(program, ['certs', 'r'])).toMatch(/^rotate\tAsk the leader .*\n:4\n$/);
+    const extended = buildCommandTree('').option('--two', 'two\n  lines');
+    expect(completeCommandLine(extended, ['--t'])).toBe('--two\ttwo lines\n:4\n');
+    expect(completeCommandLine(program, ['certs', 'r'])).toMatch(/^rotate\tAsk the leader .*\n:4\n$/);
   });
 
-  it('treats no words as one empty word', () => expect(complete(program, [])).toBe(complete(program, [''])));
+  it('treats no words as one empty word', () =>
+    expect(completeCommandLine(program, [])).toBe(completeCommandLine(program, [''])));
 
   it('keeps its format for any input', () => {
     const known = 'lint review show help serve -- - --output --stand-in -Aw '.split(' ');
     const lines = fc.array(fc.oneof(fc.constantFrom(...known), fc.string()));
     const format = /^(?:[^\s:]+(?:\t[^\t\n]+)?\n)*:[04]\n$/;
-    fc.assert(fc.property(lines, (words) => format.test(complete(program, words))));
+    fc.assert(fc.property(lines, (words) => format.test(completeCommandLine(program, words))));
   });
 
   it('offer files for each value of a flag that takes several, and then flags again', () => {
-    expect(complete(program, ['diagnose', '--log', 'a.log', 'b.log', ''])).toBe(':0\n');
-    expect(complete(program, ['diagnose', '--log', 'a.log', '--sin'])).toMatch(/^--since\t/);
+    expect(completeCommandLine(program, ['diagnose', '--log', 'a.log', 'b.log', ''])).toBe(':0\n');
+    expect(completeCommandLine(program, ['diagnose', '--log', 'a.log', '--sin'])).toMatch(/^--since\t/);
   });
 
   it('need not know aliases or hidden flags', () => {

@@ -1,12 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import { withLockFromFiles } from '../../../../../src/commands/cli/diagnose/flags.ts';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { replay } from '../../../../../src/commands/cli/replay/replay.ts';
-import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { reviewTimeline } from '../../../../../src/commands/cli/review/timeline.ts';
-import { lossOf } from '../../../../../src/reports/diagnosis/evidence.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import { separateLockNameFromLogFiles } from '../../../../../src/commands/cli/diagnose/flags.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runReplayCommand } from '../../../../../src/commands/cli/replay/replay.ts';
+import { processIoForReviewCommand } from '../../../../../src/commands/cli/shared/review-io.ts';
+import { runReviewTimelineCommand } from '../../../../../src/commands/cli/review/timeline.ts';
+import { lockLossWithDefaults } from '../../../../../src/reports/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 import {
   leaseObject,
   nodeLease,
@@ -41,11 +44,11 @@ function setUp(lease: LeaseState, pod: PodState | null, nodeReported = -3): void
 function run(options: Partial<DiagnoseOptions> = {}) {
   const usual = { log: [], auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
   const hasFiles = options.log !== undefined || options.auditLog !== undefined;
-  return resultOf((io) => diagnose({ ...usual, ...(!hasFiles && { kubeconfig }), ...options }, io));
+  return resultOf((io) => runDiagnoseCommand({ ...usual, ...(!hasFiles && { kubeconfig }), ...options }, io));
 }
 
-async function incidentsOf(options: Partial<DiagnoseOptions> = {}): Promise<readonly Incident[]> {
-  return (JSON.parse((await run({ ...options, output: 'json' })).text) as { incidents: Incident[] })
+async function incidentsOf(options: Partial<DiagnoseOptions> = {}): Promise<readonly LockLossIncident[]> {
+  return (JSON.parse((await run({ ...options, output: 'json' })).text) as { incidents: LockLossIncident[] })
     .incidents;
 }
 
@@ -123,7 +126,7 @@ describe('lockwarden diagnose without lockwarden', () => {
 });
 
 const crash = {
-  loss: lossOf({
+  loss: lockLossWithDefaults({
     lock: 'lease/team/orders',
     ending: 'expired',
     holder: 'a\u001b[2J',
@@ -181,7 +184,10 @@ describe('an incident that replicas have recorded', () => {
       previous: false,
     };
     const { text } = await resultOf(({ stdout }) =>
-      reviewTimeline({ ...options, lockwardenNamespace, output: 'json' }, { ...processReviewIo(), stdout }),
+      runReviewTimelineCommand(
+        { ...options, lockwardenNamespace, output: 'json' },
+        { ...processIoForReviewCommand(), stdout },
+      ),
     );
     expect(JSON.parse(text)).toMatchObject({
       spans: [
@@ -266,7 +272,7 @@ describe('a file', () => {
   it('may be one of several after the flag, with the lock behind them', () => {
     const log = [fileOf(line), fileOf(line), 'missing.log'];
     const options = { auditLog: [], allNamespaces: false, lockwardenNamespace, output: 'text' } as const;
-    expect(withLockFromFiles({ ...options, log: [...log, 'lease/orders'] })).toMatchObject({
+    expect(separateLockNameFromLogFiles({ ...options, log: [...log, 'lease/orders'] })).toMatchObject({
       log,
       lock: 'lease/orders',
     });
@@ -394,7 +400,7 @@ describe('an audit log', () => {
 
   it('has its incidents shown by replay too', async () => {
     const options = { files: [fileOf(lines.join('\n'))], policies: [], records: false, lockwardenNamespace };
-    const { text } = await resultOf((io) => replay({ ...options, output: 'table' }, io));
+    const { text } = await resultOf((io) => runReplayCommand({ ...options, output: 'table' }, io));
     expect(text).toMatch(
       /BlockedByAdmission: the webhook rules\.example\.com[^]*Forbidden: lease\/team\/billing/,
     );
@@ -411,7 +417,9 @@ describe('lockwarden locks', () => {
   ])('has the findings %j', async (codes, lease, pod) => {
     setUp(lease, pod);
     const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
-    const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
+    const { text } = await resultOf((io) =>
+      runLocksCommand({ ...options, sortBy: 'name', output: 'json' }, io),
+    );
     expect([...text.matchAll(/"code": "([a-z-]+)"/g)].map(([, code]) => code)).toEqual(codes);
   });
 
@@ -419,7 +427,9 @@ describe('lockwarden locks', () => {
     setUp({ ...silent, holder: 'app-7d4b9c8f6d-bbbbb_1' }, null);
     cluster.lists.set('/apis/apps/v1/replicasets', []);
     const options = { kubeconfig, lockwardenNamespace, allNamespaces: false, watch: false };
-    const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
+    const { text } = await resultOf((io) =>
+      runLocksCommand({ ...options, sortBy: 'name', output: 'json' }, io),
+    );
     expect(text).toMatch(/"code": "abandoned",\s+"message": "the workload team\/app is gone/);
     expect(text).not.toContain('pod-gone');
   });
@@ -439,7 +449,7 @@ describe('a release that bypassed lockwarden', () => {
     releasedMs: atMs + 1_000,
     next: { holder: 'b-0', atMs: atMs + 2_000 },
   } as const;
-  const observed = JSON.stringify({ loss: lossOf({ ...term, ...end, atMs }), facts: [] });
+  const observed = JSON.stringify({ loss: lockLossWithDefaults({ ...term, ...end, atMs }), facts: [] });
   const handover = JSON.stringify({ time: at('03:00:03'), msg: 'lock lost its leader', observed });
   const diagnosed = (...lines: readonly string[]) =>
     incidentsOf({ log: [fileOf(lines.join('\n'), 'own.log')] });

@@ -1,6 +1,9 @@
 /** `diagnose` shows the findings of `locks` for its scope. */
 import { expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
 import type { LockProblem } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { podObject } from '../../../reports/diagnosis/objects.ts';
 import { a, Scene } from '../../inspect/diagnose/support/scene.ts';
@@ -15,7 +18,7 @@ const { fileOf } = temporaryFiles();
 async function textOf(options: Partial<DiagnoseOptions> = {}): Promise<string> {
   const usual = { log: [], auditLog: [], allNamespaces: false, output: 'text' } as const;
   const source = { lockwardenNamespace: 'lockwarden-system', ...(!options.auditLog && { kubeconfig }) };
-  return (await resultOf((io) => diagnose({ ...usual, ...source, ...options }, io))).text;
+  return (await resultOf((io) => runDiagnoseCommand({ ...usual, ...source, ...options }, io))).text;
 }
 
 async function findingsOf(options: Partial<DiagnoseOptions> = {}): Promise<readonly string[]> {

@@ -1,9 +1,15 @@
 /** `diagnose` searches the logs of pods for programs that have no lock. */
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import { likelyCandidatesFirst, sketchOf } from '../../../../../src/commands/inspect/diagnose/likely-pods.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import {
+  likelyCandidatesFirst,
+  summarizePodForLogSearch,
+} from '../../../../../src/commands/inspect/diagnose/likely-pods.ts';
 import { PodLogSearch } from '../../../../../src/commands/inspect/diagnose/pod-logs.ts';
-import { noEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { emptyDiagnosisEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
 import { leaseObject, timeAt } from '../../../reports/diagnosis/objects.ts';
 import { orders, t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -43,7 +49,7 @@ function addPods(...pods: readonly ReturnType<typeof pod>[]): void {
 
 function run(options: Partial<DiagnoseOptions> = {}, terminal = false) {
   const usual = { log: [], auditLog: [], lockwardenNamespace: 'lockwarden-system', output: 'text' } as const;
-  return resultOf((io) => diagnose({ ...usual, allNamespaces: true, kubeconfig, ...options }, io), {
+  return resultOf((io) => runDiagnoseCommand({ ...usual, allNamespaces: true, kubeconfig, ...options }, io), {
     terminal,
   });
 }
@@ -101,12 +107,15 @@ const noLocks = { losers: [], holders: [], lockNamespaces: [], unclearNamespaces
 
 it('stops when its time is up, and keeps what it has read', async () => {
   logs.set('stock', forbidden).set('endless', null);
-  const evidence = noEvidence();
+  const evidence = emptyDiagnosisEvidence();
   const reader = new PodLogSearch(
     { client: cluster.server.client, namespace: null, sinceAgoMs: 3_600_000 },
     evidence,
   );
-  const pods = likelyCandidatesFirst([pod('shop', 'endless'), pod('shop', 'stock')].map(sketchOf), noLocks);
+  const pods = likelyCandidatesFirst(
+    [pod('shop', 'endless'), pod('shop', 'stock')].map(summarizePodForLogSearch),
+    noLocks,
+  );
   await reader.search(pods, t0, { pods: 200, ms: 1_500 });
   expect(evidence.losses).toMatchObject([{ pod: 'shop/stock', ending: 'blocked' }]);
   expect(reader.progress).toBe('the logs of 1 of 2 pods');
@@ -127,6 +136,11 @@ it('reads the likely pods first, and one of each workload before a second', () =
   ];
   const known = { ...noLocks, losers: ['team/lost-1'], holders: ['team/leads-1'], lockNamespaces: ['near'] };
   const second = pod('team', 'flagged-1', elects);
-  const found = likelyCandidatesFirst([...expected.toReversed(), second].map(sketchOf), known);
-  expect(found.map(({ key }) => key)).toEqual([...expected, second].map((each) => sketchOf(each).key));
+  const found = likelyCandidatesFirst(
+    [...expected.toReversed(), second].map(summarizePodForLogSearch),
+    known,
+  );
+  expect(found.map(({ key }) => key)).toEqual(
+    [...expected, second].map((each) => summarizePodForLogSearch(each).key),
+  );
 });

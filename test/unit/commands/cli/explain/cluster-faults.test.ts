@@ -1,11 +1,11 @@
 /** `explain` says what does not work, and puts the same version of a policy in force as the replicas. */
 import { expect, it } from 'vitest';
-import { admissionCollectionOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import type { Explanation } from '../../../../../src/commands/inspect/explain/explanation.ts';
+import { admissionCollectionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import type { LockExplanation } from '../../../../../src/commands/inspect/explain/explanation.ts';
 import type { LockFence } from '../../../../../src/enforcement/fence/api.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
-import { overLimitCondition } from '../../../../../src/enforcement/fence/status.ts';
+import { fencePolicyAndBindings } from '../../../../../src/enforcement/fence/objects.ts';
+import { fenceOverQuotaCondition } from '../../../../../src/enforcement/fence/status.ts';
 import { fence, manifestWith } from '../../../enforcement/fence/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { setImpersonation } from '../../inspect/support/impersonation.ts';
@@ -31,8 +31,8 @@ function hold(holderIdentity: string): void {
 }
 
 function install(changes: Partial<LockFence> = {}): void {
-  for (const object of fenceObjects({ ...fence, ...changes }))
-    cluster.lists.set(admissionCollectionOf(object), [object]);
+  for (const object of fencePolicyAndBindings({ ...fence, ...changes }))
+    cluster.lists.set(admissionCollectionPathOf(object), [object]);
 }
 
 function apply(spec: object, status = {}): void {
@@ -42,7 +42,7 @@ function apply(spec: object, status = {}): void {
 
 async function explained(output: 'table' | 'json' = 'table'): Promise<string> {
   const options = { lock: 'lease/operator', kubeconfig, lockwardenNamespace: 'lockwarden-system', output };
-  return (await resultOf((io) => explain(options, io))).text;
+  return (await resultOf((io) => runExplainCommand(options, io))).text;
 }
 
 it('warns of nothing if the fence and the policy work', async () => {
@@ -81,7 +81,7 @@ it('says that a fence rejects nobody if the holder is named after its node, or i
   install();
   hold('node-a_1');
   expect(await explained()).toContain('it rejects nobody: the holder `node-a_1`');
-  cluster.lists.set(admissionCollectionOf({ kind: 'ValidatingAdmissionPolicy' }), []);
+  cluster.lists.set(admissionCollectionPathOf({ kind: 'ValidatingAdmissionPolicy' }), []);
   expect(await explained()).toContain('rejects nobody: its ValidatingAdmissionPolicy is missing');
 });
 
@@ -98,10 +98,10 @@ it.each([
 });
 
 it('names a LockFence of this lock that is over the limit', async () => {
-  const status = { conditions: [{ type: 'Ready', ...overLimitCondition('team', 'too many') }] };
+  const status = { conditions: [{ type: 'Ready', ...fenceOverQuotaCondition('team', 'too many') }] };
   const fences = [{}, { name: 'other', lock: 'other' }].map((each) => ({ ...manifestWith(each), status }));
   cluster.lists.set('/apis/lockwarden.dev/v1alpha1/namespaces/team/lockfences', fences);
-  const { faults } = JSON.parse(await explained('json')) as Explanation;
+  const { faults } = JSON.parse(await explained('json')) as LockExplanation;
   expect(faults).toEqual([expect.stringContaining('lockfence/team/operator: it rejects nobody: too many')]);
 });
 
@@ -127,7 +127,7 @@ it('uses the last valid version of a broken policy, and says so', async () => {
     conditions: [{ name: 'typo', expression: 'requester.role == "x"' }],
   };
   apply(broken, { lastValid: { generation: 1, spec: '{"enforcement":"Audit"}' } });
-  const { rules, faults } = JSON.parse(await explained('json')) as Explanation;
+  const { rules, faults } = JSON.parse(await explained('json')) as LockExplanation;
   expect(rules.find(({ reason }) => reason === 'PrematureTakeover')?.enforcement).toBe('Audit');
   expect(faults).toEqual([expect.stringMatching(/No such key: role.*generation 1 stays in force/)]);
   apply(broken);

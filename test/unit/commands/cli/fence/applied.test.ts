@@ -3,14 +3,17 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import { fenceProve } from '../../../../../src/commands/cli/fence/prove.ts';
-import { rejectionBy } from '../../../../../src/commands/policy-tests/model/admission-policy.ts';
-import { at, objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
-import { admissionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { anchorObjects } from '../../../../../src/enforcement/cel/anchors.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import { runFenceProveCommand } from '../../../../../src/commands/cli/fence/prove.ts';
+import { admissionPolicyRejection } from '../../../../../src/commands/policy-tests/model/admission-policy.ts';
+import { jsonValueAt, objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { leaseWatchAnchorObjects } from '../../../../../src/enforcement/cel/anchors.ts';
 import type { LockFence } from '../../../../../src/enforcement/fence/api.ts';
-import { fenceObjects, fenceObjectsOpenFor } from '../../../../../src/enforcement/fence/objects.ts';
+import {
+  fencePolicyAndBindings,
+  fenceObjectsWithExpiredRenewTime,
+} from '../../../../../src/enforcement/fence/objects.ts';
 import { failure, kubeconfigText, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../../enforcement/fence/support/cluster.ts';
 import { fence, manifestWith } from '../../../enforcement/fence/support/fence.ts';
@@ -42,7 +45,7 @@ beforeEach(async () => {
   cluster.objects.set('/api/v1', {
     resources: [{ name: 'configmaps', namespaced: true, verbs: ['list', 'patch'] }],
   });
-  apply([...anchorObjects('Validating'), ...fenceObjects(fence)]);
+  apply([...leaseWatchAnchorObjects('Validating'), ...fencePolicyAndBindings(fence)]);
   cluster.intercept = judge;
 });
 
@@ -63,15 +66,15 @@ function runPods(spec: JsonObject = {}): void {
 }
 
 function apply(objects: readonly JsonObject[]): void {
-  for (const object of objects) cluster.objects.set(admissionPathOf(object), object);
+  for (const object of objects) cluster.objects.set(admissionObjectPathOf(object), object);
 }
 
 /** Answers a dry run by the stored fence and `view`. */
 function judge(asked: Asked): boolean {
   const { method, url, headers } = asked;
   if (method !== 'PATCH' || !url.pathname.endsWith('/orders')) return false;
-  const [policy = {}, binding] = fenceObjects(fence).map((each) =>
-    cluster.objects.get(admissionPathOf(each)),
+  const [policy = {}, binding] = fencePolicyAndBindings(fence).map((each) =>
+    cluster.objects.get(admissionObjectPathOf(each)),
   );
   const pod = headers['impersonate-extra-authentication.kubernetes.io%2fpod-name'];
   const userInfo = {
@@ -80,8 +83,13 @@ function judge(asked: Asked): boolean {
   };
   const object = { metadata: { managedFields: [{ time: microTimeOf(nowMs).replace(/\.\d+/, '') }] } };
   const params = view === undefined ? objectAt(cluster.objects.get(`${leases}/operator`)) : view;
-  const rejection = rejectionBy(policy, { request: { userInfo }, object, oldObject: {}, params });
-  const actions = String(at(binding, 'spec', 'validationActions'));
+  const rejection = admissionPolicyRejection(policy, {
+    request: { userInfo },
+    object,
+    oldObject: {},
+    params,
+  });
+  const actions = String(jsonValueAt(binding, 'spec', 'validationActions'));
   if (rejection !== null && actions.includes('Deny')) asked.reply(403, failure(403, 'Forbidden', rejection));
   else
     asked.reply(
@@ -98,12 +106,12 @@ function prove(meanwhile = (): unknown => undefined, changes: Partial<LockFence>
     input: JSON.stringify(manifestWith(changes)),
     sleep: () => Promise.resolve(meanwhile()),
   };
-  return resultOf((io) => fenceProve({ files: ['-'], kubeconfig, server: [] }, io), surroundings);
+  return resultOf((io) => runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, io), surroundings);
 }
 
 async function explained(): Promise<string> {
   const options = { lock: 'lease/operator', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
-  return (await resultOf((io) => explain({ ...options, output: 'table' }, io))).text;
+  return (await resultOf((io) => runExplainCommand({ ...options, output: 'table' }, io))).text;
 }
 
 it('a fence that works is proven, without a remark', async () => {
@@ -128,7 +136,7 @@ it.each<[string, string, () => void]>([
     'it rejects nobody, because lease/operator has expired',
     () => {
       hold('operator', leader, longAgoMs);
-      apply(fenceObjectsOpenFor(fence, microTimeOf(longAgoMs)));
+      apply(fenceObjectsWithExpiredRenewTime(fence, microTimeOf(longAgoMs)));
     },
   ],
   [
@@ -157,7 +165,7 @@ it('a Lease that the workload has left behind is no second lock', async () => {
 });
 
 it('`prove` says where the warnings of a fence are', async () => {
-  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
+  apply(fencePolicyAndBindings({ ...fence, enforcement: 'Warn' }));
   const { text, exitCode } = await prove(undefined, { enforcement: 'Warn' });
   expect(text).toContain('--field-selector spec.serviceAccountName=operator');
   expect(text).toMatch(/kubectl logs -n team \$pod .*--previous/);
@@ -166,7 +174,7 @@ it('`prove` says where the warnings of a fence are', async () => {
 });
 
 it('`prove` does not advise Deny for a file that has it', async () => {
-  apply(fenceObjects({ ...fence, enforcement: 'Warn' }));
+  apply(fencePolicyAndBindings({ ...fence, enforcement: 'Warn' }));
   const { text } = await prove();
   expect(text).toContain('the file says Deny, but the fence in the cluster still warns');
   expect(text).toMatch(/no +warned +no\n.*Next: apply the file.*wait ten seconds/s);
@@ -175,8 +183,8 @@ it('`prove` does not advise Deny for a file that has it', async () => {
 it('`prove` and `explain` report a namespace until it exists', async () => {
   const changes = { writes: [{ resources: ['configmaps'], namespaces: ['team', 'shop'] }] };
   const gap = 'the namespace `shop`, which does not exist at present';
-  for (const object of fenceObjects(fence)) cluster.objects.delete(admissionPathOf(object));
-  apply(fenceObjects({ ...fence, ...changes }));
+  for (const object of fencePolicyAndBindings(fence)) cluster.objects.delete(admissionObjectPathOf(object));
+  apply(fencePolicyAndBindings({ ...fence, ...changes }));
   expect((await prove(undefined, changes)).text).toMatch(new RegExp(`is not proven:.*${gap}`, 's'));
   expect(await explained()).toContain(gap);
   cluster.objects.set('/api/v1/namespaces/shop', {});
@@ -195,7 +203,8 @@ it('`prove` names the lock that the pods hold instead of a mistyped one, on its 
 });
 
 it('`prove` names a missing anchor', async () => {
-  for (const object of anchorObjects('Validating')) cluster.objects.delete(admissionPathOf(object));
+  for (const object of leaseWatchAnchorObjects('Validating'))
+    cluster.objects.delete(admissionObjectPathOf(object));
   expect((await prove()).text).toContain('the cluster has no anchor');
 });
 
@@ -210,7 +219,7 @@ describe('a frozen view of Leases', () => {
   ])('is found if it shows %s', async (_, frozen) => {
     view = frozen;
     for (const enforcement of ['Deny', 'Warn'] as const) {
-      apply(fenceObjects({ ...fence, enforcement }));
+      apply(fencePolicyAndBindings({ ...fence, enforcement }));
       expect(await prove()).toMatchObject({ exitCode: 3, text: expect.stringContaining(repair) as string });
     }
   });
@@ -238,7 +247,7 @@ describe('a frozen view of Leases', () => {
     ['has another lock', { lock: 'other' }],
   ])('is not blamed if the fence in the cluster %s', async (_, changes) => {
     view = null;
-    apply(fenceObjects({ ...fence, ...changes }));
+    apply(fencePolicyAndBindings({ ...fence, ...changes }));
     expect((await prove()).text).toContain('Next: no write was rejected');
   });
 });

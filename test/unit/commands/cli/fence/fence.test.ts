@@ -1,9 +1,13 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { admissionCollectionOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { anchorName, anchorObjects, printedAnchorName } from '../../../../../src/enforcement/cel/anchors.ts';
-import { fence } from '../../../../../src/commands/cli/fence/fence.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
+import { admissionCollectionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import {
+  leaseWatchAnchorPolicyName,
+  leaseWatchAnchorObjects,
+  fenceCommandAnchorPolicyName,
+} from '../../../../../src/enforcement/cel/anchors.ts';
+import { runFenceCommand } from '../../../../../src/commands/cli/fence/fence.ts';
+import { fencePolicyAndBindings } from '../../../../../src/enforcement/fence/objects.ts';
 import { fence as operator, manifestWith } from '../../../enforcement/fence/support/fence.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { testIo } from '../support/io.ts';
@@ -23,13 +27,16 @@ spec:
 
 async function run(standardInput: string, output = 'yaml'): Promise<string> {
   const io = testIo({ input: standardInput });
-  expect(await fence({ files: ['-'], output }, io)).toBe(0);
+  expect(await runFenceCommand({ files: ['-'], output }, io)).toBe(0);
   return io.text;
 }
 
 describe('lockwarden fence', () => {
   it('prints the objects for kubectl, the anchor first', async () => {
-    const expected = [...anchorObjects('Validating', printedAnchorName), ...fenceObjects(operator)];
+    const expected = [
+      ...leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName),
+      ...fencePolicyAndBindings(operator),
+    ];
     const documents = parseAllDocuments(await run(file('operator')));
     expect(documents.map((document) => document.toJS() as unknown)).toEqual(expected);
     expect(JSON.parse(await run(file('operator'), 'json'))).toMatchObject({ kind: 'List', items: expected });
@@ -37,7 +44,7 @@ describe('lockwarden fence', () => {
 
   it('says on standard error what only a replica can do', async () => {
     const io = testIo({ input: file('operator') });
-    await fence({ files: ['-'], output: 'yaml' }, io);
+    await runFenceCommand({ files: ['-'], output: 'yaml' }, io);
     expect(io.errors).toMatch(/has expired.*still rejects deletions.*`lockwarden release`/);
   });
 
@@ -59,30 +66,33 @@ describe('the anchor', () => {
   afterEach(() => vi.unstubAllEnvs());
 
   function install(name: string, objects = 2): void {
-    for (const object of anchorObjects('Validating', name).slice(0, objects))
-      cluster.lists.set(admissionCollectionOf(object), [object]);
+    for (const object of leaseWatchAnchorObjects('Validating', name).slice(0, objects))
+      cluster.lists.set(admissionCollectionPathOf(object), [object]);
   }
 
   async function isPrinted(isPiped: boolean, flags: object = { kubeconfig }): Promise<boolean> {
     const io = testIo({ input: file('operator') });
-    expect(await fence({ files: ['-'], output: 'yaml', ...flags }, io, isPiped)).toBe(0);
+    expect(await runFenceCommand({ files: ['-'], output: 'yaml', ...flags }, io, isPiped)).toBe(0);
     expect(io.text).toContain('lockwarden-fence-team.operator');
-    return io.text.includes(anchorName);
+    return io.text.includes(leaseWatchAnchorPolicyName);
   }
 
-  it.each([anchorName, printedAnchorName])('is left out of a pipe if the cluster has %s', async (name) => {
-    install(name);
-    expect(await isPrinted(true)).toBe(false);
-  });
+  it.each([leaseWatchAnchorPolicyName, fenceCommandAnchorPolicyName])(
+    'is left out of a pipe if the cluster has %s',
+    async (name) => {
+      install(name);
+      expect(await isPrinted(true)).toBe(false);
+    },
+  );
 
   it('is printed into a pipe if the cluster has none, or only its policy', async () => {
     expect(await isPrinted(true)).toBe(true);
-    install(anchorName, 1);
+    install(leaseWatchAnchorPolicyName, 1);
     expect(await isPrinted(true)).toBe(true);
   });
 
   it('is printed into a file, whatever the cluster has', async () => {
-    install(anchorName);
+    install(leaseWatchAnchorPolicyName);
     expect(await isPrinted(false)).toBe(true);
   });
 

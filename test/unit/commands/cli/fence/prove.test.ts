@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { fenceProve } from '../../../../../src/commands/cli/fence/prove.ts';
-import { fenceSuggest } from '../../../../../src/commands/cli/fence/suggest.ts';
+import { runFenceProveCommand } from '../../../../../src/commands/cli/fence/prove.ts';
+import { runFenceSuggestCommand } from '../../../../../src/commands/cli/fence/suggest.ts';
 import { failure, kubeconfigText } from '../../../api-server/support/fake-api-server.ts';
 import { startCluster, type Cluster } from '../../../enforcement/fence/support/cluster.ts';
 import { manifestWith } from '../../../enforcement/fence/support/fence.ts';
@@ -45,7 +45,7 @@ afterEach(async () => {
 });
 
 describe('fence prove', () => {
-  const prove = (): Promise<number> => fenceProve({ files: ['-'], kubeconfig, server: [] }, io);
+  const prove = (): Promise<number> => runFenceProveCommand({ files: ['-'], kubeconfig, server: [] }, io);
   const reject = (rejected: readonly string[]): void => {
     cluster.answer = ({ method, url, headers }) => {
       if (method !== 'PATCH') return null;
@@ -221,7 +221,7 @@ describe('fence suggest', () => {
   const suggestFor = async (lock: string, ...events: readonly string[]): Promise<number> => {
     const auditLog = join(folder, 'audit.log');
     await writeFile(auditLog, `${events.join('\n')}\n`);
-    return fenceSuggest({ lock, kubeconfig, auditLog }, io);
+    return runFenceSuggestCommand({ lock, kubeconfig, auditLog }, io);
   };
   const suggest = (...events: readonly string[]): Promise<number> => suggestFor('lease/operator', ...events);
 

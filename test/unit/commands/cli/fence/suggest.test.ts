@@ -1,7 +1,7 @@
 /** How `fence suggest` reads an election from an audit log, and what it does without one. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { fenceSuggest } from '../../../../../src/commands/cli/fence/suggest.ts';
+import { runFenceSuggestCommand } from '../../../../../src/commands/cli/fence/suggest.ts';
 import { listAt } from '../../../../../src/core/locks/json.ts';
 import { lintFences } from '../../../../../src/enforcement/fence/lint.ts';
 import { failure, kubeconfigText } from '../../../api-server/support/fake-api-server.ts';
@@ -41,7 +41,7 @@ afterEach(() => cluster.server.close());
 async function suggest(scene?: Scene): Promise<{ writes: readonly unknown[]; notes: string }> {
   const kubeconfig = fileOf(kubeconfigText(cluster.server.url, 'team'));
   const options = { lock: 'lease/app', kubeconfig, ...(scene && { auditLog: fileOf(scene.log) }) };
-  const { text, errors } = await resultOf((io) => fenceSuggest(options, io));
+  const { text, errors } = await resultOf((io) => runFenceSuggestCommand(options, io));
   expect(lintFences([{ name: 'fence.yaml', text }])).toEqual({ fences: 1, findings: [] });
   expect(parse(text)).toMatchObject({ spec: { candidates: { serviceAccount: 'app' }, enforcement: 'Warn' } });
   return { writes: listAt(parse(text), 'spec', 'writes'), notes: errors };

@@ -1,13 +1,13 @@
 /** What `locks`, `status` and the page make of a lock that was left behind by a renaming. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { status } from '../../../../../src/commands/cli/status/status.ts';
-import { lockPage, locksPage } from '../../../../../src/commands/cli/ui/page.ts';
-import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { processIoForReviewCommand } from '../../../../../src/commands/cli/shared/review-io.ts';
+import { runStatusCommand } from '../../../../../src/commands/cli/status/status.ts';
+import { renderLockDetailPage, renderLockListPage } from '../../../../../src/commands/cli/ui/page.ts';
+import { LiveUiDataSource } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { instantText } from '../../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 import { t0, type Written } from '../../history/support/leases.ts';
 import { a, b, c } from '../../inspect/diagnose/support/scene.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -38,14 +38,14 @@ function setUp(old: Written, pod: string): void {
     involvedObject: { kind: 'Lease', namespace: 'team', name: 'old' },
     reason: 'LeaderElection',
     message: `${expired.holder} became leader`,
-    lastTimestamp: instantText(t0 - 600_000),
+    lastTimestamp: formatRfc3339Seconds(t0 - 600_000),
   };
   for (const path of ['/api/v1/namespaces/team/events', '/api/v1/events']) cluster.lists.set(path, [event]);
 }
 
 function revisionOf(name: string, ageS: number) {
   const owner = name.slice(0, name.lastIndexOf('-'));
-  const creationTimestamp = instantText(t0 - ageS * 1_000);
+  const creationTimestamp = formatRfc3339Seconds(t0 - ageS * 1_000);
   const labels = { 'pod-template-hash': owner.slice(owner.lastIndexOf('-') + 1) };
   const ownerReferences = [{ kind: 'ReplicaSet', name: owner, controller: true }];
   return {
@@ -59,12 +59,12 @@ const connection = { kubeconfig, lockwardenNamespace: ownNamespace };
 
 function runLocks(failOn: string): Promise<Result> {
   const listing = { output: 'table', sortBy: 'name', allNamespaces: false, watch: false } as const;
-  return resultOf((io) => locks({ ...listing, ...connection, failOn }, io), { clock });
+  return resultOf((io) => runLocksCommand({ ...listing, ...connection, failOn }, io), { clock });
 }
 
 function runStatus(output: 'table' | 'json'): Promise<Result> {
   const options = { kubeconfig, namespace: ownNamespace, output, wait: false, timeout: '1s' };
-  return resultOf((io) => status(options, io), { clock });
+  return resultOf((io) => runStatusCommand(options, io), { clock });
 }
 
 describe.each([
@@ -95,7 +95,7 @@ describe.each([
   it('is called so by `explain`', async () => {
     setUp(old, c);
     const { text } = await resultOf(
-      (io) => explain({ ...connection, lock: 'lease/old', output: 'table' }, io),
+      (io) => runExplainCommand({ ...connection, lock: 'lease/old', output: 'table' }, io),
       { clock },
     );
     expect(text).toContain(`It is abandoned: ${why}`);
@@ -105,11 +105,15 @@ describe.each([
   it('is no problem on the page', async () => {
     setUp(old, c);
     const options = { ...connection, files: [], sinceMs: 0, cluster: false, previous: false };
-    const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
+    const live = await LiveUiDataSource.start(options, {
+      ...processIoForReviewCommand(),
+      clock,
+      onCaveat: () => undefined,
+    });
     onTestFinished(() => live.stop());
     const [snapshot, query] = [await live.content(), new URLSearchParams({ lock: 'team/' })];
-    expect(locksPage(snapshot, query)).toContain('<h1>2 locks</h1>');
-    expect(lockPage(snapshot, '/lease/team/old', query)).toContain(`abandoned</i> ${why}`);
+    expect(renderLockListPage(snapshot, query)).toContain('<h1>2 locks</h1>');
+    expect(renderLockDetailPage(snapshot, '/lease/team/old', query)).toContain(`abandoned</i> ${why}`);
   });
 });
 
@@ -148,9 +152,12 @@ it('no command gives an all-clear for a protected lock that is abandoned', async
   cluster.leases('team', { old: expired });
   cluster.lists.set('/api/v1/namespaces/team/pods', []);
   cluster.lists.set('/apis/apps/v1/replicasets', []);
-  const explained = resultOf((io) => explain({ ...connection, lock: 'lease/old', output: 'table' }, io), {
-    clock,
-  });
+  const explained = resultOf(
+    (io) => runExplainCommand({ ...connection, lock: 'lease/old', output: 'table' }, io),
+    {
+      clock,
+    },
+  );
   for (const { text } of [await explained, await runLocks('any'), await runStatus('table')]) {
     expect(text).not.toMatch(/nothing needs|no problem/i);
     expect(text.trimEnd().split('\n').at(-1)).toMatch(/lockwarden diagnose/);

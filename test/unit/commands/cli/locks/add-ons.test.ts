@@ -1,11 +1,11 @@
 /** `status` and `locks` tell add-ons in kube-system from the control plane, and lead to a policy for them. */
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { locks, type LocksOptions } from '../../../../../src/commands/cli/locks/locks.ts';
-import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runStatusCommand } from '../../../../../src/commands/cli/status/status.ts';
 import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
-import { providersCaveat } from '../../../../../src/policy/add-ons.ts';
+import { kubeSystemWebhookWarning } from '../../../../../src/policy/add-ons.ts';
 import { apiVersion } from '../../../../../src/policy/api.ts';
 import { podObject } from '../../../reports/diagnosis/objects.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -36,7 +36,7 @@ function store(addOns: readonly string[]): void {
   );
 }
 
-function listed(options: Partial<LocksOptions>) {
+function listed(options: Partial<LocksCommandOptions>) {
   const usual = {
     namespace: 'kube-system',
     allNamespaces: false,
@@ -44,7 +44,9 @@ function listed(options: Partial<LocksOptions>) {
     output: 'table',
     sortBy: 'name',
   } as const;
-  return resultOf((io) => locks({ kubeconfig, lockwardenNamespace: ownNamespace, ...usual, ...options }, io));
+  return resultOf((io) =>
+    runLocksCommand({ kubeconfig, lockwardenNamespace: ownNamespace, ...usual, ...options }, io),
+  );
 }
 
 async function data() {
@@ -73,7 +75,7 @@ it('status names them, and still ends with 0', async () => {
     enforcing: true,
     timeout: '1m',
   } as const;
-  const { text, exitCode } = await resultOf((io) => status({ kubeconfig, ...options }, io));
+  const { text, exitCode } = await resultOf((io) => runStatusCommand({ kubeconfig, ...options }, io));
   expect(text).toMatch(/^Protected: .* It does not protect \d other locks?\.\n/);
   expect(text).toMatch(/2 of add-ons excluded .*: issuer, scaler\n +6 excluded on purpose/);
   expect(text).toMatch(/lockwarden locks -n kube-system\n$/);
@@ -90,7 +92,7 @@ it('locks -A lists them, folds the control plane, and finds no problem', async (
 
 it('warns of providers before the policy, and marks the locks without a pod', async () => {
   const [before = ''] = (await listed({})).text.split('apiVersion:');
-  expect(before).toContain(providersCaveat);
+  expect(before).toContain(kubeSystemWebhookWarning);
   expect(before.match(/No pod was found for \w+/g)).toEqual(['No pod was found for scaler']);
 });
 

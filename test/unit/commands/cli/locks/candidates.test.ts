@@ -1,9 +1,9 @@
 /** The findings of `locks` that come from the candidates of a lock, each beside the nearest healthy cases. */
 import { describe, expect, it } from 'vitest';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
 import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { instantText } from '../../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 import { t0, type Written } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';
@@ -11,7 +11,7 @@ import { resultOf } from '../support/io.ts';
 const [old, old2] = ['web-7d4b9c6f5d-bbbbb', 'web-7d4b9c6f5d-ccccc'];
 const [fresh, fresh2] = ['web-5c9f7b6d48-ddddd', 'web-5c9f7b6d48-fffff'];
 const other = 'api-7d4b9c6f5d-ggggg';
-const ago = (seconds: number): string => instantText(t0 - seconds * 1_000);
+const ago = (seconds: number): string => formatRfc3339Seconds(t0 - seconds * 1_000);
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => (cluster = started));
@@ -88,7 +88,9 @@ async function findingsIn(...[leases, pods, events = []]: Scene): Promise<readon
     allNamespaces: false,
     watch: false,
   };
-  const { text } = await resultOf((io) => locks({ ...options, sortBy: 'name', output: 'json' }, io));
+  const { text } = await resultOf((io) =>
+    runLocksCommand({ ...options, sortBy: 'name', output: 'json' }, io),
+  );
   return (JSON.parse(text) as { locks: LockRow[] }).locks.flatMap(({ name, findings }) =>
     findings
       .filter(({ code }) => /^(no|two|stuck)-/.test(code))

@@ -1,7 +1,7 @@
 /** What `locks` makes of the Event that replicas record on a lock that flaps. */
 import { expect, it } from 'vitest';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -27,11 +27,11 @@ it.each([
     reason: 'LockFlapping',
     message: 'it changed\u001B hands',
     involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
-    eventTime: microTime(t0 - minutes * 60_000),
+    eventTime: formatMicroTime(t0 - minutes * 60_000),
   };
   cluster.lists.set('/api/v1/namespaces/team/events', [event]);
   const options = { ...listing, kubeconfig, lockwardenNamespace: ownNamespace, failOn: 'flapping' };
-  const { exitCode, text } = await resultOf((io) => locks(options, io), { clock });
+  const { exitCode, text } = await resultOf((io) => runLocksCommand(options, io), { clock });
   expect([exitCode, text.includes('flapping: it changed')]).toEqual([expected, expected === 3]);
   expect(text).not.toContain('\u001B hands');
 });

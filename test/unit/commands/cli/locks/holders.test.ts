@@ -1,9 +1,12 @@
 /** `locks`, `explain` and `diagnose` name the same pod for a holder, and none that never existed. */
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { leaseObject, podObject, timeAt } from '../../../reports/diagnosis/objects.ts';
@@ -36,9 +39,9 @@ function setUp(lock: string, holder: string, manager: string, pods: readonly Pod
 
 async function diagnosed(options: Partial<DiagnoseOptions>) {
   const { text } = await resultOf((io) =>
-    diagnose({ ...common, log: [], auditLog: [], allNamespaces: false, ...options }, io),
+    runDiagnoseCommand({ ...common, log: [], auditLog: [], allNamespaces: false, ...options }, io),
   );
-  const { incidents, limits } = JSON.parse(text) as { incidents: Incident[]; limits: string[] };
+  const { incidents, limits } = JSON.parse(text) as { incidents: LockLossIncident[]; limits: string[] };
   return { pods: [...new Set(incidents.map(({ pod }) => pod))], limits: limits.join('\n') };
 }
 
@@ -46,7 +49,7 @@ const keyOf = ({ pod }: Pick<LockRow, 'pod'>) => pod && `${pod.namespace}/${pod.
 
 async function listed(namespace: string, allNamespaces: boolean) {
   const { text } = await resultOf((io) =>
-    locks({ ...common, namespace, allNamespaces, watch: false, sortBy: 'name' }, io),
+    runLocksCommand({ ...common, namespace, allNamespaces, watch: false, sortBy: 'name' }, io),
   );
   return (JSON.parse(text) as { locks: LockRow[] }).locks.map(keyOf);
 }
@@ -129,7 +132,7 @@ it.each<[string, string, string, string, readonly Pod[], string | null]>([
 ])('all commands agree on a pod %s', async (_, lock, holder, manager, pods, expected) => {
   setUp(lock, holder, manager, pods);
   const [namespace = ''] = lock.split('/');
-  const explained = await resultOf((io) => explain({ ...common, lock: `lease/${lock}` }, io));
+  const explained = await resultOf((io) => runExplainCommand({ ...common, lock: `lease/${lock}` }, io));
   const answers = {
     explain: [keyOf(JSON.parse(explained.text) as LockRow)],
     'locks -A': await listed(namespace, true),
@@ -178,8 +181,10 @@ it.each([
     sortBy: 'name',
   } as const;
   for (const output of ['table', 'wide'] as const) {
-    const ofLocks = await resultOf((io) => locks({ ...options, output }, io));
-    const ofExplain = await resultOf((io) => explain({ ...options, lock: 'lease/ledger', output }, io));
+    const ofLocks = await resultOf((io) => runLocksCommand({ ...options, output }, io));
+    const ofExplain = await resultOf((io) =>
+      runExplainCommand({ ...options, lock: 'lease/ledger', output }, io),
+    );
     expect(ofLocks.text.includes('other/ledger-0 (a guess)')).toBe(isGuess);
     expect(ofExplain.text.includes('perhaps in the pod other/ledger-0')).toBe(isGuess);
     expect((ofLocks.text + ofExplain.text).includes('guess')).toBe(isGuess);

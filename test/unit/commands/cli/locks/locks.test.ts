@@ -1,16 +1,16 @@
 /** `lockwarden locks` as it is called: formats, exit codes, missing permissions, and a watch. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { locks, type LocksOptions } from '../../../../../src/commands/cli/locks/locks.ts';
-import { buildProgram } from '../../../../../src/commands/cli/program.ts';
-import { describeLimit } from '../../../../../src/commands/inspect/cluster/limits.ts';
-import { readCluster } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
-import { limitsOf } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../../../../src/commands/cli/locks/locks.ts';
+import { buildCommandTree } from '../../../../../src/commands/cli/program.ts';
+import { describeUnreadData } from '../../../../../src/commands/inspect/cluster/limits.ts';
+import { readClusterSnapshot } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
+import { unreadDataOfSnapshot } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
 import { WatchedCluster } from '../../../../../src/commands/inspect/cluster/watched-cluster.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
+import { ownWebhookConfigurationApiPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { fencePolicyAndBindings } from '../../../../../src/enforcement/fence/objects.ts';
 import { patience } from '../../../../support/patience.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -37,13 +37,13 @@ const { kubeconfig } = clusterPerTest((started) => {
     cluster.lists.set(path, [pod(deployed)]);
 });
 
-function withDefaults(options: Partial<LocksOptions>): LocksOptions {
+function withDefaults(options: Partial<LocksCommandOptions>): LocksCommandOptions {
   const flags = { allNamespaces: false, watch: false, output: 'table', sortBy: 'name' } as const;
   return { ...flags, kubeconfig, lockwardenNamespace: ownNamespace, ...options };
 }
 
-function run(options: Partial<LocksOptions> = {}, surroundings?: Surroundings): Promise<Result> {
-  return resultOf((io) => locks(withDefaults(options), io), { clock, ...surroundings });
+function run(options: Partial<LocksCommandOptions> = {}, surroundings?: Surroundings): Promise<Result> {
+  return resultOf((io) => runLocksCommand(withDefaults(options), io), { clock, ...surroundings });
 }
 
 describe('lockwarden locks', () => {
@@ -87,7 +87,7 @@ describe('lockwarden locks', () => {
     const [name, namespace] = ['orders', 'team'];
     const fence = { name, namespace, lock: name, candidates: { serviceAccount: name } };
     const writes = [{ resources: ['pods'], namespaces: ['a'] }, { resources: ['secrets'] }];
-    const bindings = fenceObjects({ ...fence, writes }).slice(1);
+    const bindings = fencePolicyAndBindings({ ...fence, writes }).slice(1);
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', bindings);
     const { text } = await run({ output: 'wide' });
     expect(text).toMatch(/STATE +EVIDENCE +EVERY +CLOCK +CLIENT +IF HOLDER DIES +FENCES +FINDINGS/);
@@ -124,7 +124,7 @@ describe('lockwarden locks', () => {
 
   it('--fail-on any does not mean excluded locks', async () => {
     cluster.leases('team', { orders: {} });
-    cluster.objects.delete(configurationPath);
+    cluster.objects.delete(ownWebhookConfigurationApiPath);
     const { exitCode, text } = await run({ failOn: 'any' });
     expect(exitCode).toBe(0);
     expect(text).toContain('lockwarden is not installed.');
@@ -265,14 +265,14 @@ describe('lockwarden locks', () => {
   });
 
   it.each(['--output', '--sort-by'])('does not take an unknown word for %s', async (flag) => {
-    const program = buildProgram('0.0.0');
+    const program = buildCommandTree('0.0.0');
     for (const command of program.commands) command.configureOutput({ writeErr: () => undefined });
     const args = ['locks', '--kubeconfig', kubeconfig, flag, 'luck'];
     await expect(program.parseAsync(args, { from: 'user' })).rejects.toThrow(flag);
     expect(cluster.asked).toEqual([]);
   });
 
-  it.each<[string, Partial<LocksOptions>]>([
+  it.each<[string, Partial<LocksCommandOptions>]>([
     ['--fail-on', { failOn: 'expired,' }],
     ['--namespace', { namespace: 'a/b' }],
   ])('does not take a wrong %s', async (flag, options) => {
@@ -286,12 +286,12 @@ describe('lockwarden locks', () => {
 
 describe('lockwarden locks --watch', () => {
   /** Resolves once `watchCount` collections are watched. `until` lets the command poll until a condition holds. */
-  async function watch(options: Partial<LocksOptions> = {}, watchCount = 4) {
+  async function watch(options: Partial<LocksCommandOptions> = {}, watchCount = 4) {
     const interrupt = Promise.withResolvers<undefined>();
     let wake: ((value: unknown) => void) | undefined;
     const sleep = () => new Promise((resolve) => (wake = resolve));
     const io = testIo({ clock, sleep, interrupted: () => interrupt.promise });
-    const done = locks(withDefaults({ ...options, watch: true }), io);
+    const done = runLocksCommand(withDefaults({ ...options, watch: true }), io);
     await expect.poll(() => cluster.watches.size, patience).toBe(watchCount);
     const first = io.text;
     io.text = '';
@@ -356,13 +356,13 @@ describe('lockwarden locks --watch', () => {
   it('still does not know the pods after a reload', async () => {
     cluster.forbidden.add('/api/v1/namespaces/team/pods');
     const scope = { client: cluster.server.client, clock, namespace: 'team', ownNamespace };
-    const watched = new WatchedCluster(scope, await readCluster(scope), {
+    const watched = new WatchedCluster(scope, await readClusterSnapshot(scope), {
       objectsEveryMs: 0,
       wrote: () => undefined,
     });
     nowMs += 10_000;
-    const limits = limitsOf(await watched.next().finally(() => watched.stop()));
-    expect(limits.map(describeLimit)).toContainEqual(
+    const limits = unreadDataOfSnapshot(await watched.next().finally(() => watched.stop()));
+    expect(limits.map(describeUnreadData)).toContainEqual(
       expect.stringMatching(/^whether pods run is not known: /),
     );
   });

@@ -1,9 +1,9 @@
 /** What `locks`, `explain` and `status` say of the locks of unusual programs. */
 import { describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import { locks, type LocksOptions } from '../../../../../src/commands/cli/locks/locks.ts';
-import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import { runLocksCommand, type LocksCommandOptions } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runStatusCommand } from '../../../../../src/commands/cli/status/status.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lease, orders } from '../../history/support/leases.ts';
@@ -30,11 +30,11 @@ const { kubeconfig } = clusterPerTest((started) => {
 const common = { kubeconfig, lockwardenNamespace: ownNamespace };
 const listing = { ...common, allNamespaces: false, watch: false, output: 'table', sortBy: 'name' } as const;
 
-const listed = (options: Partial<LocksOptions> = {}) =>
-  resultOf((io) => locks({ ...listing, ...options }, io), { clock });
+const listed = (options: Partial<LocksCommandOptions> = {}) =>
+  resultOf((io) => runLocksCommand({ ...listing, ...options }, io), { clock });
 
 async function explained(lock: string, output: 'table' | 'json' = 'table'): Promise<string> {
-  return (await resultOf((io) => explain({ ...common, lock, output }, io), { clock })).text;
+  return (await resultOf((io) => runExplainCommand({ ...common, lock, output }, io), { clock })).text;
 }
 
 async function statusText(): Promise<string> {
@@ -45,7 +45,7 @@ async function statusText(): Promise<string> {
     wait: false,
     timeout: '1m',
   } as const;
-  return (await resultOf((io) => status(options, io), { clock })).text;
+  return (await resultOf((io) => runStatusCommand(options, io), { clock })).text;
 }
 
 function storeAll(): void {
@@ -109,7 +109,10 @@ describe('locks without lease semantics', () => {
     const stop = Promise.withResolvers<undefined>();
     const sleep = () => new Promise<void>((resolve) => setImmediate(resolve));
     const io = testIo({ clock });
-    const done = locks({ ...listing, watch: true }, { ...io, sleep, interrupted: () => stop.promise });
+    const done = runLocksCommand(
+      { ...listing, watch: true },
+      { ...io, sleep, interrupted: () => stop.promise },
+    );
     const until = (pattern: RegExp) =>
       vi.waitUntil(() => ((nowMs += 10_000), pattern.test(io.text)), patience);
     await vi.waitUntil(() => cluster.watches.has(`${team}/configmaps`), patience);

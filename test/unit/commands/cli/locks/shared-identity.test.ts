@@ -1,11 +1,11 @@
 /** What `locks`, `status` and the page make of the Event that replicas keep for a shared identity. */
 import { expect, it, onTestFinished } from 'vitest';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { lockPage } from '../../../../../src/commands/cli/ui/page.ts';
-import { LiveLocks } from '../../../../../src/commands/inspect/ui/live-locks.ts';
-import { status } from '../../../../../src/commands/cli/status/status.ts';
-import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { processIoForReviewCommand } from '../../../../../src/commands/cli/shared/review-io.ts';
+import { renderLockDetailPage } from '../../../../../src/commands/cli/ui/page.ts';
+import { LiveUiDataSource } from '../../../../../src/commands/inspect/ui/live-locks.ts';
+import { runStatusCommand } from '../../../../../src/commands/cli/status/status.ts';
+import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { t0 } from '../../history/support/leases.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
@@ -27,8 +27,8 @@ function report({ seenAgoMs = 20_000, namespace = 'team', text = evidence } = {}
     metadata: { ...metadataOf('orders.1'), namespace, annotations },
     reason: 'SharedIdentity',
     involvedObject: { kind: 'Lease', namespace: 'team', name: 'orders' },
-    eventTime: microTime(t0 - 600_000),
-    series: { count: 9, lastObservedTime: microTime(t0 - seenAgoMs) },
+    eventTime: formatMicroTime(t0 - 600_000),
+    series: { count: 9, lastObservedTime: formatMicroTime(t0 - seenAgoMs) },
   };
   for (const path of [`/api/v1/namespaces/${namespace}/events`, '/api/v1/events'])
     cluster.lists.set(path, [event]);
@@ -39,13 +39,19 @@ const listing = { output: 'table', sortBy: 'name', allNamespaces: false, watch: 
 const runLocks = () =>
   resultOf(
     (io) =>
-      locks({ ...listing, kubeconfig, lockwardenNamespace: ownNamespace, failOn: 'shared-identity' }, io),
+      runLocksCommand(
+        { ...listing, kubeconfig, lockwardenNamespace: ownNamespace, failOn: 'shared-identity' },
+        io,
+      ),
     { clock },
   );
 const runStatus = (output: 'table' | 'json' = 'table') =>
-  resultOf((io) => status({ kubeconfig, namespace: ownNamespace, output, wait: false, timeout: '1s' }, io), {
-    clock,
-  });
+  resultOf(
+    (io) => runStatusCommand({ kubeconfig, namespace: ownNamespace, output, wait: false, timeout: '1s' }, io),
+    {
+      clock,
+    },
+  );
 
 it('`locks` shows it without a watch, with the cure and the policy', async () => {
   report();
@@ -73,9 +79,13 @@ it('the page shows it with the cure and the policy', async () => {
     cluster: false,
     previous: false,
   };
-  const live = await LiveLocks.start(options, { ...processReviewIo(), clock, onCaveat: () => undefined });
+  const live = await LiveUiDataSource.start(options, {
+    ...processIoForReviewCommand(),
+    clock,
+    onCaveat: () => undefined,
+  });
   onTestFinished(() => live.stop());
-  expect(lockPage(await live.content(), '/lease/team/orders', new URLSearchParams())).toMatch(
+  expect(renderLockDetailPage(await live.content(), '/lease/team/orders', new URLSearchParams())).toMatch(
     /shared-identity<\/i> &\S+twins&\S+<p>Give each process its own identity.*<pre>.*kind: LockPolicy/s,
   );
 });

@@ -1,19 +1,19 @@
 /** The text of the commands about locks, in every state of lockwarden. A change of wording shows in the snapshot files. */
 import { describe, expect, it, vi } from 'vitest';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
-import { admissionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
 import {
-  configurationPath,
-  configurationsPath,
+  ownWebhookConfigurationApiPath,
+  webhookConfigurationsApiPath,
 } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
-import type { Io } from '../../../../../src/commands/cli/io.ts';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { render } from '../../../../../src/commands/cli/policies/render.ts';
-import { preflight } from '../../../../../src/commands/cli/preflight/preflight.ts';
-import { release } from '../../../../../src/commands/cli/release/release.ts';
+import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runRenderCommand } from '../../../../../src/commands/cli/policies/render.ts';
+import { runPreflightCommand } from '../../../../../src/commands/cli/preflight/preflight.ts';
+import { runReleaseCommand } from '../../../../../src/commands/cli/release/release.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
-import { suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { suspensionRoleBindingPlace } from '../../../../../src/enforcement/judge/suspension.ts';
 import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
 import { failure } from '../../../api-server/support/fake-api-server.ts';
 import { t0 } from '../../history/support/leases.ts';
@@ -64,16 +64,17 @@ function restrict(): void {
 
 const states: Readonly<Record<string, () => unknown>> = {
   'not-installed': () =>
-    [own, heartbeat, configurationPath, ...standIn.map(admissionPathOf)].map((path) =>
+    [own, heartbeat, ownWebhookConfigurationApiPath, ...standIn.map(admissionObjectPathOf)].map((path) =>
       cluster.objects.delete(path),
     ),
-  starting: () => cluster.objects.set(configurationPath, { webhooks: [] }).delete(heartbeat),
+  starting: () => cluster.objects.set(ownWebhookConfigurationApiPath, { webhooks: [] }).delete(heartbeat),
   'audit-only': () =>
     cluster.objects.set(own, {
       metadata: { ...metadataOf(ownNamespace), labels: { [enforcementLabel]: 'Audit' } },
     }),
   enforcing: () => undefined,
-  suspended: () => cluster.objects.set(objectPath(suspensionPlace(ownNamespace)), { metadata: {} }),
+  suspended: () =>
+    cluster.objects.set(objectPath(suspensionRoleBindingPlace(ownNamespace)), { metadata: {} }),
   down: () => {
     cluster.objects.set(heartbeat, proof(60));
     cluster.lists.set(`/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases`, [proof(60)]);
@@ -83,7 +84,7 @@ const states: Readonly<Record<string, () => unknown>> = {
     cluster.leases('shop', { cart: { renewedAgoMs: 300_000 }, search: { holder: 'node-a' } });
     const rules = [{ operations: ['*'], apiGroups: ['*'], apiVersions: ['*'], resources: ['*'] }];
     const webhooks = [{ name: 'validate.example.com', failurePolicy: 'Fail', rules }];
-    cluster.objects.set(`${configurationsPath}/policy-engine`, {
+    cluster.objects.set(`${webhookConfigurationsApiPath}/policy-engine`, {
       metadata: metadataOf('policy-engine'),
       webhooks,
     });
@@ -93,16 +94,17 @@ const states: Readonly<Record<string, () => unknown>> = {
 const common = { kubeconfig, lockwardenNamespace: ownNamespace };
 const releasing = { ...common, lock: 'lease/orders', reason: 'it hangs', output: 'text' } as const;
 
-const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
+const commands: Readonly<Record<string, (io: CommandIo) => Promise<number>>> = {
   'locks -A': (io) =>
-    locks({ ...common, allNamespaces: true, watch: false, output: 'table', sortBy: 'name' }, io),
+    runLocksCommand({ ...common, allNamespaces: true, watch: false, output: 'table', sortBy: 'name' }, io),
   preflight: (io) => {
     const interrupted = () => vi.waitUntil(() => cluster.watches.size === 3, patience);
-    return preflight({ ...common, for: '1m', output: 'table' }, { ...io, interrupted });
+    return runPreflightCommand({ ...common, for: '1m', output: 'table' }, { ...io, interrupted });
   },
-  'release lease/orders': (io) => release({ ...releasing, force: false, dryRun: false }, io),
-  'release lease/orders --force --dry-run': (io) => release({ ...releasing, force: true, dryRun: true }, io),
-  'release lease/orders --force': (io) => release({ ...releasing, force: true, dryRun: false }, io),
+  'release lease/orders': (io) => runReleaseCommand({ ...releasing, force: false, dryRun: false }, io),
+  'release lease/orders --force --dry-run': (io) =>
+    runReleaseCommand({ ...releasing, force: true, dryRun: true }, io),
+  'release lease/orders --force': (io) => runReleaseCommand({ ...releasing, force: true, dryRun: false }, io),
   'render > stand-in.yaml': (io) => {
     const options = {
       kubeconfig,
@@ -111,12 +113,12 @@ const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
       serviceAccount: 'lockwarden',
       output: 'yaml',
     };
-    return render(options, { ...io, stdout: { write: () => undefined } });
+    return runRenderCommand(options, { ...io, stdout: { write: () => undefined } });
   },
 };
 
 /** Both streams, in the order in which a terminal shows them. */
-async function transcriptOf(command: (io: Io) => Promise<number>): Promise<string> {
+async function transcriptOf(command: (io: CommandIo) => Promise<number>): Promise<string> {
   let text = '';
   const stream = { write: (part: string) => (text += part.includes('looking at locks') ? '' : part) };
   const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => t0 };

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { gapLines, nextStep } from '../../../../../src/commands/cli/shared/locks-summary.ts';
+import {
+  whyLocksCanBeStolenLines,
+  nextStepAdviceForLocks,
+} from '../../../../../src/commands/cli/shared/locks-summary.ts';
 import type { LockRow } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import { orders } from '../../history/support/leases.ts';
 
@@ -17,6 +20,8 @@ it.each([
     findings: [],
   };
   const rows = [known as LockRow];
-  expect(gapLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
-  expect(nextStep({ rows, state: 'Running', cause: null, lockedOut: [], namespace: null })).toContain(next);
+  expect(whyLocksCanBeStolenLines(rows, ({ name }) => name).join()).toContain(`orders can be stolen: ${why}`);
+  expect(
+    nextStepAdviceForLocks({ rows, state: 'Running', cause: null, lockedOut: [], namespace: null }),
+  ).toContain(next);
 });

@@ -1,7 +1,7 @@
 /** `locks` and `status` point out a policy that matches no lock, but only if they have seen all locks that it could match. */
 import { expect, it } from 'vitest';
-import { locks } from '../../../../../src/commands/cli/locks/locks.ts';
-import { status } from '../../../../../src/commands/cli/status/status.ts';
+import { runLocksCommand } from '../../../../../src/commands/cli/locks/locks.ts';
+import { runStatusCommand } from '../../../../../src/commands/cli/status/status.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { resultOf } from '../support/io.ts';
@@ -34,7 +34,7 @@ async function remarkOfLocks(namespace: string | null): Promise<string | undefin
   const scope = namespace === null ? { allNamespaces: true } : { allNamespaces: false, namespace };
   const options = { kubeconfig, lockwardenNamespace, watch: false, failOn: 'any', ...scope };
   const { text, exitCode } = await resultOf((io) =>
-    locks({ ...options, output: 'table', sortBy: 'name' }, io),
+    runLocksCommand({ ...options, output: 'table', sortBy: 'name' }, io),
   );
   expect(exitCode).toBe(0);
   return /\S+ matches no lock.*/.exec(text)?.[0];
@@ -42,7 +42,7 @@ async function remarkOfLocks(namespace: string | null): Promise<string | undefin
 
 async function unmatchedOfStatus(): Promise<unknown> {
   const options = { kubeconfig, namespace: lockwardenNamespace, wait: false, timeout: '1s' };
-  const { text } = await resultOf((io) => status({ ...options, output: 'json' }, io));
+  const { text } = await resultOf((io) => runStatusCommand({ ...options, output: 'json' }, io));
   return (JSON.parse(text) as JsonObject)['unmatchedPolicies'];
 }
 

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { render } from '../../../../../src/commands/cli/policies/render.ts';
+import { runRenderCommand } from '../../../../../src/commands/cli/policies/render.ts';
 import { clusterPolicy } from '../../history/support/reports.ts';
 import { temporaryFiles } from '../support/files.ts';
 import { resultOf } from '../support/io.ts';
@@ -14,7 +14,7 @@ const plain = `apiVersion: v1\nkind: Namespace\nmetadata: ${JSON.stringify(metad
 
 async function rendered(...files: readonly string[]): Promise<string> {
   const options = { files, namespace: 'lockwarden-system', serviceAccount: 'lockwarden', output: 'yaml' };
-  return (await resultOf((io) => render(options, io))).text;
+  return (await resultOf((io) => runRenderCommand(options, io))).text;
 }
 
 /** The folder, and the two files in it that matter. */

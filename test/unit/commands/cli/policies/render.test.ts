@@ -1,18 +1,21 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { render, type RenderOptions } from '../../../../../src/commands/cli/policies/render.ts';
+import {
+  runRenderCommand,
+  type RenderCommandOptions,
+} from '../../../../../src/commands/cli/policies/render.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
-import { inertStandInObjects, standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { noOpStandInObjects, standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
+import { standInScopeFromPolicies } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { folder, policy, put, removeSuiteFiles } from '../../policy-tests/suites.ts';
 import { testIo, type Output } from '../support/io.ts';
 
 afterEach(removeSuiteFiles);
 
-async function run(input: string, options: Partial<RenderOptions> = {}): Promise<Output> {
+async function run(input: string, options: Partial<RenderCommandOptions> = {}): Promise<Output> {
   const io = testIo({ input });
   const defaults = { namespace: 'lockwarden-system', serviceAccount: 'lockwarden', output: 'yaml' };
-  expect(await render({ files: ['-'], ...defaults, ...options }, io)).toBe(0);
+  expect(await runRenderCommand({ files: ['-'], ...defaults, ...options }, io)).toBe(0);
   return io;
 }
 
@@ -28,7 +31,7 @@ describe('lockwarden render', () => {
     const output = await run(policy('{ tolerance: 5s }'), { namespace: 'own', serviceAccount: 'guard' });
     expect(objectsIn(output)).toEqual(
       standInObjects({
-        scope: standInScope(store, ownNamespace),
+        scope: standInScopeFromPolicies(store, ownNamespace),
         ownNamespace,
         username: 'system:serviceaccount:own:guard',
       }),
@@ -38,7 +41,7 @@ describe('lockwarden render', () => {
 
   it('prints a List in JSON', async () => {
     const { text } = await run(policy('{ enforcement: Audit }'), { output: 'json' });
-    expect(JSON.parse(text)).toEqual({ apiVersion: 'v1', kind: 'List', items: inertStandInObjects });
+    expect(JSON.parse(text)).toEqual({ apiVersion: 'v1', kind: 'List', items: noOpStandInObjects });
   });
 
   it('reads files and folders', async () => {

@@ -1,8 +1,8 @@
 /** The text of `lint` and `test`, which need no cluster. A change of wording shows in the snapshot files. */
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { lint } from '../../../../../src/commands/cli/policies/lint.ts';
-import { test as runTests } from '../../../../../src/commands/cli/policies/test.ts';
+import { runLintCommand } from '../../../../../src/commands/cli/policies/lint.ts';
+import { runTestCommand as runTests } from '../../../../../src/commands/cli/policies/test.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { resultOf, type Result } from '../support/io.ts';
 
@@ -20,7 +20,7 @@ it('lint has a text for a good policy, a doubtful one and a wrong one', async ()
   ];
   const options = { files: ['-'], output: 'text', lockwardenNamespace: 'lockwarden-system' };
   const results = specs.map((spec) =>
-    resultOf((io) => lint(options, io), {
+    resultOf((io) => runLintCommand(options, io), {
       input: `${head}LockPolicy\nmetadata: { name: orders, namespace: team }\nspec: ${spec}\n`,
     }),
   );

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { preflight, type PreflightOptions } from '../../../../../src/commands/cli/preflight/preflight.ts';
+import {
+  runPreflightCommand,
+  type PreflightOptions,
+} from '../../../../../src/commands/cli/preflight/preflight.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/audit-events.ts';
 import { clusterPerTest, type Cluster } from '../../inspect/support/cluster.ts';
 import { temporaryFiles } from '../support/files.ts';
@@ -16,7 +19,7 @@ const { folder, fileOf } = temporaryFiles();
 
 function run(options: Partial<PreflightOptions>, surroundings?: Surroundings): Promise<Result> {
   const defaults = { for: '1m', output: 'table', lockwardenNamespace: 'lockwarden-system' } as const;
-  return resultOf((io) => preflight({ ...defaults, ...options }, io), surroundings);
+  return resultOf((io) => runPreflightCommand({ ...defaults, ...options }, io), surroundings);
 }
 
 const stolen = linesOf(withTheft('go-lease').map(eventOf));

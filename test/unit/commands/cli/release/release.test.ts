@@ -1,7 +1,7 @@
 /** `lockwarden release` as it is called: what it writes, over what, as whom, and when it leaves a lock alone. */
 import { describe, expect, it, vi } from 'vitest';
-import { buildProgram } from '../../../../../src/commands/cli/program.ts';
-import { release, type ReleaseOptions } from '../../../../../src/commands/cli/release/release.ts';
+import { buildCommandTree } from '../../../../../src/commands/cli/program.ts';
+import { runReleaseCommand, type ReleaseOptions } from '../../../../../src/commands/cli/release/release.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { objectAt } from '../../../../../src/core/locks/json.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
@@ -41,7 +41,7 @@ function run(options: Partial<ReleaseOptions> = {}): Promise<Result> {
   const target = { kubeconfig, lock: 'lease/orders', lockwardenNamespace: 'lockwarden-system' };
   const flags = { reason: 'its node is off', force: false, dryRun: false, output: 'text' } as const;
   const clock = { monotonicMs: () => monotonicMs(0), wallMs: () => 0 };
-  return resultOf((io) => release({ ...target, ...flags, ...options }, io), { clock });
+  return resultOf((io) => runReleaseCommand({ ...target, ...flags, ...options }, io), { clock });
 }
 
 describe('lockwarden release', () => {
@@ -175,7 +175,7 @@ describe('lockwarden release', () => {
     ['--dry-run=server', true],
     ['--dry-run=none', false],
   ])('takes %s before the lock', (flag, dryRun) => {
-    const command = buildProgram('0.0.0').commands.find((each) => each.name() === 'release')!;
+    const command = buildCommandTree('0.0.0').commands.find((each) => each.name() === 'release')!;
     const given = vi.fn();
     command.action(given).parse([flag, 'lease/orders', '--reason', 'x'], { from: 'user' });
     expect(given.mock.calls[0]?.slice(0, 3)).toMatchObject(['lease/orders', undefined, { dryRun }]);

@@ -1,12 +1,12 @@
 /** The same events give the same verdicts in every export, and a gate never passes on nothing. */
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { preflight } from '../../../../../src/commands/cli/preflight/preflight.ts';
-import { replay, type ReplayOptions } from '../../../../../src/commands/cli/replay/replay.ts';
-import { lockAndPodEvents } from '../../../../../src/commands/history/audit-filters.ts';
+import { runPreflightCommand } from '../../../../../src/commands/cli/preflight/preflight.ts';
+import { runReplayCommand, type ReplayOptions } from '../../../../../src/commands/cli/replay/replay.ts';
+import { lockWriteAndPodDeletionFilter } from '../../../../../src/commands/history/audit-filters.ts';
 import { readAuditLogs } from '../../../../../src/commands/history/audit-log.ts';
 import type { ReplayReport } from '../../../../../src/commands/history/replay-report.ts';
-import { at, isObject, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { jsonValueAt, isObject, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { mergePatch } from '../../../../../src/core/locks/merge-patch.ts';
 import {
   eventOf,
@@ -23,7 +23,7 @@ const lockwardenNamespace = 'lockwarden-system';
 
 function run(input: string, options: Partial<ReplayOptions> = {}): Promise<Result> {
   const defaults = { files: ['-'], policies: [], records: false, lockwardenNamespace, failOn: 'Deny' };
-  return resultOf((io) => replay({ ...defaults, output: 'json', ...options }, io), { input });
+  return resultOf((io) => runReplayCommand({ ...defaults, output: 'json', ...options }, io), { input });
 }
 
 async function verdicts(input: string): Promise<object> {
@@ -91,8 +91,8 @@ function googleEntry(event: JsonObject, hasBodies: boolean): JsonObject {
       serviceName: 'k8s.io',
       methodName: `io.k8s.coordination.v1.leases.${textAt(event, 'verb')}`,
       resourceName: `coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}`,
-      authenticationInfo: { principalEmail: at(event, 'user', 'username') },
-      status: at(event, 'responseStatus', 'code') === 409 ? { code: 10 } : {},
+      authenticationInfo: { principalEmail: jsonValueAt(event, 'user', 'username') },
+      status: jsonValueAt(event, 'responseStatus', 'code') === 409 ? { code: 10 } : {},
       ...(hasBodies && { request: event['requestObject'], response: event['responseObject'] }),
     },
   };
@@ -169,7 +169,9 @@ describe('the same events', () => {
 
   it('are ordered by their versions if an answer was late', async () => {
     const theft = events.at(-1)!;
-    const last = events.findLast((event) => event !== theft && at(event, 'responseStatus', 'code') !== 409);
+    const last = events.findLast(
+      (event) => event !== theft && jsonValueAt(event, 'responseStatus', 'code') !== 409,
+    );
     const stageTimestamp = microTime(Date.parse(textAt(theft, 'stageTimestamp')) + 100);
     const late = events.map((event) => (event === last ? { ...event, stageTimestamp } : event));
     expect(await verdicts(linesOf(late))).toMatchObject({ exitCode: 3, notJudged: { gap: 0, late: 0 } });
@@ -186,8 +188,10 @@ describe('the same events', () => {
     const forbidden = { ...first, verb: 'get', level: 'Metadata', responseStatus: { code: '403' } };
     const seen: AuditEvent[] = [];
     const input = linesOf([...events.slice(1).toReversed(), forbidden]);
-    await readAuditLogs({ files: ['-'], stdin: testIo({ input }).stdin }, lockAndPodEvents, (event) =>
-      seen.push(event),
+    await readAuditLogs(
+      { files: ['-'], stdin: testIo({ input }).stdin },
+      lockWriteAndPodDeletionFilter,
+      (event) => seen.push(event),
     );
     expect(seen.map((event) => event.auditID)).toEqual(events.map((event) => event['auditID']));
     expect(seen[0]).toMatchObject({ verb: 'get', responseStatus: { code: 403 } });
@@ -203,7 +207,7 @@ describe('a gate', () => {
           : [[key, value]],
       ) as [string, unknown][],
     );
-  const renewal = events.findLast((event) => at(event, 'responseStatus', 'code') === 200)!;
+  const renewal = events.findLast((event) => jsonValueAt(event, 'responseStatus', 'code') === 200)!;
   const [beforeTheft, theft] = [linesOf(events.slice(0, -1)), events.at(-1)!];
   const cutText = JSON.stringify(theft['responseObject']).slice(0, 100);
 
@@ -233,7 +237,7 @@ describe('a gate', () => {
   ])('fails with %s', async (why, input) => {
     await expect(run(input)).rejects.toThrow(why);
     const options = { auditLog: '-', for: '1m', output: 'table', lockwardenNamespace } as const;
-    await expect(preflight(options, testIo({ input }))).rejects.toThrow(why);
+    await expect(runPreflightCommand(options, testIo({ input }))).rejects.toThrow(why);
   });
 
   it.each(['pods', 'configmaps'])('does not fail for %s that were cut and are no locks', async (resource) => {
@@ -257,7 +261,7 @@ it.each<Partial<ReplayOptions>>([
   ...(['table', 'wide', 'json', 'yaml', 'csv'] as const).map((output) => ({ output })),
   { records: true },
 ])('standard error says what was left out, with %j', async (options) => {
-  const honest = eventsOf('go-lease').filter((event) => at(event, 'responseStatus', 'code') === 200);
+  const honest = eventsOf('go-lease').filter((event) => jsonValueAt(event, 'responseStatus', 'code') === 200);
   const { errors } = await run(linesOf([...honest.slice(0, 2), bare(honest[2]!)]), options);
   expect(errors).toMatch(
     /^lockwarden: 2 writes were left out: 1 that came first .*; 1 .*leases at Metadata\)\n/,

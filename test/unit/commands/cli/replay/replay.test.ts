@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { pieceBytesMax } from '../../../../../src/text/input/log-pieces.ts';
-import { replay, type ReplayOptions } from '../../../../../src/commands/cli/replay/replay.ts';
-import { review } from '../../../../../src/commands/cli/review/review.ts';
+import { logLineOrObjectBytesMax } from '../../../../../src/text/input/log-pieces.ts';
+import { runReplayCommand, type ReplayOptions } from '../../../../../src/commands/cli/replay/replay.ts';
+import { runReviewCommand } from '../../../../../src/commands/cli/review/review.ts';
 import { rejectionRecordSchema } from '../../../../../src/reports/records/record-schema.ts';
 import { eventOf, eventsOf, linesOf, withTheft } from '../../history/support/audit-events.ts';
 import { clusterPolicy } from '../../history/support/reports.ts';
@@ -17,7 +17,7 @@ const { folder, fileOf } = temporaryFiles();
 
 function run(options: Partial<ReplayOptions>, surroundings?: Surroundings): Promise<Result> {
   const defaults = { files: [], policies: [], records: false, lockwardenNamespace: 'lockwarden-system' };
-  return resultOf((io) => replay({ ...defaults, output: 'table', ...options }, io), surroundings);
+  return resultOf((io) => runReplayCommand({ ...defaults, output: 'table', ...options }, io), surroundings);
 }
 
 const events = withTheft('go-lease').map(eventOf);
@@ -113,7 +113,7 @@ describe('--records', () =>
 
     const io = Object.assign(testIo(), { stdinIsTerminal: true });
     const options = { cluster: false, previous: false, lockwardenNamespace: 'x', follow: false, limit: '9' };
-    await review({ ...options, files: [fileOf(text)], output: 'wide' }, io);
+    await runReviewCommand({ ...options, files: [fileOf(text)], output: 'wide' }, io);
     expect(io.text).toMatch(
       /lease\/el-go-lease-453f\/lock +a-0 +thief-0 +eve +PrematureTakeover +would have been rejected +1/,
     );
@@ -141,7 +141,7 @@ describe('logs', () => {
   });
 
   it('may have garbage, a line that is far too long, and an end that is missing', async () => {
-    const huge = Buffer.concat([Buffer.alloc(pieceBytesMax + 1, 'x'), Buffer.from('\n')]);
+    const huge = Buffer.concat([Buffer.alloc(logLineOrObjectBytesMax + 1, 'x'), Buffer.from('\n')]);
     const cut = honest.slice(0, 300);
     const content = Buffer.concat([Buffer.from('# a comment\n\n'), huge, Buffer.from(stolen + cut)]);
     const { text } = await run({ files: [fileOf(content)], output: 'json' });

@@ -1,6 +1,9 @@
 /** A gate must not pass on a log in which a rejection may have been lost. */
 import { expect, it } from 'vitest';
-import { review, type ReviewOptions } from '../../../../../src/commands/cli/review/review.ts';
+import {
+  runReviewCommand,
+  type ReviewCommandOptions,
+} from '../../../../../src/commands/cli/review/review.ts';
 import { at, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, run, sources, tempFile } from './support/commands.ts';
 
@@ -11,9 +14,9 @@ const after = [quiet('03:02:00'), quiet('04:00:00')];
 const rejection = rejectionLine('03:01:00');
 const unreadable = 'a line that may be a rejection cannot be read';
 
-function gate(lines: readonly string[], options: Partial<ReviewOptions> = {}): Promise<number> {
+function gate(lines: readonly string[], options: Partial<ReviewCommandOptions> = {}): Promise<number> {
   const flags = { output: 'json', follow: false, limit: '1', failOn: 'Deny' } as const;
-  return review({ ...sources, ...flags, ...options }, fakeIo(lines).io);
+  return runReviewCommand({ ...sources, ...flags, ...options }, fakeIo(lines).io);
 }
 
 it('does not pass, wherever a rejection is cut', async () => {

@@ -1,7 +1,7 @@
 /** A dry run takes no lock, so it fails no gate. Only the API server can mark a write as one. */
 import { expect, it } from 'vitest';
-import { review } from '../../../../../src/commands/cli/review/review.ts';
-import { probeIdentity } from '../../../../../src/core/canary.ts';
+import { runReviewCommand } from '../../../../../src/commands/cli/review/review.ts';
+import { dryRunHolderIdentity } from '../../../../../src/core/canary.ts';
 import { at, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, list, sources } from './support/commands.ts';
 
@@ -9,9 +9,14 @@ const quiet = (clock: string): string =>
   JSON.stringify({ level: 'info', time: at(clock), port: 1, msg: 'listening' });
 
 it.each([
-  ['the probe of `resume`', { dryRun: true, wouldBeHolder: probeIdentity }, 0, []],
+  ['the probe of `resume`', { dryRun: true, wouldBeHolder: dryRunHolderIdentity }, 0, []],
   ['another dry run', { dryRun: true }, 0, ['write']],
-  ['a real write under the name of the probe', { dryRun: false, wouldBeHolder: probeIdentity }, 3, ['write']],
+  [
+    'a real write under the name of the probe',
+    { dryRun: false, wouldBeHolder: dryRunHolderIdentity },
+    3,
+    ['write'],
+  ],
 ])('--fail-on and the list with %s', async (_, fields, exitCode, uids) => {
   const lines = [
     quiet('03:00:00'),
@@ -19,6 +24,6 @@ it.each([
     quiet('03:02:00'),
   ];
   const flags = { output: 'json', follow: false, limit: '1', failOn: 'any' } as const;
-  expect(await review({ ...sources, ...flags }, fakeIo(lines).io)).toBe(exitCode);
+  expect(await runReviewCommand({ ...sources, ...flags }, fakeIo(lines).io)).toBe(exitCode);
   expect(await list({}, lines)).toMatchObject({ uids });
 });

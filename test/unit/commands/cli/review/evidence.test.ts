@@ -1,9 +1,12 @@
 /** `review --cluster` with a summary: counts, the part that was seen, the gate, and the policies that it prints. */
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { review, type ReviewOptions } from '../../../../../src/commands/cli/review/review.ts';
-import { findRejection } from '../../../../../src/commands/inspect/review/find-rejection.ts';
-import type { coverageData } from '../../../../../src/reports/records/coverage.ts';
+import {
+  runReviewCommand,
+  type ReviewCommandOptions,
+} from '../../../../../src/commands/cli/review/review.ts';
+import { findRejectionByUid } from '../../../../../src/commands/inspect/review/find-rejection.ts';
+import type { reportTimeCoverageAsJson } from '../../../../../src/reports/records/coverage.ts';
 import type { RejectionRecord } from '../../../../../src/reports/records/record-schema.ts';
 import { fakeIo, sources, tempFile } from './support/commands.ts';
 import {
@@ -23,7 +26,7 @@ import { bypassLine, changeLine } from '../../inspect/support/log-lines.ts';
 
 interface Report {
   readonly rejections: readonly RejectionRecord[];
-  readonly coverage: ReturnType<typeof coverageData>;
+  readonly coverage: ReturnType<typeof reportTimeCoverageAsJson>;
   readonly answer: string;
   readonly policies: string;
 }
@@ -32,7 +35,10 @@ const minutesAgo = (time: string): number => Math.round((ago(0) - Date.parse(tim
 const gapsOf = ({ coverage }: Report): readonly string[] =>
   coverage.gaps.map(({ from, to, cause }) => `${cause} ${minutesAgo(from)}-${minutesAgo(to)}`);
 
-async function report(installation: Installation, options: Partial<ReviewOptions> = {}): Promise<Report> {
+async function report(
+  installation: Installation,
+  options: Partial<ReviewCommandOptions> = {},
+): Promise<Report> {
   return JSON.parse(
     (await (await install(installation)).review({ output: 'json', ...options })).out,
   ) as Report;
@@ -64,7 +70,7 @@ describe('the part that was seen', () => {
   const flood = { dropped: [{ of: 'violations', namespace: 'loud', fromMs: ago(50), toMs: ago(40) }] };
   const older = run('b', 50, 50, { id: '', aliveMs: ago(40), isWatching: false });
 
-  it.each<[string, Installation, readonly string[], Partial<ReviewOptions>?]>([
+  it.each<[string, Installation, readonly string[], Partial<ReviewCommandOptions>?]>([
     ['a rollout', afterRollout(), []],
     [
       'a new pod of an older release',
@@ -100,7 +106,7 @@ describe('the part that was seen', () => {
     const lines = [startLine(50), quiet(40), startLine(30), quiet(5)].map((line) => JSON.stringify(line));
     const { io, written } = fakeIo();
     const options = { ...sources, files: [tempFile(...lines)], follow: false, limit: '9', since: '1h' };
-    await review({ ...options, output: 'json' }, { ...io, clock: clockAtT0 });
+    await runReviewCommand({ ...options, output: 'json' }, { ...io, clock: clockAtT0 });
     expect(gapsOf(JSON.parse(written.out) as Report)).toEqual([
       'NoRecord 60-50',
       'NoRecord 40-30',
@@ -109,7 +115,7 @@ describe('the part that was seen', () => {
   });
 });
 
-it.each<[string, Installation, Partial<ReviewOptions>, number]>([
+it.each<[string, Installation, Partial<ReviewCommandOptions>, number]>([
   ['a week that was seen', afterRollout(), {}, 0],
   ['more than was seen', afterRollout(), { since: '8d' }, 1],
   ['a finding in the summary', afterRollout({ violations: [row([4_000])] }), { since: '8d' }, 3],
@@ -265,5 +271,7 @@ it.each([
   const rejection = violationLine(5, { policy, reason: 'StaleRenewTime', reviewUid: 'abcd1234' });
   const files = [tempFile(JSON.stringify(rejection))];
   const io = { ...fakeIo().io, onCaveat: () => undefined };
-  expect((await findRejection('abcd', { ...sources, files, sinceMs: null }, io)).policy).toContain(caveat);
+  expect((await findRejectionByUid('abcd', { ...sources, files, sinceMs: null }, io)).policy).toContain(
+    caveat,
+  );
 });

@@ -7,13 +7,13 @@ import type { EventEmitter } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import type { ReviewOptions } from '../../../../../src/commands/cli/review/review.ts';
-import { reviewShow } from '../../../../../src/commands/cli/review/show.ts';
-import { newWrites } from '../../../../../src/commands/inspect/logs/sources/read-api.ts';
+import type { ReviewCommandOptions } from '../../../../../src/commands/cli/review/review.ts';
+import { runReviewShowCommand } from '../../../../../src/commands/cli/review/show.ts';
+import { entryForNewlyCountedWrites } from '../../../../../src/commands/inspect/logs/sources/read-api.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { createMetrics } from '../../../../../src/replica/metrics/metrics.ts';
 import { ReadApi } from '../../../../../src/replica/read-api/read-api.ts';
-import { RecentRejections } from '../../../../../src/reports/records/recent-rejections.ts';
+import { RecentRejectionsStore } from '../../../../../src/reports/records/recent-rejections.ts';
 import { kubeconfigText } from '../../../api-server/support/fake-api-server.ts';
 import { startFakeCluster, type FakeCluster } from '../../../replica/read-api/support/fake-cluster.ts';
 import { recordOf, report } from '../../../replica/read-api/support/records.ts';
@@ -28,7 +28,7 @@ const otherCertificate = await issueServingCertificate(request);
 
 let cluster: FakeCluster;
 let replica: Awaited<ReturnType<typeof startReplica>>;
-let options: Partial<ReviewOptions>;
+let options: Partial<ReviewCommandOptions>;
 
 beforeEach(async () => {
   cluster = await startFakeCluster(() => Date.now());
@@ -37,7 +37,7 @@ beforeEach(async () => {
   replica = await startReplica();
 });
 
-async function startReplica(recent = new RecentRejections(), fixedPort = 0) {
+async function startReplica(recent = new RecentRejectionsStore(), fixedPort = 0) {
   const clock = systemClock();
   const metrics = createMetrics(clock, { processMetrics: false });
   const api = new ReadApi({
@@ -71,7 +71,7 @@ describe('lockwarden review --live --server', () => {
     expect((await list({ ...options, lock: 'other' })).uids).toEqual([]);
     expect((await list({ ...options, since: '1h' })).uids).toEqual([]);
     const { io, written } = fakeIo();
-    expect(await reviewShow({ ...sources, ...options, uid: 'firs', output: 'text' }, io)).toBe(0);
+    expect(await runReviewShowCommand({ ...sources, ...options, uid: 'firs', output: 'text' }, io)).toBe(0);
     expect(written.out).toContain('lease/orders in team: rejected, PrematureTakeover');
   });
 
@@ -250,16 +250,19 @@ describe('lockwarden review --live', () => {
 describe('a record of the read API', () => {
   it('is dropped if it is invalid, and escaped otherwise', () => {
     for (const enforcement of [undefined, 'constructor', 'Deny', 1])
-      expect(newWrites({ enforcement }, new Map())).toBeNull();
+      expect(entryForNewlyCountedWrites({ enforcement }, new Map())).toBeNull();
     const record = recordOf('team', 'a', { enforcement: 'Audit', holder: 'x\u001b[2J' });
-    expect(newWrites(record, new Map())?.record).toEqual({ ...record, holder: 'x\\u{1b}[2J' });
+    expect(entryForNewlyCountedWrites(record, new Map())?.record).toEqual({
+      ...record,
+      holder: 'x\\u{1b}[2J',
+    });
   });
 
   it('counts the new writes only, or all if the replica has restarted the group', () => {
     const counts = new Map<string, number>();
     const lastSeen = '2026-03-01T03:15:00.000Z';
     const entries = [1, 9, 9, 2].map((count) =>
-      newWrites(recordOf('team', 'a', { count, lastSeen }), counts),
+      entryForNewlyCountedWrites(recordOf('team', 'a', { count, lastSeen }), counts),
     );
     expect(entries.map((entry) => entry?.record.count)).toEqual([1, 8, undefined, 2]);
     expect(entries[1]).toMatchObject({

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { review } from '../../../../../src/commands/cli/review/review.ts';
-import { reviewTimeline } from '../../../../../src/commands/cli/review/timeline.ts';
+import { runReviewCommand } from '../../../../../src/commands/cli/review/review.ts';
+import { runReviewTimelineCommand } from '../../../../../src/commands/cli/review/timeline.ts';
 import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, sources } from './support/commands.ts';
 
@@ -19,8 +19,11 @@ it.each([
   const { io, written } = fakeIo(lines);
   const piped = { ...io, stdout: { ...io.stdout, columns: undefined } };
   if (output === 'timeline')
-    await reviewTimeline({ ...sources, lock: names.name, namespace: 'team', output: 'text' }, piped);
-  else await review({ ...sources, output, follow, limit: '9' }, piped);
+    await runReviewTimelineCommand(
+      { ...sources, lock: names.name, namespace: 'team', output: 'text' },
+      piped,
+    );
+  else await runReviewCommand({ ...sources, output, follow, limit: '9' }, piped);
   for (const name of Object.values(names)) expect(written.out).toContain(name);
   expect(written.out).not.toMatch(/[nhp](?:…|\.\.\.|\?)/);
 });

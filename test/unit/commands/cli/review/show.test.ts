@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { clauseTexts } from '../../../../../src/commands/cli/shared/clauses.ts';
-import type { Story } from '../../../../../src/commands/cli/shared/story.ts';
-import { reviewShow, type ShowOptions } from '../../../../../src/commands/cli/review/show.ts';
+import { ruleSpecificationTextsById } from '../../../../../src/commands/cli/shared/clauses.ts';
+import type { RejectionExplanation } from '../../../../../src/commands/cli/shared/story.ts';
+import { runReviewShowCommand, type ReviewShowOptions } from '../../../../../src/commands/cli/review/show.ts';
 import { read } from '../../../../project/style/tree.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import { at, changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
@@ -15,14 +15,16 @@ const night = [
   changeLine('03:20:00', 'a-0', null),
 ];
 
-async function show(lines: readonly string[], options: Partial<ShowOptions>): Promise<string> {
+async function show(lines: readonly string[], options: Partial<ReviewShowOptions>): Promise<string> {
   const { io, written } = fakeIo(lines);
-  expect(await reviewShow({ ...sources, uid: 'review-03:12', output: 'text', ...options }, io)).toBe(0);
+  expect(
+    await runReviewShowCommand({ ...sources, uid: 'review-03:12', output: 'text', ...options }, io),
+  ).toBe(0);
   return written.out;
 }
 
 async function chaptersOf(...log: readonly string[]): Promise<Record<string, string>> {
-  const { chapters } = JSON.parse(await show(log, { output: 'json' })) as Story;
+  const { chapters } = JSON.parse(await show(log, { output: 'json' })) as RejectionExplanation;
   return Object.fromEntries(chapters.map((each) => [each.title, each.sentences.join(' ')]));
 }
 
@@ -99,10 +101,13 @@ describe('lockwarden review show', () => {
     [{ namespace: 'other' }, 'the logs have no rejection'],
   ])('fails with %o', (options, message) => expect(show(night, options)).rejects.toThrow(message));
 
-  it.each(Object.entries(clauseTexts))('quotes %s as docs/semantics.md words it', (clause, text) => {
-    const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
-    const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
-    expect(text.length).toBeGreaterThan(10);
-    expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
-  });
+  it.each(Object.entries(ruleSpecificationTextsById))(
+    'quotes %s as docs/semantics.md words it',
+    (clause, text) => {
+      const page = read('docs/semantics.md').replaceAll(/\s+/g, ' ');
+      const tableRow = `**${clause}** | ${text.replace(': ', ' | ')}`;
+      expect(text.length).toBeGreaterThan(10);
+      expect(page.includes(text) || page.includes(tableRow), text).toBe(true);
+    },
+  );
 });

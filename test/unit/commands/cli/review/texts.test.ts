@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
 import { serveUi } from '../../../../../src/commands/cli/ui/server.ts';
-import { summaryPlace } from '../../../../../src/stored/summary.ts';
+import { summaryConfigMapRef } from '../../../../../src/stored/summary.ts';
 import { fakeIo, sources } from './support/commands.ts';
 import {
   afterRollout,
@@ -39,7 +39,7 @@ const states: Readonly<Record<string, Installation>> = {
   'older-release': { pods: { a: { started: 3_000 }, b: { started: 2 } } },
   'without-permissions': {
     ...afterRollout(),
-    forbidden: [podsPath, objectPath(summaryPlace('lockwarden-system'))],
+    forbidden: [podsPath, objectPath(summaryConfigMapRef('lockwarden-system'))],
   },
   'without-logs': { ...afterRollout(), forbidden: [`${podsPath}/a/log`] },
   'damaged-summary': { ...afterRollout(), summary: 'damaged' },

@@ -1,11 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { reviewTimeline, type TimelineOptions } from '../../../../../src/commands/cli/review/timeline.ts';
+import {
+  runReviewTimelineCommand,
+  type TimelineOptions,
+} from '../../../../../src/commands/cli/review/timeline.ts';
 import { at, changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { fakeIo, sources } from './support/commands.ts';
 
 async function draw(output: TimelineOptions['output'], lines: readonly string[], env = {}): Promise<string> {
   const { io, written } = fakeIo(lines, { columns: 60, env });
-  expect(await reviewTimeline({ ...sources, lock: 'lease/orders', namespace: 'team', output }, io)).toBe(0);
+  expect(
+    await runReviewTimelineCommand({ ...sources, lock: 'lease/orders', namespace: 'team', output }, io),
+  ).toBe(0);
   return written.out;
 }
 

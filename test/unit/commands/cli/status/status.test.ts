@@ -2,21 +2,24 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
 import { textAt } from '../../../../../src/core/locks/json.ts';
-import { admissionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import { bindingPlace } from '../../../../../src/commands/inspect/cluster/own-namespace.ts';
-import { suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
-import { webhooksFor } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
+import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import { clusterRoleBindingApiLocation } from '../../../../../src/commands/inspect/cluster/own-namespace.ts';
+import { suspensionRoleBindingPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { webhooksForPolicies } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
-import { withFrozenViews, type SeenHeartbeat } from '../../../../../src/enforcement/stand-in/frozen-view.ts';
+import {
+  withFrozenLeaseViewsAnnotation,
+  type CachedHeartbeatRenewTime,
+} from '../../../../../src/enforcement/stand-in/frozen-view.ts';
 import { standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
-import { status, type StatusOptions } from '../../../../../src/commands/cli/status/status.ts';
+import { standInScopeFromPolicies } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { runStatusCommand, type StatusOptions } from '../../../../../src/commands/cli/status/status.ts';
 import type { ClusterStatus } from '../../../../../src/commands/inspect/status/report.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import {
   withApiServerReport,
-  type ApiServerReport,
+  type ApiServerHealthReport,
 } from '../../../../../src/enforcement/stand-in/server-report.ts';
 import { ManualTime } from '../../../api-server/support/manual-time.ts';
 import { t0 } from '../../history/support/leases.ts';
@@ -51,20 +54,23 @@ function proof(agoSeconds: number, holderIdentity = 'replica-a'): JsonObject {
 }
 
 function installStandIn(
-  frozenViews: readonly SeenHeartbeat[] = [],
+  frozenViews: readonly CachedHeartbeatRenewTime[] = [],
   managedFields: readonly JsonObject[] = [],
 ): void {
   const ownNamespace = 'lockwarden-system';
-  const scope = standInScope(new PolicyStore(ownNamespace), ownNamespace);
+  const scope = standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace);
   for (const object of standInObjects({ scope, ownNamespace, username: 'lockwarden', frozenViews }))
-    objects.set(admissionPathOf(object), { ...object, metadata: { ...object.metadata, managedFields } });
+    objects.set(admissionObjectPathOf(object), {
+      ...object,
+      metadata: { ...object.metadata, managedFields },
+    });
 }
 
 /** `meanwhile` runs whenever the command waits. */
 function run(options: Partial<StatusOptions> = {}, meanwhile?: () => void): Promise<Result> {
   const time = new ManualTime();
   const defaults = { kubeconfig, namespace: 'lockwarden-system', wait: false, timeout: '5s' };
-  return resultOf((io) => status({ ...defaults, output: 'table', ...options }, io), {
+  return resultOf((io) => runStatusCommand({ ...defaults, output: 'table', ...options }, io), {
     clock: { monotonicMs: () => time.monotonicMs(), wallMs: () => t0 },
     sleep: (ms) => {
       time.advance(ms);
@@ -127,7 +133,7 @@ describe('a task that fails at a replica', () => {
     report(task);
     objects.set('/api/v1/namespaces/team', {});
     const options = { lock: 'lease/orders', kubeconfig, lockwardenNamespace: 'lockwarden-system' };
-    const { text } = await resultOf((io) => explain({ ...options, output: 'table' }, io));
+    const { text } = await resultOf((io) => runExplainCommand({ ...options, output: 'table' }, io));
     expect(text.replaceAll(/\s+/g, ' ')).toMatch(/a replica cannot [^:]+: exceeded quota/);
     expect(text).not.toContain('every theft is rejected');
     expect(text).not.toContain('ask as a user');
@@ -155,7 +161,7 @@ describe('a task that fails at a replica', () => {
       objects.set(configuration, {
         webhooks: [{ name: 'leases', clientConfig, rules: [{ resources: ['leases'] }] }],
       });
-      objects.set(objectPath(bindingPlace), {
+      objects.set(objectPath(clusterRoleBindingApiLocation), {
         subjects: [{ kind: 'ServiceAccount', name: 'lockwarden', namespace: 'second' }],
       });
       cluster.onWrite = (asked) => asked.reply(201, { status: { allowed } });
@@ -216,9 +222,9 @@ describe('a task that fails at a replica', () => {
 describe('a second installation', () => {
   function bindTo(...namespaces: readonly string[]): void {
     objects.set(configuration, {
-      webhooks: webhooksFor(new PolicyStore('lockwarden-system'), 'lockwarden-system'),
+      webhooks: webhooksForPolicies(new PolicyStore('lockwarden-system'), 'lockwarden-system'),
     });
-    objects.set(objectPath(bindingPlace), {
+    objects.set(objectPath(clusterRoleBindingApiLocation), {
       subjects: namespaces.map((namespace) => ({ kind: 'ServiceAccount', namespace })),
     });
     cluster.onWrite = (asked) => asked.reply(201, { status: { allowed: false } });
@@ -334,7 +340,7 @@ describe('lockwarden status', () => {
   });
 
   it('counts no states for somebody who may not read the suspension', async () => {
-    cluster.forbidden.add(objectPath(suspensionPlace('lockwarden-system')));
+    cluster.forbidden.add(objectPath(suspensionRoleBindingPlace('lockwarden-system')));
     cluster.leases('team', { orders: {} });
     expect((await run()).text).toMatch(
       /^Protection is not known: .*^Locks +\d+, whose protection is not known$/ms,
@@ -393,15 +399,21 @@ describe('lockwarden status', () => {
 });
 
 describe('lockwarden status with several API servers', () => {
-  const well: ApiServerReport = { count: 3, proven: 3, uncalled: [], clockSkewMs: null, isViewStale: false };
-  const note = (report: Partial<ApiServerReport>, ageMs = 0, lease = proof(2)): unknown =>
+  const well: ApiServerHealthReport = {
+    count: 3,
+    proven: 3,
+    uncalled: [],
+    clockSkewMs: null,
+    isViewStale: false,
+  };
+  const note = (report: Partial<ApiServerHealthReport>, ageMs = 0, lease = proof(2)): unknown =>
     objects.set(
       heartbeat,
       withApiServerReport(lease, { ...well, ...report, by: 'replica-a', atMs: t0 - ageMs }),
     );
   const cut = { proven: 2, uncalled: [{ name: '10.0.0.2:6443', cause: 'timeout' as const }] };
 
-  it.each<[Partial<ApiServerReport>, RegExp, number, number]>([
+  it.each<[Partial<ApiServerHealthReport>, RegExp, number, number]>([
     [{}, /^Protected: .*^API servers +3 of 3 proven/ms, 0, 0],
     [{ proven: 2 }, /^Protection is not known: only 2 of 3 API servers are proven/, 0, 1],
     [{ isViewStale: true }, /^Protection is not known: a replica’s view is stale/, 0, 1],
@@ -455,7 +467,7 @@ describe('under a frozen view of Leases', () => {
     ['an old heartbeat that a rendered or earlier stand-in goes by', [old], [], 'Stuck'],
   ])('with %s, it says what is lost, and exits with 0', async (_, noted, ignored, state) => {
     installStandIn(ignored);
-    objects.set(heartbeat, withFrozenViews(proof(2), noted));
+    objects.set(heartbeat, withFrozenLeaseViewsAnnotation(proof(2), noted));
     const { text, exitCode } = await run();
     expect(exitCode).toBe(0);
     expect(text).toMatch(/frozen view[^]*fences/);

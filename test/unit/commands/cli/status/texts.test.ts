@@ -1,38 +1,44 @@
 /** The text of the commands about an installation, in each of its states. Read every change of a file in `texts/` as an operator would. */
 import { describe, expect, it } from 'vitest';
 import { collectionPath, objectPath } from '../../../../../src/api-server/paths.ts';
-import { bundleFor, secretData } from '../../../../../src/certificates/authority-state.ts';
+import {
+  caBundleOfSecretState,
+  encodeCaSecretData,
+} from '../../../../../src/certificates/authority-state.ts';
 import { authoritySecretName } from '../../../../../src/certificates/secret-store.ts';
-import { certsStatus } from '../../../../../src/commands/cli/certs/status.ts';
-import { explain } from '../../../../../src/commands/cli/explain/explain.ts';
-import type { Io } from '../../../../../src/commands/cli/io.ts';
-import { status, type StatusOptions } from '../../../../../src/commands/cli/status/status.ts';
+import { runCertsStatusCommand } from '../../../../../src/commands/cli/certs/status.ts';
+import { runExplainCommand } from '../../../../../src/commands/cli/explain/explain.ts';
+import type { CommandIo } from '../../../../../src/commands/cli/io.ts';
+import { runStatusCommand, type StatusOptions } from '../../../../../src/commands/cli/status/status.ts';
 import { statusTable } from '../../../../../src/commands/cli/status/table.ts';
-import { resume } from '../../../../../src/commands/cli/suspend/resume.ts';
-import { suspend } from '../../../../../src/commands/cli/suspend/suspend.ts';
-import { LockStore } from '../../../../../src/commands/history/lock-store.ts';
+import { runResumeCommand } from '../../../../../src/commands/cli/suspend/resume.ts';
+import { runSuspendCommand } from '../../../../../src/commands/cli/suspend/suspend.ts';
+import { LockHistoryStore } from '../../../../../src/commands/history/lock-store.ts';
 import { clusterStatusOf } from '../../../../../src/commands/inspect/status/report.ts';
 import { objectAt } from '../../../../../src/core/locks/json.ts';
-import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { admissionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
 import {
-  configurationPath,
+  ownWebhookConfigurationApiPath,
   desiredConfiguration,
 } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
-import { suspensionObject, suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import {
+  suspensionRoleBinding,
+  suspensionRoleBindingPlace,
+} from '../../../../../src/enforcement/judge/suspension.ts';
 import {
   heartbeatLeaseName,
-  inertStandInObjects,
+  noOpStandInObjects,
   standInObjects,
 } from '../../../../../src/enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { messageOf } from '../../../../../src/runtime/errors.ts';
-import { electionName } from '../../../../../src/stored/names.ts';
+import { ownElectionLeaseName } from '../../../../../src/stored/names.ts';
 import { replicasConfigMapName } from '../../../../../src/stored/presence.ts';
-import { instantText } from '../../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { ManualTime } from '../../../api-server/support/manual-time.ts';
 import { day, stable } from '../../../certificates/support/rotation.ts';
@@ -44,14 +50,14 @@ import { resultOf, testIo } from '../support/io.ts';
 const namespace = 'lockwarden-system';
 const own = `/api/v1/namespaces/${namespace}`;
 const leases = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
-const suspension = suspensionPlace(namespace);
+const suspension = suspensionRoleBindingPlace(namespace);
 const secret = `${own}/secrets/${authoritySecretName}`;
 const authority = await stable(t0 - day);
 
 let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => {
   cluster = started;
-  cluster.objects.delete(configurationPath);
+  cluster.objects.delete(ownWebhookConfigurationApiPath);
   cluster.objects.set('/api/v1/namespaces/team', {});
   cluster.leases('team', { orders: { holder: null } });
   cluster.leases('kube-system', { 'kube-scheduler': {} });
@@ -85,7 +91,7 @@ function answerWrite(asked: Asked): void {
   } else if (isSuspension) {
     const stored = {
       ...objectAt(body),
-      metadata: { ...objectAt(body, 'metadata'), creationTimestamp: instantText(t0) },
+      metadata: { ...objectAt(body, 'metadata'), creationTimestamp: formatRfc3339Seconds(t0) },
     };
     objects.set(objectPath(suspension), stored);
     asked.reply(201, stored);
@@ -100,8 +106,8 @@ function answerWrite(asked: Asked): void {
 }
 
 function apply(): void {
-  cluster.objects.set(own, {}).set(configurationPath, { webhooks: [] });
-  for (const object of inertStandInObjects) cluster.objects.set(admissionPathOf(object), object);
+  cluster.objects.set(own, {}).set(ownWebhookConfigurationApiPath, { webhooks: [] });
+  for (const object of noOpStandInObjects) cluster.objects.set(admissionObjectPathOf(object), object);
 }
 
 function run(agoMs = 2_000): void {
@@ -110,18 +116,22 @@ function run(agoMs = 2_000): void {
   const classes = { renewals: 'skip', unguarded: ['kube-system', namespace], special: [] } as const;
   const address = { kind: 'service', namespace, name: 'lockwarden', port: 443, path: '/' } as const;
   const options = { address, leases: classes, records: classes, ownNamespace: namespace, notLocks: [] };
-  objects.set(configurationPath, {
-    ...desiredConfiguration({ ...options, caBundle: bundleFor(authority, t0) }),
+  objects.set(ownWebhookConfigurationApiPath, {
+    ...desiredConfiguration({ ...options, caBundle: caBundleOfSecretState(authority, t0) }),
   });
-  const scope = standInScope(new PolicyStore(namespace), namespace);
+  const scope = standInScopeFromPolicies(new PolicyStore(namespace), namespace);
   for (const object of standInObjects({ scope, ownNamespace: namespace, username: 'lockwarden' }))
-    objects.set(admissionPathOf(object), object);
-  const spec = { holderIdentity: 'lockwarden-0', leaseDurationSeconds: 10, renewTime: microTime(t0 - agoMs) };
-  for (const name of [heartbeatLeaseName, electionName]) objects.set(`${leases}/${name}`, { spec });
+    objects.set(admissionObjectPathOf(object), object);
+  const spec = {
+    holderIdentity: 'lockwarden-0',
+    leaseDurationSeconds: 10,
+    renewTime: formatMicroTime(t0 - agoMs),
+  };
+  for (const name of [heartbeatLeaseName, ownElectionLeaseName]) objects.set(`${leases}/${name}`, { spec });
   const { fingerprint: servesLeaf, notAfterMs: leafNotAfterMs } = authority.leaf!.certificate;
   const report = JSON.stringify({ servesLeaf, leafNotAfterMs, version: '0.1.0', saidAtMs: t0 - agoMs });
   objects.set(`${own}/configmaps/${replicasConfigMapName}`, { data: { 'lockwarden-0': report } });
-  objects.set(secret, { data: secretData(authority) });
+  objects.set(secret, { data: encodeCaSecretData(authority) });
 }
 
 const states: Readonly<Record<string, () => void>> = {
@@ -140,35 +150,39 @@ const states: Readonly<Record<string, () => void>> = {
   },
   suspended: () => {
     run();
-    const object = suspensionObject(namespace, { by: 'sam', reason: 'INC-41', until: null });
+    const object = suspensionRoleBinding(namespace, { by: 'sam', reason: 'INC-41', until: null });
     cluster.objects.set(objectPath(suspension), {
       ...object,
-      metadata: { ...objectAt(object, 'metadata'), creationTimestamp: instantText(t0 - day) },
+      metadata: { ...objectAt(object, 'metadata'), creationTimestamp: formatRfc3339Seconds(t0 - day) },
     });
   },
   down: () => run(600_000),
   'without-permissions': () => {
     run();
     const lists = [
-      configurationPath,
+      ownWebhookConfigurationApiPath,
       secret,
       objectPath(suspension),
       `${own}/configmaps`,
       `${own}/configmaps/${replicasConfigMapName}`,
     ];
-    const names = [heartbeatLeaseName, electionName].map((name) => `${leases}/${name}`);
-    for (const path of [...lists, ...names, ...inertStandInObjects.map(admissionPathOf)])
+    const names = [heartbeatLeaseName, ownElectionLeaseName].map((name) => `${leases}/${name}`);
+    for (const path of [...lists, ...names, ...noOpStandInObjects.map(admissionObjectPathOf)])
       cluster.forbidden.add(path);
   },
 };
 
-const commands: Readonly<Record<string, (io: Io) => Promise<number>>> = {
-  status: (io) => status({ kubeconfig, namespace, output: 'table', wait: false, timeout: '5s' }, io),
+const commands: Readonly<Record<string, (io: CommandIo) => Promise<number>>> = {
+  status: (io) =>
+    runStatusCommand({ kubeconfig, namespace, output: 'table', wait: false, timeout: '5s' }, io),
   'explain lease/team/orders': (io) =>
-    explain({ kubeconfig, lock: 'lease/team/orders', lockwardenNamespace: namespace, output: 'table' }, io),
-  'certs status': (io) => certsStatus({ kubeconfig, namespace, output: 'table' }, io),
-  'suspend --reason INC-42': (io) => suspend({ kubeconfig, namespace, reason: 'INC-42' }, io),
-  'resume --timeout 1s': (io) => resume({ kubeconfig, namespace, timeout: '1s' }, io),
+    runExplainCommand(
+      { kubeconfig, lock: 'lease/team/orders', lockwardenNamespace: namespace, output: 'table' },
+      io,
+    ),
+  'certs status': (io) => runCertsStatusCommand({ kubeconfig, namespace, output: 'table' }, io),
+  'suspend --reason INC-42': (io) => runSuspendCommand({ kubeconfig, namespace, reason: 'INC-42' }, io),
+  'resume --timeout 1s': (io) => runResumeCommand({ kubeconfig, namespace, timeout: '1s' }, io),
 };
 
 it.each(Object.keys(states))('%s', async (state) => {
@@ -199,21 +213,24 @@ it.each(Object.keys(states))('%s', async (state) => {
 it('a mistyped lock or namespace is named in the first line', async () => {
   run();
   const [ofLock, ofCerts] = [testIo(), testIo()];
-  await explain(
+  await runExplainCommand(
     { kubeconfig, lock: 'lease/team/oders', lockwardenNamespace: namespace, output: 'table' },
     ofLock,
   );
   expect(ofLock.text).toMatch(
     /^lease\/team\/oders does not exist\. It would be protected[^]*lockwarden locks -A\n$/,
   );
-  expect(await certsStatus({ kubeconfig, namespace: 'team', output: 'table' }, ofCerts)).toBe(1);
+  expect(await runCertsStatusCommand({ kubeconfig, namespace: 'team', output: 'table' }, ofCerts)).toBe(1);
   expect(ofCerts.text).toMatch(/^lockwarden is installed in lockwarden-system, not in team\./);
 });
 
 describe('`status -n team`', () => {
   const statusOfTeam = (options: Partial<StatusOptions> = {}) =>
     resultOf((io) =>
-      status({ kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5s', ...options }, io),
+      runStatusCommand(
+        { kubeconfig, namespace: 'team', output: 'table', wait: false, timeout: '5s', ...options },
+        io,
+      ),
     );
 
   it('shows the locks of that team', async () => {
@@ -246,10 +263,10 @@ describe('`status -n team`', () => {
 
 it('a replica that answers without a heartbeat is starting or stopping', () => {
   const lock = { kind: 'Lease', namespace, name: heartbeatLeaseName } as const;
-  const locks = new LockStore();
+  const locks = new LockHistoryStore();
   locks.addClockSample({ sentAt: monotonicMs(0), receivedAt: monotonicMs(0), dateMs: t0 });
   locks.found(lock, lease(lock, { renewedAgoMs: 60_000 }), monotonicMs(0));
-  const heartbeat = found({ spec: { holderIdentity: '', renewTime: microTime(t0 - 2_000) } });
+  const heartbeat = found({ spec: { holderIdentity: '', renewTime: formatMicroTime(t0 - 2_000) } });
   const snapshot = snapshotWith({ locks, objects: { canary: 'proven', heartbeat } });
   const report = clusterStatusOf(snapshot, { secret: missing, lease: missing });
   const text = statusTable(report, false, 100);

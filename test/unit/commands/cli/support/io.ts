@@ -1,8 +1,8 @@
 /** The surroundings of a command in a test. */
 import { Readable } from 'node:stream';
-import { processIo, type Io } from '../../../../../src/commands/cli/io.ts';
+import { processIo, type CommandIo } from '../../../../../src/commands/cli/io.ts';
 
-export interface Surroundings extends Partial<Io> {
+export interface Surroundings extends Partial<CommandIo> {
   readonly input?: string | Buffer;
   readonly terminal?: boolean;
 }
@@ -13,8 +13,8 @@ export interface Output {
 }
 
 /** An `Io` that collects its output, and is never interrupted. */
-export function testIo({ input = '', terminal = false, ...rest }: Surroundings = {}): Io & Output {
-  const io: Io & Output = {
+export function testIo({ input = '', terminal = false, ...rest }: Surroundings = {}): CommandIo & Output {
+  const io: CommandIo & Output = {
     ...processIo(),
     text: '',
     errors: '',
@@ -32,7 +32,7 @@ export type Result = Output & { readonly exitCode: number };
 
 /** Runs a command to its end. */
 export async function resultOf(
-  command: (io: Io) => Promise<number>,
+  command: (io: CommandIo) => Promise<number>,
   surroundings?: Surroundings,
 ): Promise<Result> {
   const io = testIo(surroundings);

@@ -7,16 +7,16 @@ import { setTimeout } from 'node:timers/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { processReviewIo } from '../../../../../src/commands/cli/shared/review-io.ts';
-import { lockPage, locksPage } from '../../../../../src/commands/cli/ui/page.ts';
-import { periodOf, timelineIn } from '../../../../../src/commands/cli/ui/period.ts';
-import { serveUi, type ServedUi } from '../../../../../src/commands/cli/ui/server.ts';
+import { processIoForReviewCommand } from '../../../../../src/commands/cli/shared/review-io.ts';
+import { renderLockDetailPage, renderLockListPage } from '../../../../../src/commands/cli/ui/page.ts';
+import { periodToDraw, lockTimelineForPeriod } from '../../../../../src/commands/cli/ui/period.ts';
+import { serveUi, type RunningUiServer } from '../../../../../src/commands/cli/ui/server.ts';
 import { kubeconfigText } from '../../../api-server/support/fake-api-server.ts';
 import { lease, t0 } from '../../history/support/leases.ts';
 import { fakeIo } from '../review/support/commands.ts';
 import { changeLine, rejectionLine } from '../../inspect/support/log-lines.ts';
 import { Cluster } from '../../inspect/support/cluster.ts';
-import { recordMessages } from '../../../../../src/reports/records/record.ts';
+import { violationLogMessageByEnforcement } from '../../../../../src/reports/records/record.ts';
 import { patience } from '../../../../support/patience.ts';
 
 const leases = '/apis/coordination.k8s.io/v1/leases';
@@ -24,7 +24,7 @@ const minutesAgo = (minutes: number): string => new Date(t0 - minutes * 60_000).
 
 let folder: string;
 let cluster: Cluster;
-let served: ServedUi;
+let served: RunningUiServer;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockwarden-ui-'));
@@ -46,7 +46,7 @@ beforeAll(async () => {
       ...rejection,
       time: minutesAgo(19),
       reviewUid: 'review-3',
-      msg: recordMessages.Audit,
+      msg: violationLogMessageByEnforcement.Audit,
     }),
   ];
   await writeFile(join(folder, 'log'), `${log.join('\n')}\n`);
@@ -61,7 +61,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-function serve(files = [join(folder, 'log')], io = processReviewIo()): Promise<ServedUi> {
+function serve(files = [join(folder, 'log')], io = processIoForReviewCommand()): Promise<RunningUiServer> {
   const options = { kubeconfig: join(folder, 'kubeconfig'), lockwardenNamespace: 'lockwarden-system' };
   return serveUi({ ...options, files, port: '0' }, io);
 }
@@ -140,9 +140,9 @@ describe('lockwarden ui', () => {
       createdMs,
       now,
     };
-    const fitted = periodOf([lock], 'auto', t0);
+    const fitted = periodToDraw([lock], 'auto', t0);
     expect(fitted.toMs - fitted.fromMs).toBe(150_000);
-    const { fromMs, spans } = timelineIn(lock, periodOf([lock], '1h', t0));
+    const { fromMs, spans } = lockTimelineForPeriod(lock, periodToDraw([lock], '1h', t0));
     expect(t0 - fromMs).toBeGreaterThan(3_590_000);
     expect(spans).toMatchObject([{ holder: 'a-0', fromMs: createdMs }]);
   });
@@ -176,8 +176,8 @@ describe('lockwarden ui', () => {
     };
     const none = new URLSearchParams();
     for (const body of [
-      locksPage(snapshot, none),
-      lockPage(snapshot, '/%3Cscript%3E/team/orders', none) ?? '',
+      renderLockListPage(snapshot, none),
+      renderLockDetailPage(snapshot, '/%3Cscript%3E/team/orders', none) ?? '',
     ]) {
       expect(body).toContain('<small>&lt;script&gt; in team</small>');
       expect(body.match(/<script/g)).toHaveLength(1);

@@ -1,8 +1,8 @@
 /** The audit log that an API server would have written of a recording, and of single writes. */
-import { kindTraits } from '../../../../../src/core/lock.ts';
+import { lockKindApiInfo } from '../../../../../src/core/lock.ts';
 import { isObject, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { mergePatch } from '../../../../../src/core/locks/merge-patch.ts';
-import { instantText } from '../../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 import { writesOf, type RecordedWrite } from '../../../../support/recordings.ts';
 
 /** An event, to be changed and written as a line. */
@@ -18,7 +18,7 @@ export function eventsOf(recording: string): AuditEvent[] {
 
 export function eventOf({ atMs, stored, agent, request }: RecordedWrite): AuditEvent {
   const { object, operation, kind, namespace, name, userInfo } = request;
-  const resource = kindTraits[kind.kind as keyof typeof kindTraits];
+  const resource = lockKindApiInfo[kind.kind as keyof typeof lockKindApiInfo];
   const creates = operation === 'CREATE';
   const metadata = (isObject(object) ? object['metadata'] : {}) as JsonObject;
   // All recorded clients write with a precondition.
@@ -82,10 +82,13 @@ export function withUpdate(
   const last = writes.at(-1)!;
   const atMs = last.atMs + afterMs;
   const oldObject = last.request.object as JsonObject;
-  const object = mergePatch(replaced(oldObject, /"time":"[^"]+"/g, `"time":"${instantText(atMs)}"`), {
-    metadata: { resourceVersion: `${textAt(oldObject, 'metadata', 'resourceVersion')}0` },
-    spec: { renewTime: microTime(atMs), ...spec },
-  });
+  const object = mergePatch(
+    replaced(oldObject, /"time":"[^"]+"/g, `"time":"${formatRfc3339Seconds(atMs)}"`),
+    {
+      metadata: { resourceVersion: `${textAt(oldObject, 'metadata', 'resourceVersion')}0` },
+      spec: { renewTime: microTime(atMs), ...spec },
+    },
+  );
   return [...writes, { ...last, atMs, request: { ...last.request, object, oldObject, userInfo } }];
 }
 

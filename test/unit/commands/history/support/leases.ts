@@ -1,8 +1,8 @@
 /** Leases as an API server stores them. */
-import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
+import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { instantText } from '../../../../../src/text/print/words.ts';
+import { formatRfc3339Seconds } from '../../../../../src/text/print/words.ts';
 
 /** The API server's time at the monotonic clock's 0. */
 export const t0 = Date.parse('2026-03-01T12:00:00.000Z');
@@ -37,14 +37,15 @@ export function lease(lock: LockRef, written: Written = {}): JsonObject {
       namespace: lock.namespace,
       uid: `uid-${lock.name}`,
       resourceVersion: String(version),
-      creationTimestamp: instantText(t0 - createdAgoMs),
-      managedFields: stampedAgoMs === null ? undefined : [{ ...stamp, time: instantText(t0 - stampedAgoMs) }],
+      creationTimestamp: formatRfc3339Seconds(t0 - createdAgoMs),
+      managedFields:
+        stampedAgoMs === null ? undefined : [{ ...stamp, time: formatRfc3339Seconds(t0 - stampedAgoMs) }],
     },
     spec: {
       holderIdentity: holder ?? undefined,
       leaseDurationSeconds: durationS ?? undefined,
-      renewTime: renewedAgoMs === null ? undefined : microTime(t0 - renewedAgoMs),
-      ...(acquiredAgoMs !== undefined && { acquireTime: microTime(t0 - acquiredAgoMs) }),
+      renewTime: renewedAgoMs === null ? undefined : formatMicroTime(t0 - renewedAgoMs),
+      ...(acquiredAgoMs !== undefined && { acquireTime: formatMicroTime(t0 - acquiredAgoMs) }),
       leaseTransitions: transitions ?? undefined,
     },
   };

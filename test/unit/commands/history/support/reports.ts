@@ -1,16 +1,23 @@
 /** Reports from audit events, or from what a watch would have shown of the same writes. */
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import type { LoggedWrite } from '../../../../../src/commands/history/audit-event.ts';
-import { lockAndPodEvents } from '../../../../../src/commands/history/audit-filters.ts';
-import { AuditReader, ReadCounts, writesIn } from '../../../../../src/commands/history/audit-reader.ts';
-import { History, type HistoryOptions } from '../../../../../src/commands/history/history.ts';
+import type { AuditLoggedLockWrite } from '../../../../../src/commands/history/audit-event.ts';
+import { lockWriteAndPodDeletionFilter } from '../../../../../src/commands/history/audit-filters.ts';
+import {
+  AuditReader,
+  AuditLogReadStatistics,
+  extractLockWritesAndCountSkips,
+} from '../../../../../src/commands/history/audit-reader.ts';
+import {
+  PastWriteChecker,
+  type PastWriteCheckerOptions,
+} from '../../../../../src/commands/history/history.ts';
 import {
   preflightReport,
   type PreflightReport,
 } from '../../../../../src/commands/history/preflight-report.ts';
 import { replayReport, type ReplayReport } from '../../../../../src/commands/history/replay-report.ts';
-import { watchedWrite } from '../../../../../src/commands/history/seen-write.ts';
-import { policiesOf } from '../../../../../src/policy/lint/lint.ts';
+import { lockWriteFromWatchEvent } from '../../../../../src/commands/history/seen-write.ts';
+import { loadPoliciesFromFiles } from '../../../../../src/policy/lint/lint.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { lockKindOf } from '../../../../../src/core/locks/registry.ts';
 import type { PolicyStore } from '../../../../../src/policy/store.ts';
@@ -24,23 +31,23 @@ export function clusterPolicy(spec: string): string {
 }
 
 export function storeOf(yaml = ''): PolicyStore {
-  return policiesOf([{ name: 'policies.yaml', text: yaml }], ownNamespace).store;
+  return loadPoliciesFromFiles([{ name: 'policies.yaml', text: yaml }], ownNamespace).store;
 }
 
-export function newHistory(yaml = '', options: Partial<HistoryOptions> = {}): History {
-  return new History({ store: storeOf(yaml), ownNamespace, namespace: null, ...options });
+export function newHistory(yaml = '', options: Partial<PastWriteCheckerOptions> = {}): PastWriteChecker {
+  return new PastWriteChecker({ store: storeOf(yaml), ownNamespace, namespace: null, ...options });
 }
 
-export function writesInLine(text: string, counts: ReadCounts): readonly LoggedWrite[] {
-  const events = new AuditReader(counts, lockAndPodEvents).eventsIn({
+export function writesInLine(text: string, counts: AuditLogReadStatistics): readonly AuditLoggedLockWrite[] {
+  const events = new AuditReader(counts, lockWriteAndPodDeletionFilter).eventsIn({
     bytes: Buffer.from(text),
     complete: true,
   });
-  return events.flatMap((event) => writesIn(event, counts));
+  return events.flatMap((event) => extractLockWritesAndCountSkips(event, counts));
 }
 
 export function replayed(events: readonly AuditEvent[], history = newHistory()): ReplayReport {
-  const counts = new ReadCounts();
+  const counts = new AuditLogReadStatistics();
   for (const event of events)
     for (const write of writesInLine(JSON.stringify(event), counts)) history.logged(write);
   return replayReport(history, ['test'], counts);
@@ -65,7 +72,7 @@ export function watchReport(writes: readonly RecordedWrite[], history = newHisto
     history.locks.addClockSample({ sentAt: at, receivedAt: at, dateMs: Math.floor(at / 1_000) * 1_000 });
     if (!stored || operation === 'CONNECT') continue;
     const [lock, shown] = [{ kind: lockKindOf(kind)!, namespace, name }, (object ?? oldObject) as JsonObject];
-    history.wrote(watchedWrite(lock, operation, shown, monotonicMs(at + watchDelayMs)));
+    history.wrote(lockWriteFromWatchEvent(lock, operation, shown, monotonicMs(at + watchDelayMs)));
   }
   const source = { kind: 'watch', server: '', namespace: null, watchedMs: 0, kinds: ['Lease'] } as const;
   return preflightReport(history, source, []);

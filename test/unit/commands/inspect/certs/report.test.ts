@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { bundleFor } from '../../../../../src/certificates/authority-state.ts';
-import { generateIdentity, sign } from '../../../../../src/certificates/authority.ts';
-import type { InstallationObjects } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import { caBundleOfSecretState } from '../../../../../src/certificates/authority-state.ts';
+import { generateNamedKeyPair, signCertificate } from '../../../../../src/certificates/authority.ts';
+import type { InstallationCertObjects } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { day, hosts, second, t0 } from '../../../certificates/support/rotation.ts';
 import {
   configurationOf,
@@ -46,12 +46,15 @@ describe('the state of certificates', () => {
       const configuration = found({ webhooks: [{ name: 'leases', clientConfig }] });
       return status({ ...nothingStored, configuration });
     };
-    expect(registeredWith(bundleFor(state, nowMs))).toMatchObject({ state: 'Standalone', ok: false });
+    expect(registeredWith(caBundleOfSecretState(state, nowMs))).toMatchObject({
+      state: 'Standalone',
+      ok: false,
+    });
     expect(registeredWith('').state).toBe('NotStarted');
     expect(status(nothingStored).state).toBe('NotStarted');
   });
 
-  it.each<[RegExp, Partial<InstallationObjects>]>([
+  it.each<[RegExp, Partial<InstallationCertObjects>]>([
     [
       /namespace `lockwarden-system` does not exist/,
       { namespaceExists: false, secret: missing, replicas: missing, lease: missing },
@@ -60,7 +63,7 @@ describe('the state of certificates', () => {
     [/does not exist or has no entries, so nothing is protected/, { configuration: missing }],
     [
       /`entry-0` trusts no authority that is valid/,
-      { configuration: configurationOf('', bundleFor(state, nowMs)) },
+      { configuration: configurationOf('', caBundleOfSecretState(state, nowMs)) },
     ],
     [/`secret\/lockwarden-certs` in `lockwarden-system` does not exist/, { secret: missing }],
     [/cannot be used \(/, { secret: found({ data: { 'ca.crt': 'eA==' } }) }],
@@ -122,7 +125,7 @@ describe('the state of certificates', () => {
   });
 
   it('has no findings during a rotation', () => {
-    const bundle = bundleFor(switched, nowMs);
+    const bundle = caBundleOfSecretState(switched, nowMs);
     const midway = status({
       secret: secretOf(switched),
       configuration: configurationOf(bundle, bundle),
@@ -134,8 +137,8 @@ describe('the state of certificates', () => {
   });
 
   it('lists a trusted certificate that has no subject', async () => {
-    const identity = await generateIdentity('');
-    const { pem } = await sign(identity, identity, state.leaf!.certificate, []);
+    const identity = await generateNamedKeyPair('');
+    const { pem } = await signCertificate(identity, identity, state.leaf!.certificate, []);
     expect(status({ configuration: configurationOf(pem) }).entries).toMatchObject([
       { trusts: [{ name: '' }] },
     ]);

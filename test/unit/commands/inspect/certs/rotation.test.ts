@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { bundleFor, type AuthorityState } from '../../../../../src/certificates/authority-state.ts';
-import { certsFactsOf } from '../../../../../src/commands/inspect/certs/facts.ts';
+import {
+  caBundleOfSecretState,
+  type CaSecretState,
+} from '../../../../../src/certificates/authority-state.ts';
+import { installationCertsInfoOf } from '../../../../../src/commands/inspect/certs/facts.ts';
 import { RotationTracker } from '../../../../../src/commands/inspect/certs/rotation.ts';
 import { step } from '../../../certificates/support/rotation.ts';
 import {
@@ -17,8 +20,8 @@ import {
 
 describe('a rotation that was asked for', () => {
   const request = { what: 'authority', token: 'T' } as const;
-  const facts = (held: AuthorityState, bundles: readonly string[], serves: readonly string[]) =>
-    certsFactsOf(
+  const facts = (held: CaSecretState, bundles: readonly string[], serves: readonly string[]) =>
+    installationCertsInfoOf(
       installation({
         secret: secretOf(held, 'authority:T'),
         configuration: configurationOf(...bundles),
@@ -30,11 +33,11 @@ describe('a rotation that was asked for', () => {
 
   it('reports each step', async () => {
     const old = leafOf(state);
-    const wide = bundleFor(prepared, nowMs);
+    const wide = caBundleOfSecretState(prepared, nowMs);
     const confirmed = await step(switched, 'confirm', nowMs);
     const polls = [
-      facts(state, [bundleFor(state, nowMs)], [old, old]),
-      facts(prepared, [bundleFor(state, nowMs)], [old, old]),
+      facts(state, [caBundleOfSecretState(state, nowMs)], [old, old]),
+      facts(prepared, [caBundleOfSecretState(state, nowMs)], [old, old]),
       facts(prepared, [wide], [old, old]),
       facts(switched, [wide], [leafOf(switched), old]),
       facts(confirmed, [wide], [leafOf(confirmed), leafOf(confirmed)]),
@@ -55,7 +58,7 @@ describe('a rotation that was asked for', () => {
   });
 
   it('is replaced by a later request, and says so', () => {
-    const later = certsFactsOf(installation({ secret: secretOf(state, 'leaf:another') }));
+    const later = installationCertsInfoOf(installation({ secret: secretOf(state, 'leaf:another') }));
     expect(() => new RotationTracker(request).update(later)).toThrow('another request replaced');
   });
 });

@@ -3,27 +3,30 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KubeError } from '../../../../../src/api-server/errors.ts';
 import { renderExplanation } from '../../../../../src/commands/cli/explain/render.ts';
-import { firstLine } from '../../../../../src/commands/cli/shared/locks-summary.ts';
+import { locksTableHeadline } from '../../../../../src/commands/cli/shared/locks-summary.ts';
 import { LocksPrinter } from '../../../../../src/commands/cli/shared/locks-table.ts';
 import { statusTable } from '../../../../../src/commands/cli/status/table.ts';
-import { banner } from '../../../../../src/commands/cli/ui/banner.ts';
-import { locksPage } from '../../../../../src/commands/cli/ui/page.ts';
-import { LockStore } from '../../../../../src/commands/history/lock-store.ts';
-import { assessCluster, isFailure } from '../../../../../src/commands/inspect/cluster/assessment.ts';
-import { answerWords } from '../../../../../src/commands/inspect/cluster/causes.ts';
-import type { GuardObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
-import { resultOf } from '../../../../../src/commands/inspect/cluster/installation.ts';
-import type { Snapshot } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
-import { explanationOf } from '../../../../../src/commands/inspect/explain/explanation.ts';
+import { renderProtectionBanner } from '../../../../../src/commands/cli/ui/banner.ts';
+import { renderLockListPage } from '../../../../../src/commands/cli/ui/page.ts';
+import { LockHistoryStore } from '../../../../../src/commands/history/lock-store.ts';
+import {
+  assessCluster,
+  shouldStatusCommandFail,
+} from '../../../../../src/commands/inspect/cluster/assessment.ts';
+import { protectionAnswerLabels } from '../../../../../src/commands/inspect/cluster/causes.ts';
+import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
+import { toObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import type { ClusterSnapshot } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
+import { lockExplanationOf } from '../../../../../src/commands/inspect/explain/explanation.ts';
 import { explanationInputsIn } from '../../../../../src/commands/inspect/explain/subject.ts';
-import { listingOf } from '../../../../../src/commands/inspect/locks/lock-listing.ts';
+import { lockListingOf } from '../../../../../src/commands/inspect/locks/lock-listing.ts';
 import { clusterStatusOf } from '../../../../../src/commands/inspect/status/report.ts';
-import { shownProtection } from '../../../../../src/commands/inspect/ui/live-locks.ts';
+import { protectionStatusForUi } from '../../../../../src/commands/inspect/ui/live-locks.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { emptyProtectionCounts } from '../../../../../src/enforcement/claims/protection.ts';
 import {
   withApiServerReport,
-  type ApiServerReport,
+  type ApiServerHealthReport,
 } from '../../../../../src/enforcement/stand-in/server-report.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { testIo } from '../../cli/support/io.ts';
@@ -46,7 +49,7 @@ const clusters = fc.record({
   hasStandIn: mostly(true, false),
   hasBypass: mostly(false, true),
   failingTask: mostly<string | null>(null, 'PodLookups', 'PolicyWatch', 'Summary'),
-  servers: mostly<Partial<ApiServerReport>>(
+  servers: mostly<Partial<ApiServerHealthReport>>(
     {},
     { proven: 2 },
     { isViewStale: true },
@@ -89,9 +92,9 @@ const asserted = [{ uid: 'uid-orders', version: 1, acquireTime: null, transition
 const facts = { asserted, deleted: null };
 const start = monotonicMs(0);
 
-function locksOf(cluster: Cluster, hasFacts: boolean): LockStore {
+function locksOf(cluster: Cluster, hasFacts: boolean): LockHistoryStore {
   const { renewedAgoMs } = cluster;
-  const locks = new LockStore();
+  const locks = new LockHistoryStore();
   locks.addClockSample({ sentAt: start, receivedAt: start, dateMs: t0 });
   locks.found(
     orders,
@@ -106,7 +109,7 @@ function locksOf(cluster: Cluster, hasFacts: boolean): LockStore {
   return locks;
 }
 
-function objectsOf(cluster: Cluster): Partial<GuardObjects> {
+function objectsOf(cluster: Cluster): Partial<LockwardenHealthObjects> {
   const { configuration, heartbeatAgeS, failingTask } = cluster;
   const servers = {
     count: 3,
@@ -140,7 +143,7 @@ function objectsOf(cluster: Cluster): Partial<GuardObjects> {
   };
 }
 
-function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): Snapshot {
+function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): ClusterSnapshot {
   const isHidden = (part: Hiding['parts'][number]): boolean => hiding?.parts.includes(part) === true;
   const store = new PolicyStore(ownNamespace);
   const spec = { enforcement: cluster.enforcement, deadHolder: { action: cluster.deadHolder } };
@@ -149,7 +152,7 @@ function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): Snapshot {
   const errors = hiding === null ? [] : [hiding.error];
   const unread = errors.flatMap((error) =>
     (hiding?.parts ?? []).map(
-      (part) => [part, part === 'standIn' ? [resultOf(error)] : resultOf(error)] as const,
+      (part) => [part, part === 'standIn' ? [toObjectReadResult(error)] : toObjectReadResult(error)] as const,
     ),
   );
   return snapshotWith({
@@ -164,7 +167,7 @@ function snapshotOf(cluster: Cluster, hiding: Hiding | null = null): Snapshot {
 }
 
 /** What each command makes of a snapshot. */
-function outputsOf(snapshot: Snapshot) {
+function outputsOf(snapshot: ClusterSnapshot) {
   const { memory, last } = snapshot.locks.open(orders);
   const holderPod = snapshot.locks.holderPod(orders);
   const lock = {
@@ -174,13 +177,13 @@ function outputsOf(snapshot: Snapshot) {
     holderProcess: 'running',
     tombstone: null,
   } as const;
-  const listing = listingOf(snapshot, 'team');
+  const listing = lockListingOf(snapshot, 'team');
   return {
     status: clusterStatusOf(snapshot, { secret: missing, lease: missing }),
     listing,
     row: listing.rows[0]!,
-    explanation: explanationOf(explanationInputsIn(snapshot, orders, lock, [])),
-    page: banner(shownProtection(snapshot, assessCluster(snapshot))),
+    explanation: lockExplanationOf(explanationInputsIn(snapshot, orders, lock, [])),
+    page: renderProtectionBanner(protectionStatusForUi(snapshot, assessCluster(snapshot))),
   };
 }
 
@@ -199,16 +202,16 @@ it('the commands agree', () => {
       ...emptyProtectionCounts(),
       ...(row.protection !== null && { [row.protection]: 1 }),
     });
-    expect(status.summary.headline.startsWith(`${answerWords[answer]}: `)).toBe(true);
-    expect(page).toContain(`<b>${answerWords[answer]}</b>`);
+    expect(status.summary.headline.startsWith(`${protectionAnswerLabels[answer]}: `)).toBe(true);
+    expect(page).toContain(`<b>${protectionAnswerLabels[answer]}</b>`);
     // No command gives an all-clear alone.
     expect(page.includes('class="good"')).toBe(status.protected);
-    expect(firstLine(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
+    expect(locksTableHeadline(listing).endsWith('Against theft: 1 protected.')).toBe(status.protected);
     expect(renderExplanation(explanation, 'table').includes('every theft is rejected.\n')).toBe(
       status.protected,
     );
-    if (status.protected) expect(isFailure(status.summary.causes, true)).toBe(false);
-    if (status.state !== 'Running') expect(isFailure(status.summary.causes, false)).toBe(true);
+    if (status.protected) expect(shouldStatusCommandFail(status.summary.causes, true)).toBe(false);
+    if (status.state !== 'Running') expect(shouldStatusCommandFail(status.summary.causes, false)).toBe(true);
     if (cluster.isSuspended) expect(row.ifHolderDies?.action).not.toBe('Release');
   });
   fc.assert(property, runs);
@@ -216,7 +219,7 @@ it('the commands agree', () => {
 });
 
 /** The texts for people, each with its headline in the first line. */
-function textsOf(snapshot: Snapshot): Readonly<Record<string, string>> {
+function textsOf(snapshot: ClusterSnapshot): Readonly<Record<string, string>> {
   const { status, listing, row, explanation, page } = outputsOf(snapshot);
   const io = testIo();
   new LocksPrinter({ output: 'table', sortBy: 'name', allNamespaces: false, watch: false }, io).printAll(
@@ -224,9 +227,9 @@ function textsOf(snapshot: Snapshot): Readonly<Record<string, string>> {
   );
   const now = { holder: row.holder, sinceMs: null, expiredMs: null };
   const locks = [{ ...orders, lockKind: orders.kind, row, now, entries: [] }];
-  const protection = shownProtection(snapshot, assessCluster(snapshot));
+  const protection = protectionStatusForUi(snapshot, assessCluster(snapshot));
   const content = { context: '', nowMs: t0, locks, protection, seen: [], caveats: [] };
-  const title = /<h1>(.*)<\/h1>/.exec(locksPage(content, new URLSearchParams()))?.[1];
+  const title = /<h1>(.*)<\/h1>/.exec(renderLockListPage(content, new URLSearchParams()))?.[1];
   const plainBanner = page.replace('<small>', '\n').replaceAll(/<[^>]*>/g, '');
   return {
     locks: io.text,

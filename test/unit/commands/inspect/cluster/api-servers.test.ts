@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 
 import {
-  probeApiServers,
-  type ApiServerProbeResult,
+  checkApiServersCallWebhook,
+  type ApiServerWebhookCallResult,
 } from '../../../../../src/commands/inspect/cluster/api-servers.ts';
 import type { Exposure } from '../../../../simulation/api-node.ts';
 import type { Cluster } from '../../../../simulation/cluster.ts';
@@ -15,8 +15,8 @@ import { play } from '../../../../simulation/scenario.ts';
 async function ask(
   fault: (cluster: Cluster) => unknown,
   exposure: Exposure = 'each has a name',
-): Promise<ApiServerProbeResult> {
-  let asked: ApiServerProbeResult = null;
+): Promise<ApiServerWebhookCallResult> {
+  let asked: ApiServerWebhookCallResult = null;
   await play(
     async ({ cluster }) => {
       const { scheduler, random, nodes } = cluster;
@@ -33,7 +33,7 @@ async function ask(
       };
       cluster.protection.disturb(60_000);
       fault(cluster);
-      asked = await probeApiServers(network.clientFor(user), ownNamespace, process.clock);
+      asked = await checkApiServersCallWebhook(network.clientFor(user), ownNamespace, process.clock);
       expect(network.further.size, 'open connections').toBe(0);
     },
     { replicas: 2, nodes: 3, exposure },

@@ -2,14 +2,14 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
-import { lockPlace } from '../../../../../src/api-server/lock-resources.ts';
+import { lockApiLocation } from '../../../../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
-import { readInstallation } from '../../../../../src/commands/inspect/cluster/installation.ts';
-import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
-import { readCluster } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
-import type { ClusterScope } from '../../../../../src/commands/inspect/cluster/read.ts';
-import { rowsOf } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
-import { readExplanation } from '../../../../../src/commands/inspect/explain/read-explanation.ts';
+import { readInstallationCertObjects } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import { fetchLockWithHolder } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
+import { readClusterSnapshot } from '../../../../../src/commands/inspect/cluster/read-cluster.ts';
+import type { ClientAndNamespaces } from '../../../../../src/commands/inspect/cluster/read.ts';
+import { lockRowsOf } from '../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
+import { readLockExplanation } from '../../../../../src/commands/inspect/explain/read-explanation.ts';
 import { holderStatusOf } from '../../../../../src/commands/inspect/release/holding.ts';
 import { withApiServerReport } from '../../../../../src/enforcement/stand-in/server-report.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
@@ -22,14 +22,14 @@ let cluster: Cluster;
 const { kubeconfig } = clusterPerTest((started) => install((cluster = started)));
 
 /** The command's API server shows `t0`, and the slowest one `slowestMs`. Null: their clocks agree. */
-function scopeWith(renewedAgoMs: number, slowestMs: number | null): ClusterScope {
+function scopeWith(renewedAgoMs: number, slowestMs: number | null): ClientAndNamespaces {
   const clockSkewMs = slowestMs === null ? null : { min: 19_000, max: 21_000 };
   const report = { count: 2, proven: 2, uncalled: [], isViewStale: false, by: 'replica-a' };
   cluster.objects.set(
     heartbeat,
     withApiServerReport(proof(1), { ...report, clockSkewMs, atMs: slowestMs ?? t0 }),
   );
-  cluster.objects.set(objectPath(lockPlace(orders)), lease(orders, { renewedAgoMs }));
+  cluster.objects.set(objectPath(lockApiLocation(orders)), lease(orders, { renewedAgoMs }));
   cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
   cluster.leases('team', { orders: { renewedAgoMs } });
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
@@ -43,16 +43,16 @@ it.for([
   ['has expired if every clock says so', 60_000, t0 - 20_000, 'expired'],
 ] as const)('for `locks` and `release`, a lease %s', async ([, renewedAgoMs, slowestMs, verdict]) => {
   const scope = scopeWith(renewedAgoMs, slowestMs);
-  expect(rowsOf((await readCluster(scope)).snapshot)).toMatchObject([{ lease: verdict }]);
-  expect(holderStatusOf(await findLock(scope, orders))?.lease).toBe(verdict);
+  expect(lockRowsOf((await readClusterSnapshot(scope)).snapshot)).toMatchObject([{ lease: verdict }]);
+  expect(holderStatusOf(await fetchLockWithHolder(scope, orders))?.lease).toBe(verdict);
 });
 
 it('`explain` promises no rejection that a faster clock prevents', async () => {
-  expect((await readExplanation(scopeWith(1_000, null), orders)).takeover?.outcome).toBe('Deny');
-  expect((await readExplanation(scopeWith(1_000, t0), orders)).takeover?.outcome).toBe('Warn');
+  expect((await readLockExplanation(scopeWith(1_000, null), orders)).takeover?.outcome).toBe('Deny');
+  expect((await readLockExplanation(scopeWith(1_000, t0), orders)).takeover?.outcome).toBe('Warn');
 });
 
 it('the reports of replicas are dated by the slowest clock', async () => {
   const { client } = scopeWith(1_000, t0 - 20_000);
-  expect((await readInstallation(client, ownNamespace)).nowMs).toBe(t0 - 20_000);
+  expect((await readInstallationCertObjects(client, ownNamespace)).nowMs).toBe(t0 - 20_000);
 });

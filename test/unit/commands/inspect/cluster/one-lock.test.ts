@@ -2,9 +2,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
-import { lockPlace } from '../../../../../src/api-server/lock-resources.ts';
+import { lockApiLocation } from '../../../../../src/api-server/lock-resources.ts';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
-import { findLock } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
+import { fetchLockWithHolder } from '../../../../../src/commands/inspect/cluster/one-lock.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import { clusterPerTest } from '../support/cluster.ts';
@@ -12,7 +12,7 @@ import { clusterPerTest } from '../support/cluster.ts';
 const shards = '/api/v1/namespaces/own/configmaps';
 
 const { kubeconfig } = clusterPerTest((cluster) => {
-  cluster.objects.set(objectPath(lockPlace(orders)), lease(orders, {}));
+  cluster.objects.set(objectPath(lockApiLocation(orders)), lease(orders, {}));
   cluster.forbidden.add(shards);
 });
 
@@ -21,11 +21,14 @@ it('reads the lock and its facts in one round trip, and reports facts that it ma
   onTestFinished(() => client.close());
   const request = vi.spyOn(client, 'request');
 
-  const finding = findLock({ client, clock: systemClock(), namespace: 'team', ownNamespace: 'own' }, orders);
+  const finding = fetchLockWithHolder(
+    { client, clock: systemClock(), namespace: 'team', ownNamespace: 'own' },
+    orders,
+  );
   const sentAtOnce = request.mock.calls.map(([{ path }]) => path);
   const { state, caveat } = await finding;
 
-  expect(sentAtOnce).toEqual(expect.arrayContaining([objectPath(lockPlace(orders)), shards]));
+  expect(sentAtOnce).toEqual(expect.arrayContaining([objectPath(lockApiLocation(orders)), shards]));
   expect(state?.uid).toBe('uid-orders');
   expect(caveat).toContain('what lockwarden has seen of this lock is not known: ');
 });

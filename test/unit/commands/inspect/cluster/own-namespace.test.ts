@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
-import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationApiPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import {
-  bindingPlace,
+  clusterRoleBindingApiLocation,
   findOwnNamespace,
-  ownNamespaceFor,
+  findOwnNamespaceIfReachable,
   requireOwnNamespace,
 } from '../../../../../src/commands/inspect/cluster/own-namespace.ts';
-import { webhooksFor } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
+import { webhooksForPolicies } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { failure, kubeconfigText, startFakeApiServer } from '../../../api-server/support/fake-api-server.ts';
 import { clusterPerTest, type Cluster } from '../support/cluster.ts';
@@ -21,13 +21,13 @@ const { kubeconfig } = clusterPerTest((started) => {
     { kind: 'Group', name: 'operators' },
     { kind: 'ServiceAccount', name: 'lockwarden', namespace: 'platform' },
   ];
-  cluster.objects.set(objectPath(bindingPlace), { subjects });
+  cluster.objects.set(objectPath(clusterRoleBindingApiLocation), { subjects });
   const clientConfig = { url: 'https://localhost' };
-  const webhooks = webhooksFor(new PolicyStore('outside'), 'outside').map((each) => ({
+  const webhooks = webhooksForPolicies(new PolicyStore('outside'), 'outside').map((each) => ({
     ...each,
     clientConfig,
   }));
-  cluster.objects.set(configurationPath, { webhooks });
+  cluster.objects.set(ownWebhookConfigurationApiPath, { webhooks });
 });
 
 describe('lockwarden’s namespace', () => {
@@ -36,17 +36,17 @@ describe('lockwarden’s namespace', () => {
 
   it('is that of its Service after a second installation has taken the binding', async () => {
     cluster.objects.set('/api/v1/namespaces/first', {});
-    cluster.objects.set(configurationPath, {
+    cluster.objects.set(ownWebhookConfigurationApiPath, {
       webhooks: [{ clientConfig: { service: { namespace: 'first' } } }],
     });
     expect(await findOwnNamespace(cluster.server.client)).toBe('first');
   });
 
   it('is that of the canary if the binding is missing or may not be read', async () => {
-    cluster.forbidden.add(objectPath(bindingPlace));
+    cluster.forbidden.add(objectPath(clusterRoleBindingApiLocation));
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');
     cluster.forbidden.clear();
-    cluster.objects.delete(objectPath(bindingPlace));
+    cluster.objects.delete(objectPath(clusterRoleBindingApiLocation));
     expect(await findOwnNamespace(cluster.server.client)).toBe('outside');
   });
 
@@ -60,13 +60,13 @@ describe('lockwarden’s namespace', () => {
 
   it('is not known without an installation or a kubeconfig', async () => {
     cluster.objects.clear();
-    expect(await ownNamespaceFor({ kubeconfig })).toBeNull();
-    expect(await ownNamespaceFor({ kubeconfig: `${kubeconfig}-missing` })).toBeNull();
+    expect(await findOwnNamespaceIfReachable({ kubeconfig })).toBeNull();
+    expect(await findOwnNamespaceIfReachable({ kubeconfig: `${kubeconfig}-missing` })).toBeNull();
   });
 
   it('is not guessed while the API server fails', async () => {
     const server = await startFakeApiServer();
-    const found = ownNamespaceFor({ kubeconfig: fileOf(kubeconfigText(server.url), 'failing') });
+    const found = findOwnNamespaceIfReachable({ kubeconfig: fileOf(kubeconfigText(server.url), 'failing') });
     (await server.next()).reply(500, failure(500, 'InternalError'));
     await expect(found).rejects.toMatchObject({ kind: 'server-error' });
     await server.close();

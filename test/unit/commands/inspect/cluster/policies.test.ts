@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import {
-  configurationPath,
+  ownWebhookConfigurationApiPath,
   desiredConfiguration,
 } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import { readPolicies } from '../../../../../src/commands/inspect/cluster/policies.ts';
@@ -26,7 +26,7 @@ it.each<[Enforcement | undefined, string | undefined, Enforcement]>([
     ownNamespace: 'own',
     ...(flag !== undefined && { enforcement: flag }),
   });
-  cluster.objects.set(configurationPath, { ...configuration });
+  cluster.objects.set(ownWebhookConfigurationApiPath, { ...configuration });
   const labels = label === undefined ? {} : { 'lockwarden.dev/enforcement': label };
   const metadata = { name: 'own', uid: 'own', resourceVersion: '1', labels };
   cluster.lists.set('/api/v1/namespaces', [{ metadata }]);

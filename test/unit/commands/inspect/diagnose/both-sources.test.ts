@@ -1,6 +1,9 @@
 /** `diagnose` with an audit log and the logs of the programs, which show the same events. */
 import { expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
 import { timeAt } from '../../../reports/diagnosis/objects.ts';
 import { temporaryFiles } from '../../cli/support/files.ts';
 import { resultOf } from '../../cli/support/io.ts';
@@ -12,7 +15,7 @@ async function diagnosed(scene: Scene | null, lines: string[], options: Partial<
   const auditLog = scene === null ? [] : [fileOf(scene.log)];
   const log = lines.length === 0 ? [] : [fileOf(`${lines.join('\n')}\n`)];
   const usual = { log, auditLog, allNamespaces: false, lockwardenNamespace: 'own', output: 'json' } as const;
-  return (await resultOf((io) => diagnose({ ...usual, ...options }, io))).text;
+  return (await resultOf((io) => runDiagnoseCommand({ ...usual, ...options }, io))).text;
 }
 
 it('suggests --audit-log for a log without an election only if none was given', async () => {

@@ -1,8 +1,11 @@
 /** The incidents that `diagnose` finds in an audit log, and the locks that a question covers. */
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import { lossOf } from '../../../../../src/reports/diagnosis/evidence.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import { lockLossWithDefaults } from '../../../../../src/reports/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 import { timeAt } from '../../../reports/diagnosis/objects.ts';
 import { temporaryFiles } from '../../cli/support/files.ts';
 import { resultOf } from '../../cli/support/io.ts';
@@ -13,8 +16,8 @@ const { fileOf } = temporaryFiles();
 async function diagnosed(log: string | null, options: Partial<DiagnoseOptions> = {}) {
   const auditLog = log === null ? [] : [fileOf(log)];
   const usual = { log: [], auditLog, allNamespaces: false, lockwardenNamespace: 'own' };
-  const { text } = await resultOf((io) => diagnose({ ...usual, ...options, output: 'json' }, io));
-  const data = JSON.parse(text) as { incidents: Incident[]; writers: object[]; limits: string[] };
+  const { text } = await resultOf((io) => runDiagnoseCommand({ ...usual, ...options, output: 'json' }, io));
+  const data = JSON.parse(text) as { incidents: LockLossIncident[]; writers: object[]; limits: string[] };
   return { ...data, causes: data.incidents.map(({ cause }) => cause), limits: data.limits.join('\n') };
 }
 
@@ -132,7 +135,12 @@ describe.each(['RequestResponse', 'Metadata'])('a lock in another namespace, at 
 it('covers the lock that a pod of the namespace has lost according to lockwarden’s log', async () => {
   const atMs = Date.parse(timeAt(0));
   const term = { lock: 'lease/team/app', holder: a, pod: `ops/${a}`, isPodKnown: true, isElection: true };
-  const loss = lossOf({ ...term, ending: 'taken', atMs, next: { holder: b, atMs: atMs + 1_000 } });
+  const loss = lockLossWithDefaults({
+    ...term,
+    ending: 'taken',
+    atMs,
+    next: { holder: b, atMs: atMs + 1_000 },
+  });
   const observed = JSON.stringify({ loss, facts: [] });
   const log = [fileOf(JSON.stringify({ time: timeAt(2), msg: 'lock lost its leader', observed }))];
   expect((await diagnosed(null, { log, namespace: 'ops' })).causes).toEqual(['TakenEarly']);

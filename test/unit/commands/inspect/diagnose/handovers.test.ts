@@ -1,7 +1,7 @@
 /** Ends of terms that a third party brings about: lockwarden, a person, or the API server in a coordinated election. */
 import { expect, it } from 'vitest';
-import { diagnose } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import { runDiagnoseCommand } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 import { timeAt } from '../../../reports/diagnosis/objects.ts';
 import { temporaryFiles } from '../../cli/support/files.ts';
 import { resultOf } from '../../cli/support/io.ts';
@@ -14,14 +14,14 @@ async function causesIn(scene: Scene, logs: readonly string[] = []): Promise<rea
 }
 
 interface Printed {
-  readonly incidents: readonly Incident[];
+  readonly incidents: readonly LockLossIncident[];
   readonly otherFailures: readonly unknown[];
 }
 
 async function diagnosed(scene: Scene, logs: readonly string[] = []): Promise<Printed> {
   const log = logs.map((text, index) => fileOf(text, `${index}.log`));
   const options = { log, auditLog: [fileOf(scene.log)], allNamespaces: false, lockwardenNamespace: 'own' };
-  const { text } = await resultOf((io) => diagnose({ ...options, output: 'json' }, io));
+  const { text } = await resultOf((io) => runDiagnoseCommand({ ...options, output: 'json' }, io));
   return JSON.parse(text) as Printed;
 }
 

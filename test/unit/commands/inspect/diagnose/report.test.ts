@@ -3,16 +3,16 @@ import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { objectPath } from '../../../../../src/api-server/paths.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
-import { lossOf, type Fact } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { incidentAnnotation } from '../../../../../src/reports/diagnosis/incident-record.ts';
-import { unnamedLock } from '../../../../../src/reports/diagnosis/lock-names.ts';
+import { lockLossWithDefaults, type DiagnosisFact } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossEventAnnotation } from '../../../../../src/reports/diagnosis/incident-record.ts';
+import { unknownLockName } from '../../../../../src/reports/diagnosis/lock-names.ts';
 import {
-  diagnosisReport,
+  buildDiagnosisReport,
   type DiagnosisReport,
 } from '../../../../../src/commands/inspect/diagnose/report.ts';
-import { admissionCollectionOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
-import { suspensionPlace } from '../../../../../src/enforcement/judge/suspension.ts';
+import { admissionCollectionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { fencePolicyAndBindings } from '../../../../../src/enforcement/fence/objects.ts';
+import { suspensionRoleBindingPlace } from '../../../../../src/enforcement/judge/suspension.ts';
 import { leaderAnnotation } from '../../../../../src/core/locks/annotation.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { fence } from '../../../enforcement/fence/support/fence.ts';
@@ -31,8 +31,8 @@ const [pods, leases] = [
 
 function report(): Promise<DiagnosisReport> {
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
-  return diagnosisReport({
-    scope: { ...unnamedLock, namespace: 'team' },
+  return buildDiagnosisReport({
+    scope: { ...unknownLockName, namespace: 'team' },
     logs: [],
     audit: { files: [], stdin: () => process.stdin },
     cluster: { client, namespace: 'team' },
@@ -141,7 +141,7 @@ it('checks the early release against the lock, the policies and the suspension o
   const spec = { deadHolder: { action: 'Release' } };
   cluster.lists.set(policies, [{ metadata: { namespace: 'team', name: 'p', resourceVersion: '1' }, spec }]);
   expect(await remedy()).toContain('covers this lock already');
-  cluster.objects.set(objectPath(suspensionPlace('lockwarden-system')), {});
+  cluster.objects.set(objectPath(suspensionRoleBindingPlace('lockwarden-system')), {});
   expect(await remedy()).toContain('not released early: lockwarden is suspended');
   cluster.forbidden.add(policies);
   expect(await remedy()).toContain('because the policies were not read');
@@ -156,11 +156,11 @@ it.each([
   ['orders', 'Deny', false, 'unknown', false],
 ] as const)('counts on a fence for %s in %s (suspended: %s; impersonation: %s): %s', async (...row) => {
   const [lock, enforcement, isSuspended, permission, isFenced] = row;
-  for (const object of fenceObjects({ ...fence, lock, enforcement }))
-    cluster.lists.set(admissionCollectionOf(object), [object]);
+  for (const object of fencePolicyAndBindings({ ...fence, lock, enforcement }))
+    cluster.lists.set(admissionCollectionPathOf(object), [object]);
   setImpersonation(cluster, permission);
   cluster.objects.set('/api/v1/namespaces/team', { metadata: { name: 'team' } });
-  if (isSuspended) cluster.objects.set(objectPath(suspensionPlace('lockwarden-system')), {});
+  if (isSuspended) cluster.objects.set(objectPath(suspensionRoleBindingPlace('lockwarden-system')), {});
   cluster.lists.set(leases, [leaseObject(orders, { holder: 'a_1', renewed: -120, acquired: -600 })]);
   cluster.lists.set(pods, [podObject('a', { ended: { at: -108, exitCode: 1 } })]);
   expect((await report()).incidents[0]?.advice.includes('Its fence rejects')).toBe(isFenced);
@@ -172,12 +172,12 @@ describe('a lock whose last pod is gone', () => {
   const vacant = leaseObject(orders, { holder: `${a}_1`, renewed: -120, acquired: -600 });
 
   /** The Event of a replica that has seen the end of the term. */
-  function recordLoss(facts: readonly Fact[] = []): void {
+  function recordLoss(facts: readonly DiagnosisFact[] = []): void {
     const [atMs = 0, vacantMs = 0] = [-120, -80].map((second) => Date.parse(timeAt(second)));
     const term = { lock: 'lease/team/orders', holder: `${a}_1`, pod: `team/${a}`, isPodKnown: true };
     const end = { ending: 'expired', atMs, vacantMs, isLastRenewal: true, isElection: true } as const;
     const annotations = {
-      [incidentAnnotation]: JSON.stringify({ loss: lossOf({ ...term, ...end }), facts }),
+      [lockLossEventAnnotation]: JSON.stringify({ loss: lockLossWithDefaults({ ...term, ...end }), facts }),
     };
     const metadata = { namespace: 'team', name: 'lost', uid: 'lost', resourceVersion: '1', annotations };
     cluster.lists.set('/api/v1/namespaces/team/events', [{ metadata, involvedObject: orders }]);

@@ -2,11 +2,11 @@
 import { expect, it } from 'vitest';
 import { createKubeClient } from '../../../../../src/api-server/client.ts';
 import { loadKubeconfig } from '../../../../../src/api-server/login/kubeconfig.ts';
-import { diagnosisReport } from '../../../../../src/commands/inspect/diagnose/report.ts';
+import { buildDiagnosisReport } from '../../../../../src/commands/inspect/diagnose/report.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
-import { lossOf } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { incidentAnnotation } from '../../../../../src/reports/diagnosis/incident-record.ts';
-import { unnamedLock } from '../../../../../src/reports/diagnosis/lock-names.ts';
+import { lockLossWithDefaults } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { lockLossEventAnnotation } from '../../../../../src/reports/diagnosis/incident-record.ts';
+import { unknownLockName } from '../../../../../src/reports/diagnosis/lock-names.ts';
 import { systemClock } from '../../../../../src/runtime/clock.ts';
 import { leaseObject, podObject, timeAt } from '../../../reports/diagnosis/objects.ts';
 import { orders } from '../../history/support/leases.ts';
@@ -40,14 +40,14 @@ it.each([
     isPodKnown: true,
     isElection: true,
   };
-  const loss = lossOf({
+  const loss = lockLossWithDefaults({
     ...term,
     ending: 'expired',
     atMs: lostMs,
     isLastRenewal: true,
     next: { holder: `${c}_1`, atMs: takenMs },
   });
-  const annotations = { [incidentAnnotation]: JSON.stringify({ loss, facts: [] }) };
+  const annotations = { [lockLossEventAnnotation]: JSON.stringify({ loss, facts: [] }) };
   const metadata = { namespace: 'team', name: 'lost', uid: 'lost', resourceVersion: '1', annotations };
   cluster.lists.set('/api/v1/namespaces/team/events', [{ metadata, involvedObject: orders }]);
   cluster.lists.set('/apis/coordination.k8s.io/v1/namespaces/team/leases', [
@@ -65,8 +65,8 @@ it.each([
     hasOwnLock ? [{ ...own, metadata: created }] : [],
   );
   const client = createKubeClient(loadKubeconfig({ file: kubeconfig }));
-  const { findings } = await diagnosisReport({
-    scope: { ...unnamedLock, namespace: 'team' },
+  const { findings } = await buildDiagnosisReport({
+    scope: { ...unknownLockName, namespace: 'team' },
     logs: [],
     audit: { files: [], stdin: () => process.stdin },
     cluster: { client, namespace: 'team' },

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { diagnose, type DiagnoseOptions } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import {
+  runDiagnoseCommand,
+  type DiagnoseOptions,
+} from '../../../../../src/commands/cli/diagnose/diagnose.ts';
 import { fenceRejectionSuffix } from '../../../../../src/enforcement/fence/expressions.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
-import type { ConcurrentWork } from '../../../../../src/reports/diagnosis/work/concurrent-work.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
+import type { ConcurrentPodWritesReport } from '../../../../../src/reports/diagnosis/work/concurrent-work.ts';
 import { timeAt } from '../../../reports/diagnosis/objects.ts';
 import { temporaryFiles } from '../../cli/support/files.ts';
 import { resultOf } from '../../cli/support/io.ts';
@@ -11,16 +14,18 @@ import { a, b, c, d, Scene } from './support/scene.ts';
 const { fileOf } = temporaryFiles();
 
 interface Printed {
-  readonly incidents: readonly Incident[];
+  readonly incidents: readonly LockLossIncident[];
   readonly abandoned: readonly { readonly lock: string; readonly reason: string }[];
-  readonly work: { readonly concurrent: readonly ConcurrentWork[]; readonly writes: number };
+  readonly work: { readonly concurrent: readonly ConcurrentPodWritesReport[]; readonly writes: number };
   readonly limits: readonly string[];
 }
 
 async function diagnosed({ log }: { readonly log: string }, options: Partial<DiagnoseOptions> = {}) {
   const usual = { log: [], auditLog: [fileOf(log)], allNamespaces: false, lockwardenNamespace: 'own' };
   const print = async (output: 'text' | 'json'): Promise<string> => {
-    const { text, exitCode } = await resultOf((io) => diagnose({ ...usual, ...options, output }, io));
+    const { text, exitCode } = await resultOf((io) =>
+      runDiagnoseCommand({ ...usual, ...options, output }, io),
+    );
     expect(exitCode).toBe(0);
     return text;
   };
@@ -45,7 +50,7 @@ const renamed: Play = (scene) =>
 describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (level) => {
   const played = (play: Play) => diagnosed(play(new Scene(level)));
 
-  it.each<[string, ConcurrentWork['cause'], RegExp, Play]>([
+  it.each<[string, ConcurrentPodWritesReport['cause'], RegExp, Play]>([
     ['an old leader that goes on', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [38.5, 100])],
     ['work from the end of the lease on', 'FormerLeader', /fence/, (s) => frozen(s).works(a, [35.5, 50])],
     [
@@ -123,7 +128,7 @@ describe.each(['RequestResponse', 'Metadata'])('with Leases at the level %s', (l
     expect(text).not.toMatch(/No incident|To survive it|longer lease|deadHolder/);
   });
 
-  it.each<[string, ConcurrentWork['cause'], Play]>([
+  it.each<[string, ConcurrentPodWritesReport['cause'], Play]>([
     ['a standby that works', 'StandbyWorks', (s) => s.runs(a, [0, 60]).works(b, [10.5, 60])],
     [
       'replicas that all write, through a failover',

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Tombstone } from '../../../../../src/core/facts.ts';
-import type { Explanation } from '../../../../../src/commands/inspect/explain/explanation.ts';
+import type { LeaseTombstone } from '../../../../../src/core/facts.ts';
+import type { LockExplanation } from '../../../../../src/commands/inspect/explain/explanation.ts';
 import { renderExplanation } from '../../../../../src/commands/cli/explain/render.ts';
 import type { Policy } from '../../../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../../../src/policy/resolve.ts';
@@ -32,7 +32,7 @@ describe('explain', () => {
     const deny = local('team', 'p', { enforcement: 'Deny' });
     const [policy, wide, builtIn] = ['lockpolicy/team/p', 'clusterlockpolicy/wide', 'built-in defaults'];
     const reasons = ['PrematureTakeover', 'TransitionsOdd', 'UntimedRecord'];
-    const sourcesIn = ({ rules }: Explanation) =>
+    const sourcesIn = ({ rules }: LockExplanation) =>
       reasons.map((reason) => rules.find((rule) => rule.reason === reason)?.from);
 
     it.each<[string, Policy['spec'], readonly string[]]>([
@@ -114,7 +114,7 @@ describe('explain', () => {
   });
 
   const freed = stored(record({ holder: null, durationS: 1 }), t0, 'a');
-  const deleted = (attribution: Tombstone['attribution']): Tombstone => ({
+  const deleted = (attribution: LeaseTombstone['attribution']): LeaseTombstone => ({
     state: held,
     observation: null,
     holderPod: null,

@@ -1,17 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { lossOf } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { incidentMessage } from '../../../../../src/reports/diagnosis/incident-record.ts';
-import { parseLine } from '../../../../../src/commands/inspect/logs/entry.ts';
-import { timelineOf } from '../../../../../src/commands/inspect/logs/timeline.ts';
+import { lockLossWithDefaults } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { leaderLostLogMessage } from '../../../../../src/reports/diagnosis/incident-record.ts';
+import { parseLockwardenLogLine } from '../../../../../src/commands/inspect/logs/entry.ts';
+import { lockTimelineOf } from '../../../../../src/commands/inspect/logs/timeline.ts';
 import { at, changeLine, rejectionLine } from '../support/log-lines.ts';
 
 /** Square brackets mark exact times. */
 function spansOf(...lines: readonly string[]): string {
-  const records = lines.flatMap((line) => parseLine(line)).filter((each) => typeof each !== 'string');
+  const records = lines
+    .flatMap((line) => parseLockwardenLogLine(line))
+    .filter((each) => typeof each !== 'string');
   const entries = records.filter((each) => each.kind === 'change' || each.kind === 'rejection');
   const observed = records.flatMap((each) => (each.kind === 'incident' ? [each.observed] : []));
   const lock = { lockKind: 'Lease', namespace: 'team', name: 'orders' } as const;
-  const { spans } = timelineOf(lock, entries, undefined, undefined, observed);
+  const { spans } = lockTimelineOf(lock, entries, undefined, undefined, observed);
   const time = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
   const texts = spans.map(
     ({ kind, holder, fromMs, toMs, isFromKnown, isToKnown }) =>
@@ -38,11 +40,15 @@ describe('the timeline of a lock', () => {
       isLastRenewal: true,
       isElection: true,
     } as const;
-    const loss = lossOf({ ...known, atMs: stampMs, next: { holder: 'b', atMs: Date.parse(at('03:00:21')) } });
+    const loss = lockLossWithDefaults({
+      ...known,
+      atMs: stampMs,
+      next: { holder: 'b', atMs: Date.parse(at('03:00:21')) },
+    });
     const observed = JSON.stringify({ loss, facts: [] });
     const incident = JSON.stringify({
       time: at('03:00:22'),
-      msg: incidentMessage,
+      msg: leaderLostLogMessage,
       lock: loss.lock,
       observed,
     });
@@ -97,9 +103,14 @@ describe('the timeline of a lock', () => {
       isLastRenewal: true,
       isElection: true,
     };
-    const loss = lossOf({ ...known, ending: 'expired', atMs, next: { holder: 'b', atMs: takenMs } });
+    const loss = lockLossWithDefaults({
+      ...known,
+      ending: 'expired',
+      atMs,
+      next: { holder: 'b', atMs: takenMs },
+    });
     const observed = JSON.stringify({ loss, facts: [] });
-    const incident = JSON.stringify({ time: at('03:01:17'), msg: incidentMessage, observed });
+    const incident = JSON.stringify({ time: at('03:01:17'), msg: leaderLostLogMessage, observed });
     const expected =
       '(02:59:45 x 03:00:00] [03:00:00 a-0 03:01:00] [03:01:00 free 03:01:16] [03:01:16 b 03:01:31)';
     expect(spansOf(taken, incident, incident)).toBe(expected);

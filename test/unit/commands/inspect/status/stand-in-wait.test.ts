@@ -1,10 +1,13 @@
 import { expect, it } from 'vitest';
-import { awaitedAfter, isUnproven } from '../../../../../src/commands/inspect/status/stand-in-wait.ts';
-import { resultOf } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import {
-  heartbeatAnswerFor,
-  unlessFrozenViewCel,
-  withFrozenViews,
+  pendingStandInConditionFor,
+  isStandInUnverified,
+} from '../../../../../src/commands/inspect/status/stand-in-wait.ts';
+import { toObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
+import {
+  cachedHeartbeatQueryValidation,
+  unlessLeaseViewFrozenCel,
+  withFrozenLeaseViewsAnnotation,
 } from '../../../../../src/enforcement/stand-in/frozen-view.ts';
 
 const nowMs = Date.parse('2026-01-01T12:00:00Z');
@@ -20,13 +23,19 @@ function installation({
   noted = [] as (string | null)[],
   ignored = [] as string[],
 }) {
-  const matchConditions = unlessFrozenViewCel(ignored).map((expression) => ({ expression }));
-  const spec = isInert ? {} : { matchConditions, validations: [heartbeatAnswerFor('own').validation] };
+  const matchConditions = unlessLeaseViewFrozenCel(ignored).map((expression) => ({ expression }));
+  const spec = isInert
+    ? {}
+    : { matchConditions, validations: [cachedHeartbeatQueryValidation('own').validation] };
   return {
     nowMs,
-    configuration: resultOf({ metadata: written(agoS) }),
-    standIn: [resultOf({ kind: 'ValidatingAdmissionPolicy' as const, metadata: written(agoS), spec })],
-    heartbeat: resultOf(withFrozenViews({ spec: { holderIdentity, renewTime: fresh } }, noted)),
+    configuration: toObjectReadResult({ metadata: written(agoS) }),
+    standIn: [
+      toObjectReadResult({ kind: 'ValidatingAdmissionPolicy' as const, metadata: written(agoS), spec }),
+    ],
+    heartbeat: toObjectReadResult(
+      withFrozenLeaseViewsAnnotation({ spec: { holderIdentity, renewTime: fresh } }, noted),
+    ),
   };
 }
 
@@ -46,7 +55,9 @@ it.each([
   ['no answer about a new stand-in', undefined, { agoS: 0 }, 'proof that'],
   ['no answer after the leader has had its time', undefined, { agoS: 30 }, null],
 ])('status --wait with %s', (_, seen, state, awaited) => {
-  expect(awaitedAfter(seen, installation(state))).toEqual(awaited && expect.stringContaining(awaited));
+  expect(pendingStandInConditionFor(seen, installation(state))).toEqual(
+    awaited && expect.stringContaining(awaited),
+  );
 });
 
 it.each([
@@ -58,5 +69,5 @@ it.each([
   ['it cannot be asked, and the leader has had its time', [], { agoS: 30 }, false],
   ['it does not know the question', [null], { isInert: true }, false],
 ])('whether the stand-in is unproven if %s', (_, answers, state, expected) => {
-  expect(isUnproven(answers, installation(state))).toBe(expected);
+  expect(isStandInUnverified(answers, installation(state))).toBe(expected);
 });

@@ -1,14 +1,14 @@
 /** The objects of an installation, as `certs status` reads them. */
 import {
-  bundleFor,
-  secretData,
-  type AuthorityState,
+  caBundleOfSecretState,
+  encodeCaSecretData,
+  type CaSecretState,
 } from '../../../../../src/certificates/authority-state.ts';
-import { certsFactsOf } from '../../../../../src/commands/inspect/certs/facts.ts';
+import { installationCertsInfoOf } from '../../../../../src/commands/inspect/certs/facts.ts';
 import { certsStatusOf } from '../../../../../src/commands/inspect/certs/report.ts';
 import type {
   ObjectReadResult,
-  InstallationObjects,
+  InstallationCertObjects,
 } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import {
@@ -28,12 +28,12 @@ export const switched = await step(prepared, 'switch', nowMs - 30 * second);
 
 export const found = (object: JsonObject): ObjectReadResult<JsonObject> => ({ kind: 'found', object });
 export const missing: ObjectReadResult<never> = { kind: 'missing' };
-export const leafOf = ({ leaf }: AuthorityState): string => leaf?.certificate.fingerprint ?? '';
+export const leafOf = ({ leaf }: CaSecretState): string => leaf?.certificate.fingerprint ?? '';
 
-export function secretOf(held: AuthorityState, rotate?: string): ObjectReadResult<JsonObject> {
+export function secretOf(held: CaSecretState, rotate?: string): ObjectReadResult<JsonObject> {
   const annotations = rotate === undefined ? {} : { 'lockwarden.dev/rotate': rotate };
   const managedFields = [{ manager: 'lockwarden', time: new Date(nowMs - 10 * 60 * second).toISOString() }];
-  return found({ data: secretData(held), metadata: { annotations, managedFields } });
+  return found({ data: encodeCaSecretData(held), metadata: { annotations, managedFields } });
 }
 
 export const configurationOf = (...bundles: readonly string[]): ObjectReadResult<JsonObject> =>
@@ -71,8 +71,8 @@ export function leaseOf(holderIdentity: string, agoMs = second): ObjectReadResul
 }
 
 /** A cluster in which all is in order, but for what is changed. */
-export function installation(changed: Partial<InstallationObjects> = {}): InstallationObjects {
-  const bundle = bundleFor(state, nowMs);
+export function installation(changed: Partial<InstallationCertObjects> = {}): InstallationCertObjects {
+  const bundle = caBundleOfSecretState(state, nowMs);
   return {
     namespace: 'lockwarden-system',
     nowMs,
@@ -91,5 +91,5 @@ export function installation(changed: Partial<InstallationObjects> = {}): Instal
   };
 }
 
-export const status = (changed: Partial<InstallationObjects> = {}): ReturnType<typeof certsStatusOf> =>
-  certsStatusOf(certsFactsOf(installation(changed)));
+export const status = (changed: Partial<InstallationCertObjects> = {}): ReturnType<typeof certsStatusOf> =>
+  certsStatusOf(installationCertsInfoOf(installation(changed)));

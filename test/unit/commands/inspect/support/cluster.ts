@@ -1,6 +1,6 @@
 /** A cluster for commands that read locks. */
 import { afterEach, beforeEach } from 'vitest';
-import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { ownWebhookConfigurationApiPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import {
   failure,
@@ -41,7 +41,7 @@ export class Cluster extends ServedModel {
     const time = { nowMs: () => t0 };
     const cluster = new Cluster(await startFakeApiServer(), { nowMs: () => time.nowMs() });
     cluster.time = time;
-    cluster.objects.set(configurationPath, {});
+    cluster.objects.set(ownWebhookConfigurationApiPath, {});
     return cluster;
   }
 

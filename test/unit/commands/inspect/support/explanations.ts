@@ -1,12 +1,12 @@
 import {
-  explanationOf,
-  type Explanation,
+  lockExplanationOf,
+  type LockExplanation,
   type ExplanationInputs,
 } from '../../../../../src/commands/inspect/explain/explanation.ts';
-import { emptyMemory, next } from '../../../../../src/core/lock-memory.ts';
+import { emptyLockMemory, nextLockMemory } from '../../../../../src/core/lock-memory.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { failoverOutlookOf } from '../../../../../src/enforcement/failover/outlook.ts';
-import { waitForExpiry, type Policy } from '../../../../../src/policy/policy.ts';
+import { forecastFailoverIfHolderDies } from '../../../../../src/enforcement/failover/outlook.ts';
+import { defaultDeadHolderSettings, type Policy } from '../../../../../src/policy/policy.ts';
 import { resolveEffectivePolicy } from '../../../../../src/policy/resolve.ts';
 import { at, lock, record, stored, t0 } from '../../../../support/locks.ts';
 
@@ -14,7 +14,7 @@ export const held = stored(record({ holder: 'a' }), t0, 'a');
 
 export type Situation = Partial<ExplanationInputs> & { afterMs?: number; namespace?: string };
 
-export function explained(policies: readonly Policy[], situation: Situation = {}): Explanation {
+export function explained(policies: readonly Policy[], situation: Situation = {}): LockExplanation {
   const { afterMs = 2_000, namespace = lock.namespace } = situation;
   const ref = { ...lock, namespace };
   const { state = held } = situation;
@@ -25,14 +25,20 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     ownNamespace: 'lockwarden-system',
   });
   const pod = { namespace: 'team', name: 'a', uid: 'uid-a' };
-  const deadHolder = effective?.deadHolder ?? waitForExpiry;
-  return explanationOf({
+  const deadHolder = effective?.deadHolder ?? defaultDeadHolderSettings;
+  return lockExplanationOf({
     lock: ref,
     state,
     memory:
       state === null
-        ? emptyMemory
-        : next(emptyMemory, { kind: 'shown', state, source: 'list', at: monotonicMs(0), serverNow: null }),
+        ? emptyLockMemory
+        : nextLockMemory(emptyLockMemory, {
+            kind: 'shown',
+            state,
+            source: 'list',
+            at: monotonicMs(0),
+            serverNow: null,
+          }),
     effective,
     now: at(t0 + afterMs)!,
     tombstone: null,
@@ -41,7 +47,8 @@ export function explained(policies: readonly Policy[], situation: Situation = {}
     whileDown: 'Switch',
     fences: [],
     holderPod: pod,
-    ifHolderDies: state && failoverOutlookOf({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
+    ifHolderDies:
+      state && forecastFailoverIfHolderDies({ kind: ref.kind, state, pod, deadHolder, obstacle: null }),
     object: null,
     pod: null,
     leaseless: null,

@@ -1,11 +1,11 @@
 /** The objects by which commands see that lockwarden runs and enforces. */
-import { admissionPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
-import { configurationPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
+import { admissionObjectPathOf } from '../../../../../src/enforcement/cel/admission-paths.ts';
+import { ownWebhookConfigurationApiPath } from '../../../../../src/enforcement/cel/webhook-configuration.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { webhooksFor } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
+import { webhooksForPolicies } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { standInObjects } from '../../../../../src/enforcement/stand-in/policies.ts';
-import { standInScope } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
+import { standInScopeFromPolicies } from '../../../../../src/enforcement/stand-in/scope-of-policies.ts';
 import { lease, orders } from '../../history/support/leases.ts';
 import type { Cluster } from './cluster.ts';
 
@@ -13,16 +13,16 @@ export const ownNamespace = 'lockwarden-system';
 export const own = `/api/v1/namespaces/${ownNamespace}`;
 export const heartbeat = `/apis/coordination.k8s.io/v1/namespaces/${ownNamespace}/leases/lockwarden-guard`;
 export const standIn = standInObjects({
-  scope: standInScope(new PolicyStore(ownNamespace), ownNamespace),
+  scope: standInScopeFromPolicies(new PolicyStore(ownNamespace), ownNamespace),
   ownNamespace,
   username: 'lockwarden',
 });
 
 export function install({ objects }: Pick<Cluster, 'objects'>): void {
   objects.set(own, { metadata: metadataOf(ownNamespace) }).set(heartbeat, proof(2));
-  const webhooks = webhooksFor(new PolicyStore(ownNamespace), ownNamespace);
-  objects.set(configurationPath, { metadata: metadataOf('lockwarden'), webhooks });
-  for (const object of standIn) objects.set(admissionPathOf(object), object);
+  const webhooks = webhooksForPolicies(new PolicyStore(ownNamespace), ownNamespace);
+  objects.set(ownWebhookConfigurationApiPath, { metadata: metadataOf('lockwarden'), webhooks });
+  for (const object of standIn) objects.set(admissionObjectPathOf(object), object);
 }
 
 export function metadataOf(name: string): JsonObject {

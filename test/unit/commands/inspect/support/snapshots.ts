@@ -1,16 +1,16 @@
 /** Snapshots of a cluster in which lockwarden runs and enforces, unless a test says otherwise. */
-import type { LockStore } from '../../../../../src/commands/history/lock-store.ts';
-import type { GuardObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
+import type { LockHistoryStore } from '../../../../../src/commands/history/lock-store.ts';
+import type { LockwardenHealthObjects } from '../../../../../src/commands/inspect/cluster/guard-objects.ts';
 import type { ObjectReadResult } from '../../../../../src/commands/inspect/cluster/installation.ts';
 import { PodIndex } from '../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
 import {
-  emptyContext,
-  noFindings,
-  withObjects,
-  type LockContext,
-  type Snapshot,
+  emptyPoliciesFencesAndHolders,
+  noEvidenceForLockFindings,
+  snapshotWithHealthObjects,
+  type PoliciesFencesAndHolders,
+  type ClusterSnapshot,
 } from '../../../../../src/commands/inspect/cluster/snapshot.ts';
-import { webhooksFor } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
+import { webhooksForPolicies } from '../../../../../src/commands/policy-tests/model/webhooks.ts';
 import { objectAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
@@ -24,18 +24,18 @@ export const found = (object: object): ObjectReadResult<JsonObject> => ({
 export const missing: ObjectReadResult<never> = { kind: 'missing' };
 
 export interface Given {
-  readonly locks: LockStore;
+  readonly locks: LockHistoryStore;
   readonly store?: PolicyStore;
   readonly pods?: PodIndex;
   /** The monotonic time as of which the locks are judged. */
   readonly atMs?: number;
-  readonly context?: Partial<LockContext>;
-  readonly objects?: Partial<GuardObjects>;
+  readonly context?: Partial<PoliciesFencesAndHolders>;
+  readonly objects?: Partial<LockwardenHealthObjects>;
 }
 
-const webhooks = webhooksFor(new PolicyStore(ownNamespace), ownNamespace);
+const webhooks = webhooksForPolicies(new PolicyStore(ownNamespace), ownNamespace);
 
-export function snapshotWith(given: Given): Snapshot {
+export function snapshotWith(given: Given): ClusterSnapshot {
   const { locks, store = new PolicyStore(ownNamespace), pods = new PodIndex(null) } = given;
   const at = monotonicMs(given.atMs ?? 0);
   const known = {
@@ -45,11 +45,11 @@ export function snapshotWith(given: Given): Snapshot {
     hasAllLocks: true,
     pods,
     arePodsCurrent: true,
-    context: { ...emptyContext(store), ...given.context },
-    findings: noFindings,
+    context: { ...emptyPoliciesFencesAndHolders(store), ...given.context },
+    findings: noEvidenceForLockFindings,
     lockLimits: [],
   };
-  return withObjects(known, {
+  return snapshotWithHealthObjects(known, {
     namespace: ownNamespace,
     nowMs: t0,
     namespaceObject: found({}),

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { rejectionMessage } from '../../../../../src/reports/records/record.ts';
+import { writeRejectedLogMessage } from '../../../../../src/reports/records/record.ts';
 import { DemoLog } from '../../../../../src/commands/sandbox/demo/demo-log.ts';
 
 it('the demo prints warnings as sentences, rejections only after the scene, and writes every line as JSON', async () => {
@@ -11,10 +11,10 @@ it('the demo prints warnings as sentences, rejections only after the scene, and 
   const printed: string[] = [];
   const demoLog = new DemoLog(join(folder, 'log'), (line) => printed.push(line));
   demoLog.log.info({}, 'ready');
-  demoLog.log.warn({ detail: 'the narration has this' }, rejectionMessage);
+  demoLog.log.warn({ detail: 'the narration has this' }, writeRejectedLogMessage);
   demoLog.log.error({ reason: 'no answer', attempt: 3 }, 'watch failed');
   demoLog.showRejections();
-  demoLog.log.warn({ reason: 'PrematureTakeover', detail: 'held by \x1b[2J' }, rejectionMessage);
+  demoLog.log.warn({ reason: 'PrematureTakeover', detail: 'held by \x1b[2J' }, writeRejectedLogMessage);
   await demoLog.close();
 
   expect(printed).toEqual([

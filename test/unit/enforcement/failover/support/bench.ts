@@ -7,13 +7,13 @@ import type {
   KubeResponse,
   KubeStream,
 } from '../../../../../src/api-server/client.ts';
-import { errorOfStatus, KubeError } from '../../../../../src/api-server/errors.ts';
+import { kubeErrorFromStatus, KubeError } from '../../../../../src/api-server/errors.ts';
 import type { PodRef } from '../../../../../src/core/facts.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
 import { monotonicMs } from '../../../../../src/core/time.ts';
-import { Failover } from '../../../../../src/enforcement/failover/failover.ts';
+import { EarlyReleaseController } from '../../../../../src/enforcement/failover/failover.ts';
 import type { LockFence } from '../../../../../src/enforcement/fence/api.ts';
-import { fenceObjects } from '../../../../../src/enforcement/fence/objects.ts';
+import { fencePolicyAndBindings } from '../../../../../src/enforcement/fence/objects.ts';
 import { LockMemories } from '../../../../../src/enforcement/judge/lock-memories.ts';
 import type { TrackedLock } from '../../../../../src/replica/serve/tracked-lock.ts';
 import { listAt, objectAt, textAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
@@ -56,7 +56,7 @@ function sleep(ms: number, signal: AbortSignal): Promise<void> {
 }
 
 export class Bench {
-  readonly failover: Failover;
+  readonly failover: EarlyReleaseController;
   readonly outcomes: string[] = [];
   readonly events: string[] = [];
   readonly logged: object[] = [];
@@ -91,7 +91,7 @@ export class Bench {
       nowMs: () => Date.now(),
       isCovered: (lock) => deadHolderFor(lock).action !== 'Wait',
     });
-    this.failover = new Failover({
+    this.failover = new EarlyReleaseController({
       renewals,
       client,
       namespace: heartbeat.namespace,
@@ -203,7 +203,8 @@ export class Bench {
 
   fence(lock = orders, more: Partial<LockFence> = {}): void {
     const fence = { candidates: { serviceAccount: 'op' }, writes: [{ resources: ['configmaps'] }], ...more };
-    for (const object of fenceObjects({ ...lock, lock: lock.name, ...fence })) this.#api.etcd.put(object);
+    for (const object of fencePolicyAndBindings({ ...lock, lock: lock.name, ...fence }))
+      this.#api.etcd.put(object);
   }
 
   deleteFences(): void {
@@ -251,7 +252,7 @@ export class Bench {
     if (request.method === 'PATCH' && status === 200)
       this.released.push({ lock: textAt(body, 'metadata', 'name'), atMs: this.nowMs });
     await this.#after('replica');
-    if (status >= 400) throw errorOfStatus(status, body);
+    if (status >= 400) throw kubeErrorFromStatus(status, body);
     return { status, body: request.path === '/api/v1' ? withEvents(body) : body, dateMs: null, warnings: [] };
   }
 
@@ -260,7 +261,7 @@ export class Bench {
     this.onRequest(request);
     const chunks = new PassThrough();
     const watch = this.#api.watch(request, caller);
-    if ('status' in watch) throw errorOfStatus(watch.status, watch.body);
+    if ('status' in watch) throw kubeErrorFromStatus(watch.status, watch.body);
     watch.start((event) => chunks.write(`${JSON.stringify(event)}\n`));
     this.#podWatches.set(chunks, () => watch.stop());
     const close = (): void => {

@@ -1,5 +1,5 @@
 /** Records as replicas make them. */
-import type { RecentRejections } from '../../../../../src/reports/records/recent-rejections.ts';
+import type { RecentRejectionsStore } from '../../../../../src/reports/records/recent-rejections.ts';
 import {
   rejectionRecordSchema,
   type RejectionRecord,
@@ -15,10 +15,10 @@ export function recordOf(
   return rejectionRecordSchema.parse(record({ namespace, reviewUid, ...change }));
 }
 
-const groups = new WeakMap<RecentRejections, string[]>();
+const groups = new WeakMap<RecentRejectionsStore, string[]>();
 
 /** Has `recent` take in such a record. Those with the same uid are of one group. */
-export function report(recent: RecentRejections, ...args: Parameters<typeof recordOf>): void {
+export function report(recent: RecentRejectionsStore, ...args: Parameters<typeof recordOf>): void {
   const uids = groups.get(recent) ?? [];
   groups.set(recent, uids);
   const [, uid] = args;

@@ -8,18 +8,18 @@ import { connect } from 'node:tls';
 import { onTestFinished } from 'vitest';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import type { LockRef } from '../../../../../src/core/lock.ts';
-import type { LockView } from '../../../../../src/enforcement/judge/lock-view.ts';
+import type { LockDisplayState } from '../../../../../src/enforcement/judge/lock-view.ts';
 import { createMetrics } from '../../../../../src/replica/metrics/metrics.ts';
-import type { ReadContext } from '../../../../../src/replica/read-api/context.ts';
+import type { ReadApiDependencies } from '../../../../../src/replica/read-api/context.ts';
 import { readLimits, type ReadLimits } from '../../../../../src/replica/read-api/limits.ts';
 import { ReadApi } from '../../../../../src/replica/read-api/read-api.ts';
-import { RecentRejections } from '../../../../../src/reports/records/recent-rejections.ts';
+import { RecentRejectionsStore } from '../../../../../src/reports/records/recent-rejections.ts';
 import { ManualTime } from '../../../api-server/support/manual-time.ts';
 import { RecordingLogger } from '../../../api-server/support/recorder.ts';
 import { certificate, converse } from '../../webhook/support.ts';
 import { startFakeCluster, type FakeCluster } from './fake-cluster.ts';
 
-export interface TestContext extends ReadContext {
+export interface TestContext extends ReadApiDependencies {
   readonly cluster: FakeCluster;
   readonly time: ManualTime;
   readonly logged: RecordingLogger;
@@ -54,10 +54,10 @@ export async function createContext(): Promise<TestContext> {
   const cluster = await startFakeCluster(nowMs);
   onTestFinished(() => cluster.close());
   const locks: LockRef[] = [];
-  const viewOf = (lock: LockRef) => ({ ...lock, holder: 'a-0', leaseDurationMs: 15_000 }) as LockView;
+  const viewOf = (lock: LockRef) => ({ ...lock, holder: 'a-0', leaseDurationMs: 15_000 }) as LockDisplayState;
   return {
     client: cluster.client,
-    recent: new RecentRejections(),
+    recent: new RecentRejectionsStore(),
     sources: { replica: 'replica-0', locks: () => locks, viewOf },
     metrics: createMetrics(clock, { processMetrics: false }).readApi,
     log: logged as never,

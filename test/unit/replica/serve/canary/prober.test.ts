@@ -5,10 +5,10 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { KubeClient } from '../../../../../src/api-server/client.ts';
 import { KubeError } from '../../../../../src/api-server/errors.ts';
 import { untilAborted } from '../../../../../src/runtime/ports.ts';
-import { probeWarning } from '../../../../../src/core/canary.ts';
+import { canaryWouldRejectWarning } from '../../../../../src/core/canary.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
-import { CanaryProber } from '../../../../../src/replica/serve/canary/prober.ts';
-import { probeTickMs } from '../../../../../src/replica/serve/canary/view.ts';
+import { ApiServerProber } from '../../../../../src/replica/serve/canary/prober.ts';
+import { probeLoopIntervalMs } from '../../../../../src/replica/serve/canary/view.ts';
 import { failure, type Asked } from '../../../api-server/support/fake-api-server.ts';
 import { context, logger, metric, server, time, renewFixture } from '../fixture.ts';
 import { patience } from '../../../../support/patience.ts';
@@ -25,7 +25,7 @@ const rejection = failure(
 
 const recheck = vi.fn();
 const proven = vi.fn();
-let canary: CanaryProber;
+let canary: ApiServerProber;
 let requests: number;
 
 /** Only the requests about the canary reach the server. */
@@ -42,7 +42,7 @@ beforeEach(() => {
   const client: KubeClient = { ...server.client, request, close: vi.fn(), another: () => client };
   const writer = { recheck, registered: Promise.resolve(undefined), configuration: null };
   const heartbeat = { proven, failed: vi.fn(), surveyed: vi.fn(), isInDoubt: false, report: null };
-  canary = new CanaryProber({ ...context, client, webhookWriter: writer, heartbeat });
+  canary = new ApiServerProber({ ...context, client, webhookWriter: writer, heartbeat });
   canary.start();
 });
 
@@ -54,13 +54,13 @@ const untilCounted = (outcome: string, count = 1) =>
 async function ticksToNextRequest(): Promise<number> {
   let ticks = 0;
   for (const before = requests; requests === before && ticks < 20; ticks += 1) {
-    time.advance(probeTickMs);
+    time.advance(probeLoopIntervalMs);
     await settle();
   }
   return ticks;
 }
 
-const warning = `299 - "${probeWarning}"`;
+const warning = `299 - "${canaryWouldRejectWarning}"`;
 
 afterEach(() => canary.stop());
 
@@ -190,12 +190,12 @@ describe('an attempt', () => {
   });
 
   test.each([
-    [500, '0', 3 * probeTickMs],
+    [500, '0', 3 * probeLoopIntervalMs],
     [429, '7', 7_000],
   ])('that the API server answers with %i is not repeated sooner than usual', async (code, after, ms) => {
     (await expectNext('GET')).reply(code, failure(code, ''), { 'retry-after': after });
     await untilCounted('unreachable');
-    expect(probeTickMs * (await ticksToNextRequest()) - ms).toSatisfy(
+    expect(probeLoopIntervalMs * (await ticksToNextRequest()) - ms).toSatisfy(
       (lateMs: number) => lateMs >= 0 && lateMs < 3_000,
     );
   });
@@ -275,7 +275,7 @@ describe('the Lease', () => {
     for (let attempts = 1; attempts <= 6; attempts += 1) {
       (await expectNext('GET')).reply(200, leaseOf(), { date: '' });
       await untilCounted('unreachable', attempts);
-      time.advance(probeTickMs);
+      time.advance(probeLoopIntervalMs);
     }
     expect(logger.fields).toMatchObject([{ cause: 'unreachable', detail: 'the answer carries no date' }]);
   });

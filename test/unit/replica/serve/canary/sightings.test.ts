@@ -1,25 +1,32 @@
 import { expect, test } from 'vitest';
-import { microTime } from '../../../../../src/core/locks/recorded-time.ts';
-import type { SeenHeartbeat } from '../../../../../src/enforcement/stand-in/frozen-view.ts';
+import { formatMicroTime } from '../../../../../src/core/locks/recorded-time.ts';
+import type { CachedHeartbeatRenewTime } from '../../../../../src/enforcement/stand-in/frozen-view.ts';
 import {
-  sightingsAfterRound,
-  frozenViews,
-  inheritedSightings,
-  areSightingsSettled,
+  updateStaleLeaseCacheEvidence,
+  heartbeatsInFrozenLeaseViews,
+  cacheEvidenceFromPreviousLeader,
+  isLeaseCacheEvidenceStable,
 } from '../../../../../src/replica/serve/canary/sightings.ts';
 
 const startMs = Date.UTC(2026, 0, 1);
 /** The heartbeat that is stored at a time. It is renewed every 2.8 s. */
-const storedAt = (ms: number): string => microTime(startMs + Math.floor(ms / 2_800) * 2_800);
+const storedAt = (ms: number): string => formatMicroTime(startMs + Math.floor(ms / 2_800) * 2_800);
 const old = storedAt(-3_600_000);
 
 /** The state after each of 24 rounds, which are 2.5 s apart. */
-function play(seenAt: (ms: number) => readonly SeenHeartbeat[], noted: readonly SeenHeartbeat[] = []) {
-  let sightings = inheritedSightings(noted);
+function play(
+  seenAt: (ms: number) => readonly CachedHeartbeatRenewTime[],
+  noted: readonly CachedHeartbeatRenewTime[] = [],
+) {
+  let sightings = cacheEvidenceFromPreviousLeader(noted);
   return Array.from({ length: 24 }, (_, round) => {
     const at = round * 2_500;
-    sightings = sightingsAfterRound(sightings, { at, stored: storedAt(at), seen: seenAt(at) });
-    return { at, frozen: frozenViews(sightings), isSettled: areSightingsSettled(sightings) };
+    sightings = updateStaleLeaseCacheEvidence(sightings, { at, stored: storedAt(at), seen: seenAt(at) });
+    return {
+      at,
+      frozen: heartbeatsInFrozenLeaseViews(sightings),
+      isSettled: isLeaseCacheEvidenceStable(sightings),
+    };
   });
 }
 

@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 
-import { CanaryAnnouncer } from '../../../../../src/replica/serve/canary/announcer.ts';
+import { ProbeResultReporter } from '../../../../../src/replica/serve/canary/announcer.ts';
 import {
-  isWatchBehindStore,
-  isTimeInDoubt,
-  apiServerReportOf,
+  isLeaseWatchBehindEtcd,
+  hasUnconfirmedClockSkew,
+  summarizeApiServerProbes,
 } from '../../../../../src/replica/serve/canary/findings.ts';
 import {
-  emptyView,
-  next,
-  type ProbeAnswer,
-  type CanarySample,
-  type View,
+  initialApiServerProbeState,
+  nextApiServerProbeState,
+  type ApiServerProbeResponse,
+  type ProbeStateEvent,
+  type ApiServerProbeState,
 } from '../../../../../src/replica/serve/canary/view.ts';
-import type { CanaryFailure } from '../../../../../src/stored/canary-outcome.ts';
+import type { CanaryCheckFailure } from '../../../../../src/stored/canary-outcome.ts';
 import { context, logger, renewFixture } from '../fixture.ts';
 
 beforeEach(renewFixture);
@@ -23,40 +23,47 @@ function answer(
   connection: number,
   second: number,
   outcome = 'proven',
-  more: Partial<ProbeAnswer> = {},
-): ProbeAnswer {
-  const failure = { cause: outcome, detail: 'deadline exceeded' } as CanaryFailure;
+  more: Partial<ApiServerProbeResponse> = {},
+): ApiServerProbeResponse {
+  const failure = { cause: outcome, detail: 'deadline exceeded' } as CanaryCheckFailure;
   const times = { sentAt: second * 1000, at: second * 1000, offsetMs: { min: 0, max: 1_000 } };
   const server = { connection, address: null, name: 'ab'.charAt(connection) };
   return { kind: 'answer', ...server, ...times, outcome: outcome === 'proven' ? outcome : failure, ...more };
 }
 
-const proofs = (count: number, second: number): ProbeAnswer[] =>
+const proofs = (count: number, second: number): ApiServerProbeResponse[] =>
   Array.from({ length: count }, () => answer(0, second));
-const tick = (second: number, shown = 0, listed: string[] = []): CanarySample => ({
+const tick = (second: number, shown = 0, listed: string[] = []): ProbeStateEvent => ({
   kind: 'tick',
   at: second * 1000,
   shown,
   listed,
 });
-const read = (second: number, stored: number): CanarySample => ({ kind: 'read', at: second * 1000, stored });
-const viewOf = (...samples: (CanarySample | CanarySample[])[]): View =>
-  samples.flat().reduce(next, emptyView);
+const read = (second: number, stored: number): ProbeStateEvent => ({
+  kind: 'read',
+  at: second * 1000,
+  stored,
+});
+const viewOf = (...samples: (ProbeStateEvent | ProbeStateEvent[])[]): ApiServerProbeState =>
+  samples.flat().reduce(nextApiServerProbeState, initialApiServerProbeState);
 
 describe('an API server', () => {
   const [first, second] = [answer(1, 1, 'timeout'), answer(1, 3, 'timeout')];
 
   test('is blamed for two failed calls if sixteen in a row have worked elsewhere meanwhile', () => {
     const view = viewOf(first, proofs(16, 2), second);
-    expect(apiServerReportOf(view)).toMatchObject({
+    expect(summarizeApiServerProbes(view)).toMatchObject({
       count: 2,
       proven: 1,
       uncalled: [{ name: 'b', cause: 'timeout' }],
     });
-    expect(apiServerReportOf(next(view, answer(1, 4)))).toMatchObject({ proven: 2, uncalled: [] });
+    expect(summarizeApiServerProbes(nextApiServerProbeState(view, answer(1, 4)))).toMatchObject({
+      proven: 2,
+      uncalled: [],
+    });
   });
 
-  test.for<[string, (CanarySample | CanarySample[])[]]>([
+  test.for<[string, (ProbeStateEvent | ProbeStateEvent[])[]]>([
     ['one call is lost', [proofs(16, 0), first, proofs(16, 2)]],
     ['too few calls have worked elsewhere', [first, proofs(15, 2), second]],
     ['those calls are older than its first failure', [proofs(16, 0), first, second]],
@@ -67,24 +74,24 @@ describe('an API server', () => {
     ['an outage ended during its second call', [first, proofs(16, 2), { ...second, sentAt: 1_500 }]],
     ['a replica has judged wrongly', [first, proofs(16, 2), answer(1, 3, 'judgedWrongly')]],
   ])('is not blamed if %s', ([, samples]) =>
-    expect(apiServerReportOf(viewOf(...samples)).uncalled).toEqual([]),
+    expect(summarizeApiServerProbes(viewOf(...samples)).uncalled).toEqual([]),
   );
 
   test('stays blamed if its connection comes to lead to another', () => {
     const view = viewOf(first, proofs(16, 2), second, answer(1, 4, 'proven', { name: 'a' }));
-    expect(apiServerReportOf(view).uncalled).toMatchObject([{ name: 'b' }]);
+    expect(summarizeApiServerProbes(view).uncalled).toMatchObject([{ name: 'b' }]);
   });
 
   test('is not vouched for if it is listed, and cannot be reached', () => {
     const view = viewOf(tick(0, 0, ['a', 'b']), answer(0, 1, 'proven', { address: 'a' }));
-    expect(apiServerReportOf(view)).toMatchObject({ count: 2, proven: 1, uncalled: [] });
+    expect(summarizeApiServerProbes(view)).toMatchObject({ count: 2, proven: 1, uncalled: [] });
   });
 });
 
 test('two clocks differ only if both have kept their offsets', () => {
   const ahead = { offsetMs: { min: 20_000, max: 21_000 } };
   const before = [answer(0, 0), answer(1, 0), answer(1, 3, 'proven', ahead), answer(1, 4, 'proven', ahead)];
-  expect([isTimeInDoubt(viewOf(before)), viewOf(before).spread]).toEqual([true, null]);
+  expect([hasUnconfirmedClockSkew(viewOf(before)), viewOf(before).spread]).toEqual([true, null]);
   expect(viewOf(before, answer(0, 4, 'proven', ahead)).spread).toBeNull();
   expect(viewOf(before, answer(0, 4)).spread).toEqual({
     offsetMs: { min: 0, max: 21_000 },
@@ -92,7 +99,7 @@ test('two clocks differ only if both have kept their offsets', () => {
   });
 });
 
-test.for<[string, CanarySample[], boolean, boolean]>([
+test.for<[string, ProbeStateEvent[], boolean, boolean]>([
   ['whose event may be on its way', [tick(6, 100)], false, false],
   ['that the watch misses', [tick(7, 100)], true, false],
   ['that the watch goes on missing', [read(10, 102), tick(11, 100)], true, true],
@@ -100,18 +107,18 @@ test.for<[string, CanarySample[], boolean, boolean]>([
   ['that a restore of etcd has undone', [read(10, 50), tick(20, 100)], false, false],
 ])('a stored version %s', ([, samples, behind, stale]) => {
   const view = viewOf(tick(0, 100), read(5, 101), samples);
-  expect([isWatchBehindStore(view), apiServerReportOf(view).isViewStale]).toEqual([behind, stale]);
+  expect([isLeaseWatchBehindEtcd(view), summarizeApiServerProbes(view).isViewStale]).toEqual([behind, stale]);
 });
 
 describe('a probe', () => {
   /** Plays probes such as `3:timeout`, at that second. Returns those that were logged. */
   function play(probes: string): string {
-    const announcer = new CanaryAnnouncer(context);
-    let view = emptyView;
+    const announcer = new ProbeResultReporter(context);
+    let view = initialApiServerProbeState;
     const isLogged = (probe: string): boolean => {
       const [second, outcome] = probe.split(':');
       const [sample, lines] = [answer(0, Number(second), outcome), logger.lines.length];
-      view = next(view, sample);
+      view = nextApiServerProbeState(view, sample);
       announcer.show(view, sample);
       return logger.lines.length > lines;
     };
@@ -134,7 +141,10 @@ describe('a probe', () => {
   test('that fails shows the answer of the API server in /readyz, in one line', () => {
     const outcome = { cause: 'callFailed', detail: 'EOF\n[+]canary ok' } as const;
     const sample = { ...answer(0, 0), outcome };
-    new CanaryAnnouncer(context).show(next(emptyView, sample), sample);
+    new ProbeResultReporter(context).show(
+      nextApiServerProbeState(initialApiServerProbeState, sample),
+      sample,
+    );
     const why = `not proven: callFailed: the API server could not call lockwarden (EOF\\u{a}[+]canary ok)`;
     expect(context.readiness.details()).toEqual([{ name: 'canary', fine: false, why }]);
   });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeClient } from '../../../../../src/api-server/client.ts';
-import type { LossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
+import type { LockLossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
 import { freePorts } from '../../../../../src/commands/sandbox/free-port.ts';
 import { clientFor, getObject, mergePatch } from '../../../../integration/support/requests.ts';
 import type { FaultyProxy } from '../../../../support/faulty-proxy.ts';
@@ -19,7 +19,7 @@ export interface Stage {
 }
 
 export interface Fault {
-  readonly causes: readonly LossCause[];
+  readonly causes: readonly LockLossCause[];
   /** By default all. */
   readonly libraries?: readonly Library[];
   readonly flags?: readonly string[];

@@ -8,11 +8,11 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { diagnose } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
-import type { LossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import { runDiagnoseCommand } from '../../../../../src/commands/cli/diagnose/diagnose.ts';
+import type { LockLossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 import { enforcementLabel } from '../../../../../src/policy/built-in.ts';
-import { ensureControlPlane } from '../../../../../src/commands/sandbox/control-plane-binaries.ts';
+import { ensureControlPlaneBinaries } from '../../../../../src/commands/sandbox/control-plane-binaries.ts';
 import { startControlPlane, type ControlPlane } from '../../../../../src/commands/sandbox/control-plane.ts';
 import { resultOf } from '../../../commands/cli/support/io.ts';
 import {
@@ -143,8 +143,8 @@ async function scoreCluster(title: string, kubeconfig: string, truth: Truth): Pr
     kubeconfig,
     lockwardenNamespace: ownNamespace,
   };
-  const { text } = await resultOf((io) => diagnose({ ...options, output: 'json' }, io));
-  const { incidents, limits } = JSON.parse(text) as { incidents: Incident[]; limits: string[] };
+  const { text } = await resultOf((io) => runDiagnoseCommand({ ...options, output: 'json' }, io));
+  const { incidents, limits } = JSON.parse(text) as { incidents: LockLossIncident[]; limits: string[] };
   const { right, ...others } = scoreOf(truth, incidents);
   console.log(title, { right: right.length, ...others, limits });
 }
@@ -155,7 +155,7 @@ async function record(
   strike: (plane: ControlPlane) => unknown,
 ): Promise<void> {
   const policy = new URL('audit-policy.yaml', import.meta.url).pathname;
-  const binaries = await ensureControlPlane({ progress: console.error });
+  const binaries = await ensureControlPlaneBinaries({ progress: console.error });
   const plane = await startControlPlane({
     binaries,
     audit: true,
@@ -178,7 +178,7 @@ async function record(
     await sleep(5_000);
     await Promise.all([strike(plane), ...stages.map((stage) => stage.inject(stage))]);
     await sleep(2.5 * lease * 1_000);
-    const entries = stages.map(({ namespace, lock, causes }): [string, readonly LossCause[]] => [
+    const entries = stages.map(({ namespace, lock, causes }): [string, readonly LockLossCause[]] => [
       `lease/${namespace}/${lock}`,
       causes,
     ]);

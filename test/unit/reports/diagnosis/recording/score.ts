@@ -1,14 +1,14 @@
 /** Compares diagnoses with the faults that were injected. */
-import type { LossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
-import type { Incident } from '../../../../../src/reports/diagnosis/incident.ts';
+import type { LockLossCause } from '../../../../../src/reports/diagnosis/evidence.ts';
+import type { LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
 
 /** The true causes of each lock; none for a healthy one. */
-export type Truth = Readonly<Record<string, readonly LossCause[]>>;
+export type Truth = Readonly<Record<string, readonly LockLossCause[]>>;
 
 /** The locks by result. A missed incident counts as unknown, and any incident of a healthy lock as wrong. */
 export function scoreOf(
   truth: Truth,
-  incidents: readonly Incident[],
+  incidents: readonly LockLossIncident[],
 ): Record<'right' | 'unknown' | 'wrong', string[]> {
   const score = { right: [] as string[], unknown: [] as string[], wrong: [] as string[] };
   for (const [lock, causes] of Object.entries(truth)) {

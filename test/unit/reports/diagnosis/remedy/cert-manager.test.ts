@@ -1,9 +1,9 @@
 /** The logs of cert-manager's controller in an outage, before and after its remedy. test/fixtures/programs/README.md describes the run. */
 import { createReadStream, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { noEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { diagnosisOf } from '../../../../../src/reports/diagnosis/incident.ts';
-import { readLogInto } from '../../../../../src/commands/inspect/logs/log-evidence.ts';
+import { emptyDiagnosisEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { diagnoseLockLosses } from '../../../../../src/reports/diagnosis/incident.ts';
+import { readLogIntoEvidence } from '../../../../../src/commands/inspect/logs/log-evidence.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 
 const folder = new URL('../../../../fixtures/diagnosis/cert-manager/', import.meta.url);
@@ -13,14 +13,14 @@ const { pod, deployment } = JSON.parse(readFileSync(new URL('workload.json', fol
 >;
 
 async function diagnosed(files: readonly string[], leaseMs: number) {
-  const evidence = noEvidence();
+  const evidence = emptyDiagnosisEvidence();
   for (const file of files)
-    await readLogInto(evidence, createReadStream(new URL(file, folder)), {
+    await readLogIntoEvidence(evidence, createReadStream(new URL(file, folder)), {
       file,
       pod: null,
       nowMs: Date.parse('2026-12-29'),
     });
-  return diagnosisOf(evidence, 0, {
+  return diagnoseLockLosses(evidence, 0, {
     ownNamespace: 'lockwarden-system',
     candidateOf: () => ({ pod, workload: { kind: 'deployment', name: 'cert-manager', object: deployment } }),
     leaseMsOf: () => leaseMs,

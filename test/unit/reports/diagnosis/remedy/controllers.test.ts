@@ -1,16 +1,29 @@
 /** The causes and the advice for what real controllers do: freezes, renamed locks, and handovers on request. */
 import { describe, expect, it } from 'vitest';
-import { lossOf, noEvidence, type Fact, type Loss } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { addObservedLoss } from '../../../../../src/reports/diagnosis/incident-record.ts';
-import { diagnosisOf } from '../../../../../src/reports/diagnosis/incident.ts';
+import {
+  lockLossWithDefaults,
+  emptyDiagnosisEvidence,
+  type DiagnosisFact,
+  type LockLoss,
+} from '../../../../../src/reports/diagnosis/evidence.ts';
+import { addLockLossToEvidence } from '../../../../../src/reports/diagnosis/incident-record.ts';
+import { diagnoseLockLosses } from '../../../../../src/reports/diagnosis/incident.ts';
 import { diagnosed, klog, startMs, time } from '../support.ts';
 import { ended, expired, incidentOf, outage, textOf, type Case } from './support.ts';
 
 const at = (second: number): number => startMs + 1_000 * second;
-const served = (isAudited: boolean): Fact => ({ kind: 'served', isAudited, fromMs: at(-60), toMs: at(60) });
-const running: Fact = { kind: 'running', pod: 'team/a', fromMs: at(-600), toMs: at(40) };
+const served = (isAudited: boolean): DiagnosisFact => ({
+  kind: 'served',
+  isAudited,
+  fromMs: at(-60),
+  toMs: at(60),
+});
+const running: DiagnosisFact = { kind: 'running', pod: 'team/a', fromMs: at(-600), toMs: at(40) };
 const taken = { ...expired, everyMs: 2_000, next: { holder: 'b', atMs: at(17) } };
-const failed = (second: number, known: Partial<Extract<Fact, { kind: 'failed' }>> = {}): Fact => ({
+const failed = (
+  second: number,
+  known: Partial<Extract<DiagnosisFact, { kind: 'failed' }>> = {},
+): DiagnosisFact => ({
   kind: 'failed',
   atMs: at(second),
   lock: 'lease/team/orders',
@@ -73,7 +86,7 @@ describe('a handover on request', () => {
   const released = { ending: 'released', releasedMs: at(11) } as const;
   const limited = failed(11, { error: 'limiter', isHolder: true, isAudited: false });
 
-  it.each<[string, Partial<Loss>, readonly Fact[]]>([
+  it.each<[string, Partial<LockLoss>, readonly DiagnosisFact[]]>([
     ['releases at its deadline', released, []],
     ['logs that it failed to renew', { ...released, gaveUpMs: at(11), isLogged: true }, [limited]],
     ['lets its lease expire', {}, [served(true), running]],
@@ -92,8 +105,8 @@ describe('a handover on request', () => {
 
 describe('an abandoned lock', () => {
   const workload = 'Deployment/team/app';
-  const vacancy = (second: number, seen: number): Loss =>
-    lossOf({
+  const vacancy = (second: number, seen: number): LockLoss =>
+    lockLossWithDefaults({
       ...expired,
       lock: 'lease/team/orders',
       pod: 'team/app-7d9f8b6c5d-bbbbb',
@@ -102,7 +115,7 @@ describe('an abandoned lock', () => {
       vacantMs: at(seen),
     });
   const holderPod = 'team/app-5c9f7b6d48-ddddd';
-  const holds: Fact = {
+  const holds: DiagnosisFact = {
     kind: 'holds',
     workload,
     holderPod,
@@ -111,15 +124,15 @@ describe('an abandoned lock', () => {
     earlierPods: [],
   };
 
-  it.each<[string, readonly Loss[], readonly Fact[], readonly number[]]>([
+  it.each<[string, readonly LockLoss[], readonly DiagnosisFact[], readonly number[]]>([
     ['nothing later is known', [], [], []],
     ['the workload came back, and lost it again', [vacancy(300, 400)], [], [300]],
     ['it is still vacant, and the other lock is not held', [vacancy(0, 400)], [], [0]],
     ['it is still vacant, and the other lock is held', [vacancy(0, 400)], [holds], []],
   ])('in a stored incident is judged anew if %s', (_, losses, facts, outages) => {
-    const evidence = { ...noEvidence(), losses: [...losses], facts: [...facts] };
-    addObservedLoss(evidence, { loss: vacancy(0, 40), facts: [holds] });
-    const { incidents, abandoned } = diagnosisOf(evidence);
+    const evidence = { ...emptyDiagnosisEvidence(), losses: [...losses], facts: [...facts] };
+    addLockLossToEvidence(evidence, { loss: vacancy(0, 40), facts: [holds] });
+    const { incidents, abandoned } = diagnoseLockLosses(evidence);
     expect(incidents.map((each) => [each.time, each.ongoing])).toEqual(
       outages.map((each) => [time(each), true]),
     );
@@ -131,9 +144,13 @@ describe('an abandoned lock', () => {
     ['long ago', 200, true],
     ['just now', 990, false],
   ])('of a deleted workload, for which a request failed %s, is judged by that', (_, second, isAbandoned) => {
-    const gone: Fact = { kind: 'gone', workload, atMs: at(0), isScaledDown: false };
-    const evidence = { ...noEvidence(), losses: [vacancy(0, 1_000)], facts: [gone, failed(second)] };
-    const { incidents, abandoned } = diagnosisOf(evidence);
+    const gone: DiagnosisFact = { kind: 'gone', workload, atMs: at(0), isScaledDown: false };
+    const evidence = {
+      ...emptyDiagnosisEvidence(),
+      losses: [vacancy(0, 1_000)],
+      facts: [gone, failed(second)],
+    };
+    const { incidents, abandoned } = diagnoseLockLosses(evidence);
     expect([...incidents, ...abandoned].map((each) => !each.ongoing)).toEqual([isAbandoned]);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { providersCaveat } from '../../../../../src/policy/add-ons.ts';
+import { kubeSystemWebhookWarning } from '../../../../../src/policy/add-ons.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
 import { commandsOf, ended, expired, flags, incidentOf, textOf, uuid, type Case } from './support.ts';
 
@@ -60,7 +60,7 @@ it('promises nothing while lockwarden lacks its permission', () =>
   expect(textOf({ ...read, deadHolder, setup: { lacksPermission: true } })).not.toContain('within about'));
 
 it('warns of a policy in kube-system', () =>
-  expect(textOf({ loss: { lock: 'lease/kube-system/orders' } })).toContain(providersCaveat));
+  expect(textOf({ loss: { lock: 'lease/kube-system/orders' } })).toContain(kubeSystemWebhookWarning));
 
 it('gives the real failover of a program that tries seldom', () =>
   expect(textOf({ ...read, name: 'kyverno-reports-controller', storedLeaseMs: 12_000 })).toMatch(

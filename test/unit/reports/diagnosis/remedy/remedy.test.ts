@@ -1,13 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { electionClients } from '../../../../../src/reports/diagnosis/logs/wordings.ts';
+import { logPatternsOfElectionLibraries } from '../../../../../src/reports/diagnosis/logs/wordings.ts';
 import {
-  clientWithoutDurations,
-  libraryOptions,
-  knownPrograms,
+  electionLibraryWithoutDurations,
+  durationOptionNamesByLibrary,
+  knownProgramsWithLeaderElection,
 } from '../../../../../src/reports/diagnosis/remedy/programs.ts';
-import { at, type JsonObject } from '../../../../../src/core/locks/json.ts';
-import { lockPolicy } from '../../../../../src/policy/api.ts';
+import { jsonValueAt, type JsonObject } from '../../../../../src/core/locks/json.ts';
+import { lockPolicyKindDefinition } from '../../../../../src/policy/api.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 import { expired, flags, incidentOf, outage, settingOf, stepsOf, textOf, type Case } from './support.ts';
 
@@ -174,11 +174,11 @@ describe('the settings', () => {
 
   it('belong to clients that exist', () => {
     const used = [
-      ...knownPrograms.flatMap(({ client }) => client ?? []),
-      ...Object.keys(libraryOptions),
-      clientWithoutDurations,
+      ...knownProgramsWithLeaderElection.flatMap(({ client }) => client ?? []),
+      ...Object.keys(durationOptionNamesByLibrary),
+      electionLibraryWithoutDurations,
     ];
-    expect(electionClients.map(({ name }) => name)).toEqual(expect.arrayContaining(used));
+    expect(logPatternsOfElectionLibraries.map(({ name }) => name)).toEqual(expect.arrayContaining(used));
   });
 });
 
@@ -192,7 +192,7 @@ describe('the policy', () => {
   it('names the lock and the container, with its price and its limits', () => {
     const policy = policyOf({ container: {} });
     expect(policy).toMatchObject({ kind: 'LockPolicy', metadata: { namespace: 'team' } });
-    expect(lockPolicy.spec.parse(policy['spec'])).toEqual({
+    expect(lockPolicyKindDefinition.spec.parse(policy['spec'])).toEqual({
       match: { kinds: ['Lease'], names: ['orders'] },
       deadHolder: { action: 'Release', container: 'main' },
     });
@@ -210,7 +210,7 @@ describe('the policy', () => {
 
   it('names the container with the flags among several, and guesses none', () => {
     const containerOf = (container: JsonObject) =>
-      at(policyOf({ container, spec: { template: {} } }), 'spec', 'deadHolder', 'container');
+      jsonValueAt(policyOf({ container, spec: { template: {} } }), 'spec', 'deadHolder', 'container');
     expect([{ args: ['--leader-elect'] }, {}].map(containerOf)).toEqual(['main', 'CONTAINER']);
   });
 

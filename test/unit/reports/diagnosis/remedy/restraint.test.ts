@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { noEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { CandidateLog } from '../../../../../src/reports/diagnosis/logs/candidate-log.ts';
-import { programOf, knownPrograms } from '../../../../../src/reports/diagnosis/remedy/programs.ts';
+import { emptyDiagnosisEvidence } from '../../../../../src/reports/diagnosis/evidence.ts';
+import { CandidateLogReader } from '../../../../../src/reports/diagnosis/logs/candidate-log.ts';
+import {
+  identifyKnownProgram,
+  knownProgramsWithLeaderElection,
+} from '../../../../../src/reports/diagnosis/remedy/programs.ts';
 import { diagnosed, klog, startMs } from '../support.ts';
 import {
   commandsOf,
@@ -88,8 +91,8 @@ it.each<[string, Case]>([
 });
 
 it('sees in one run of a container that it stands again after a pause', () => {
-  const evidence = noEvidence();
-  const log = new CandidateLog(evidence, { file: null, pod: 'team/a', nowMs: startMs + 60_000 });
+  const evidence = emptyDiagnosisEvidence();
+  const log = new CandidateLogReader(evidence, { file: null, pod: 'team/a', nowMs: startMs + 60_000 });
   log.read(klog(9, 'failed to renew lease team/orders: timed out'));
   log.read(klog(19, stands));
   log.end();
@@ -133,8 +136,10 @@ describe('a remedy that was applied', () => {
   }
 
   it('is tried for each program that can get settings', () => {
-    const tried = cases.map(({ name = 'orders', loss }) => programOf(`lease/team/${name}`, loss?.client, ''));
-    const advised = knownPrograms.filter(
+    const tried = cases.map(({ name = 'orders', loss }) =>
+      identifyKnownProgram(`lease/team/${name}`, loss?.client, ''),
+    );
+    const advised = knownProgramsWithLeaderElection.filter(
       ({ settings, shrugsOffLoss, harm }) =>
         Object.keys(settings).length > 0 && shrugsOffLoss !== true && harm?.overMs !== 0,
     );

@@ -1,9 +1,17 @@
 /** One loss of the pod `team/a`, in a cluster that a test describes. */
-import { podReportOf } from '../../../../../src/api-server/pod-reports.ts';
+import { summarizePodProcesses } from '../../../../../src/api-server/pod-reports.ts';
 import { parseLockRef } from '../../../../../src/core/lock.ts';
-import { lossOf, noEvidence, type Fact, type Loss } from '../../../../../src/reports/diagnosis/evidence.ts';
-import { diagnosisOf, type Incident } from '../../../../../src/reports/diagnosis/incident.ts';
-import type { LiveLock, ReleaseSetup } from '../../../../../src/reports/diagnosis/remedy/subject.ts';
+import {
+  lockLossWithDefaults,
+  emptyDiagnosisEvidence,
+  type DiagnosisFact,
+  type LockLoss,
+} from '../../../../../src/reports/diagnosis/evidence.ts';
+import { diagnoseLockLosses, type LockLossIncident } from '../../../../../src/reports/diagnosis/incident.ts';
+import type {
+  CurrentLockInCluster,
+  EarlyReleasePrerequisites,
+} from '../../../../../src/reports/diagnosis/remedy/subject.ts';
 import type { JsonObject } from '../../../../../src/core/locks/json.ts';
 import { readLock } from '../../../../../src/core/locks/registry.ts';
 import { PolicyStore } from '../../../../../src/policy/store.ts';
@@ -12,8 +20,8 @@ import { startMs } from '../support.ts';
 
 export interface Case {
   readonly name?: string;
-  readonly loss?: Partial<Loss>;
-  readonly facts?: readonly Fact[];
+  readonly loss?: Partial<LockLoss>;
+  readonly facts?: readonly DiagnosisFact[];
   /** Without it, no pod was read. */
   readonly container?: JsonObject;
   /** Of the workload. */
@@ -24,8 +32,8 @@ export interface Case {
   readonly storedLeaseMs?: number;
   /** Without it, the lock was not read. */
   readonly lease?: Partial<LeaseState>;
-  readonly live?: Partial<LiveLock>;
-  readonly setup?: Partial<ReleaseSetup>;
+  readonly live?: Partial<CurrentLockInCluster>;
+  readonly setup?: Partial<EarlyReleasePrerequisites>;
   /** Of a policy for this lock. */
   readonly deadHolder?: JsonObject;
 }
@@ -36,14 +44,14 @@ function liveLockOf(
   lock: string,
   pod: JsonObject,
   { lease, live, setup, deadHolder }: Case,
-): LiveLock | null {
+): CurrentLockInCluster | null {
   if (lease === undefined) return null;
   const ref = parseLockRef(lock);
   const policies = new PolicyStore('guard');
   const spec = { match: { kinds: ['Lease'], names: [ref.name] }, deadHolder };
   if (deadHolder)
     policies.put({ ref: { kind: 'LockPolicy', namespace: 'team', name: 'own' }, generation: 1, spec });
-  const report = podReportOf(pod, false);
+  const report = summarizePodProcesses(pod, false);
   return {
     state: readLock('Lease', leaseObject(ref, { holder: `a_${uuid}`, renewed: 60, ...lease })),
     olderKind: null,
@@ -54,10 +62,10 @@ function liveLockOf(
   };
 }
 
-export function incidentOf(given: Case): Incident {
+export function incidentOf(given: Case): LockLossIncident {
   const { name = 'orders', loss, facts = [], container, spec, metadata, storedLeaseMs } = given;
   const known = { lock: `lease/team/${name}`, pod: 'team/a', atMs: startMs, isElection: true };
-  const losses = [lossOf({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
+  const losses = [lockLossWithDefaults({ ...known, ending: 'gaveUp', gaveUpMs: startMs, ...loss })];
   const containers = [{ name: 'main', ...container }];
   const pod = {
     metadata: { namespace: 'team', name: 'a', uid: 'u', ownerReferences: [{ kind: given.podOwner ?? '' }] },
@@ -70,14 +78,18 @@ export function incidentOf(given: Case): Incident {
     ownNamespace: 'guard',
     candidateOf: () => candidate ?? null,
     leaseMsOf: () => storedLeaseMs ?? null,
-    liveLockOf: ({ lock }: Loss) => liveLockOf(lock, pod, given),
+    liveLockOf: ({ lock }: LockLoss) => liveLockOf(lock, pod, given),
   };
-  const [incident] = diagnosisOf({ ...noEvidence(), losses, facts: [...facts] }, 0, site).incidents;
+  const [incident] = diagnoseLockLosses(
+    { ...emptyDiagnosisEvidence(), losses, facts: [...facts] },
+    0,
+    site,
+  ).incidents;
   if (incident === undefined) throw new Error('no incident');
   return incident;
 }
 
-type Step = NonNullable<Incident['remedy']>['steps'][number];
+type Step = NonNullable<LockLossIncident['remedy']>['steps'][number];
 
 export const stepsOf = (known: Case): readonly Step[] => incidentOf(known).remedy?.steps ?? [];
 export const textOf = (known: Case): string =>
@@ -91,7 +103,7 @@ export const commandsOf = (known: Case): string =>
 export const settingOf = (known: Case): Step | undefined =>
   stepsOf(known).find(({ text }) => /^(?:Set|Change|Look for|No flag) /.test(text));
 
-export const outage = (seconds: number): Fact => ({
+export const outage = (seconds: number): DiagnosisFact => ({
   kind: 'outage',
   isAudited: false,
   fromMs: startMs,
@@ -102,7 +114,7 @@ export const flags = (lease: string, deadline: string): string[] => [
   `--leader-elect-lease-duration=${lease}`,
   `--leader-elect-renew-deadline=${deadline}`,
 ];
-export const ended = (exitCode: number): Fact => ({
+export const ended = (exitCode: number): DiagnosisFact => ({
   kind: 'ended',
   atMs: startMs + 500,
   pod: 'team/a',

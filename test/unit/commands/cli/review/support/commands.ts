@@ -4,8 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, onTestFinished } from 'vitest';
-import { processReviewIo, type ReviewIo } from '../../../../../../src/commands/cli/shared/review-io.ts';
-import { review, type ReviewOptions } from '../../../../../../src/commands/cli/review/review.ts';
+import {
+  processIoForReviewCommand,
+  type ReviewCommandIo,
+} from '../../../../../../src/commands/cli/shared/review-io.ts';
+import {
+  runReviewCommand,
+  type ReviewCommandOptions,
+} from '../../../../../../src/commands/cli/review/review.ts';
 import type { RejectionRecord } from '../../../../../../src/reports/records/record-schema.ts';
 import { patience } from '../../../../../support/patience.ts';
 
@@ -24,7 +30,7 @@ export const sources = {
   previous: false,
   lockwardenNamespace: 'lockwarden-system',
 };
-const defaults: ReviewOptions = { ...sources, output: 'json', follow: false, limit: '200' };
+const defaults: ReviewCommandOptions = { ...sources, output: 'json', follow: false, limit: '200' };
 
 /** A file that is removed after the test. */
 export function tempFile(...lines: readonly string[]): string {
@@ -38,10 +44,10 @@ export function tempFile(...lines: readonly string[]): string {
 export function fakeIo(
   stdin?: readonly string[],
   { isTTY = false, columns = 100, env = {} } = {},
-): { io: ReviewIo; written: Output } {
-  const real = processReviewIo();
+): { io: ReviewCommandIo; written: Output } {
+  const real = processIoForReviewCommand();
   const written = { out: '', err: '' };
-  const io: ReviewIo = {
+  const io: ReviewCommandIo = {
     ...real,
     stdout: { isTTY, columns, write: (text) => (written.out += text) },
     stderr: { write: (text) => (written.err += text) },
@@ -55,11 +61,11 @@ export function fakeIo(
 }
 
 export async function run(
-  options: Partial<ReviewOptions>,
+  options: Partial<ReviewCommandOptions>,
   ...terminal: Parameters<typeof fakeIo>
 ): Promise<Output> {
   const { io, written } = fakeIo(...terminal);
-  expect(await review({ ...defaults, ...options }, io)).toBe(0);
+  expect(await runReviewCommand({ ...defaults, ...options }, io)).toBe(0);
   return written;
 }
 
@@ -72,12 +78,12 @@ export async function list(...args: Parameters<typeof run>): Promise<Listed> {
 
 /** Starts `review -f`, and interrupts it after the test. The result waits until exactly these `UID xCOUNT` have been printed. */
 export function follow(
-  options: Partial<ReviewOptions>,
-  overrides: Partial<ReviewIo> = {},
+  options: Partial<ReviewCommandOptions>,
+  overrides: Partial<ReviewCommandIo> = {},
 ): (...expected: string[]) => Promise<void> {
   const { io, written } = fakeIo();
   const interrupt = Promise.withResolvers<null>();
-  const done = review(
+  const done = runReviewCommand(
     { ...defaults, ...options, follow: true },
     { ...io, ...overrides, interrupted: () => interrupt.promise },
   );

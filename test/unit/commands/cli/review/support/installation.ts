@@ -2,20 +2,29 @@
 import { onTestFinished } from 'vitest';
 import { objectPath } from '../../../../../../src/api-server/paths.ts';
 import { systemClock } from '../../../../../../src/runtime/clock.ts';
-import { review, type ReviewOptions } from '../../../../../../src/commands/cli/review/review.ts';
-import { reviewShow, type ShowOptions } from '../../../../../../src/commands/cli/review/show.ts';
-import type { ReviewIo } from '../../../../../../src/commands/cli/shared/review-io.ts';
-import { policyPrefix } from '../../../../../../src/enforcement/fence/objects.ts';
+import {
+  runReviewCommand,
+  type ReviewCommandOptions,
+} from '../../../../../../src/commands/cli/review/review.ts';
+import {
+  runReviewShowCommand,
+  type ReviewShowOptions,
+} from '../../../../../../src/commands/cli/review/show.ts';
+import type { ReviewCommandIo } from '../../../../../../src/commands/cli/shared/review-io.ts';
+import { fencePolicyNamePrefix } from '../../../../../../src/enforcement/fence/objects.ts';
 import { messageOf } from '../../../../../../src/runtime/errors.ts';
 import { apiVersion } from '../../../../../../src/policy/api.ts';
 import type { RejectionRecord } from '../../../../../../src/reports/records/record-schema.ts';
-import { recordMessages, startMessage } from '../../../../../../src/reports/records/record.ts';
+import {
+  violationLogMessageByEnforcement,
+  processStartLogMessage,
+} from '../../../../../../src/reports/records/record.ts';
 import {
   emptySummary,
-  summaryKey,
-  summaryPlace,
-  type Run,
-  type Summary,
+  summaryConfigMapDataKey,
+  summaryConfigMapRef,
+  type ReplicaProcessRun,
+  type ReplicaActivitySummary,
 } from '../../../../../../src/stored/summary.ts';
 import { kubeconfigText } from '../../../../api-server/support/fake-api-server.ts';
 import { t0 } from '../../../history/support/leases.ts';
@@ -29,7 +38,7 @@ export const ago = (minutes: number): number => t0 - minutes * 60_000;
 const time = (minutes: number): string => new Date(ago(minutes)).toISOString();
 
 export function startLine(minutes: number): object {
-  return { level: 'info', time: time(minutes), msg: startMessage };
+  return { level: 'info', time: time(minutes), msg: processStartLogMessage };
 }
 
 export function violation(minutes: number, more: Partial<RejectionRecord> = {}): RejectionRecord {
@@ -39,21 +48,31 @@ export function violation(minutes: number, more: Partial<RejectionRecord> = {}):
 
 export function violationLine(...args: Parameters<typeof violation>): object {
   const fields = violation(...args);
-  return { level: 'info', time: fields.lastSeen, ...fields, msg: recordMessages[fields.enforcement] };
+  return {
+    level: 'info',
+    time: fields.lastSeen,
+    ...fields,
+    msg: violationLogMessageByEnforcement[fields.enforcement],
+  };
 }
 
 /** A row of the summary, with one write at each of the times. */
 export function row(
   minutes: readonly number[],
   more: Partial<RejectionRecord> = {},
-): Summary['violations'][number] {
+): ReplicaActivitySummary['violations'][number] {
   return {
     record: violation(minutes[0] ?? 0, more),
     tally: minutes.map((each) => [ago(each), ago(each), 1]),
   };
 }
 
-export function run(replica: string, from: number, saved: number, more: Partial<Run> = {}): Run {
+export function run(
+  replica: string,
+  from: number,
+  saved: number,
+  more: Partial<ReplicaProcessRun> = {},
+): ReplicaProcessRun {
   const times = { fromMs: ago(from), savedMs: ago(saved), aliveMs: ago(saved) };
   const state = { hasEnded: false, isWatching: true, isLogging: true };
   return { id: `${replica}@${from}`, replica, batch: 1, ...times, ...state, ...more };
@@ -68,7 +87,7 @@ export interface Pod {
 
 export interface Installation {
   readonly pods?: Readonly<Record<string, Pod>>;
-  readonly summary?: Partial<Summary> | 'damaged';
+  readonly summary?: Partial<ReplicaActivitySummary> | 'damaged';
   /** Policies by their `namespace/name`, or by their name alone. */
   readonly policies?: Readonly<Record<string, object>>;
   readonly isEnforcing?: boolean;
@@ -77,7 +96,10 @@ export interface Installation {
 }
 
 /** Audit-only for over a week. The pod `old` was replaced by `a` an hour ago. */
-export function afterRollout(summary: Partial<Summary> = {}, log: readonly object[] = []): Installation {
+export function afterRollout(
+  summary: Partial<ReplicaActivitySummary> = {},
+  log: readonly object[] = [],
+): Installation {
   return {
     pods: { a: { started: 61, log: [startLine(61), ...log] } },
     summary: {
@@ -97,8 +119,8 @@ interface Result {
 
 interface Commands {
   readonly kubeconfig: string;
-  readonly review: (options?: Partial<ReviewOptions>) => Promise<Result>;
-  readonly show: (uid: string, options?: Partial<ShowOptions>) => Promise<Result>;
+  readonly review: (options?: Partial<ReviewCommandOptions>) => Promise<Result>;
+  readonly show: (uid: string, options?: Partial<ReviewShowOptions>) => Promise<Result>;
 }
 
 export async function install(installation: Installation): Promise<Commands> {
@@ -110,28 +132,33 @@ export async function install(installation: Installation): Promise<Commands> {
   servePolicies(cluster, installation);
   if (installation.hasFence === true)
     cluster.lists.set('/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings', [
-      { metadata: { name: 'fence' }, spec: { policyName: `${policyPrefix}team.orders` } },
+      { metadata: { name: 'fence' }, spec: { policyName: `${fencePolicyNamePrefix}team.orders` } },
     ]);
   const text = summary === 'damaged' ? '{' : JSON.stringify({ ...emptySummary(), ...summary });
   if (summary !== undefined)
-    cluster.objects.set(objectPath(summaryPlace('lockwarden-system')), { data: { [summaryKey]: text } });
+    cluster.objects.set(objectPath(summaryConfigMapRef('lockwarden-system')), {
+      data: { [summaryConfigMapDataKey]: text },
+    });
 
   const common = { ...sources, cluster: true, kubeconfig: tempFile(kubeconfigText(cluster.server.url)) };
   return {
     kubeconfig: common.kubeconfig,
     review: (options = {}) =>
       resultOf((io) =>
-        review({ ...common, output: 'table', follow: false, limit: '200', since: '7d', ...options }, io),
+        runReviewCommand(
+          { ...common, output: 'table', follow: false, limit: '200', since: '7d', ...options },
+          io,
+        ),
       ),
     show: (uid, options = {}) =>
-      resultOf((io) => reviewShow({ ...common, uid, output: 'text', ...options }, io)),
+      resultOf((io) => runReviewShowCommand({ ...common, uid, output: 'text', ...options }, io)),
   };
 }
 
 export const clockAtT0 = { ...systemClock(), wallMs: (): number => t0 };
 
 /** A failure is printed and ends with 1, as in the program. */
-async function resultOf(command: (io: ReviewIo) => Promise<number>) {
+async function resultOf(command: (io: ReviewCommandIo) => Promise<number>) {
   const { io, written } = fakeIo();
   const code = await command({ ...io, clock: clockAtT0 }).catch((error: unknown) => {
     written.err += `lockwarden: ${messageOf(error)}\n`;

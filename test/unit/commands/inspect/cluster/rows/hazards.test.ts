@@ -1,8 +1,8 @@
 /** The findings that come from other webhooks, each beside the nearest healthy case. */
 import { describe, expect, it } from 'vitest';
 import {
-  webhookHazard,
-  type RenewedLock,
+  describeWebhookRiskToRenewals,
+  type LockForWebhookMatching,
 } from '../../../../../../src/commands/inspect/cluster/rows/other-webhooks.ts';
 import type { JsonObject } from '../../../../../../src/core/locks/json.ts';
 import { lease, orders } from '../../../history/support/leases.ts';
@@ -14,7 +14,7 @@ describe('a webhook', () => {
   const byName = { key: 'kubernetes.io/metadata.name', operator: 'NotIn', values: ['team'] };
   const unlabelled = { namespaceLabels: null };
 
-  function hazardOf(change: JsonObject, lock: Partial<RenewedLock> = {}): string | null {
+  function hazardOf(change: JsonObject, lock: Partial<LockForWebhookMatching> = {}): string | null {
     const entry = {
       name: 'w.example.com',
       failurePolicy: 'Fail',
@@ -23,10 +23,10 @@ describe('a webhook', () => {
       ...change,
     };
     const renewed = { lock: orders, object: lease(orders), leaseMs: 15_000, namespaceLabels: { a: 'b' } };
-    return webhookHazard([{ configuration: 'c', entry }], { ...renewed, ...lock });
+    return describeWebhookRiskToRenewals([{ configuration: 'c', entry }], { ...renewed, ...lock });
   }
 
-  it.each<[JsonObject, string, Partial<RenewedLock>?]>([
+  it.each<[JsonObject, string, Partial<LockForWebhookMatching>?]>([
     [{}, 'w.example.com (c; fails closed)'],
     [{ failurePolicy: 'Ignore', timeoutSeconds: 5 }, '(c; waits 5 s, with a lease of 15 s)'],
     [rules({ resources: ['leases/*'], scope: 'Namespaced' }), 'fails closed'],
@@ -50,10 +50,10 @@ describe('a webhook', () => {
     const entry = { name: 'w.example.com', failurePolicy: 'Ignore', timeoutSeconds: 3, rules: [rule] };
     const webhooks = types.map((type) => ({ configuration: `${type}webhookconfiguration/c`, entry }));
     const renewed = { lock: orders, object: lease(orders), leaseMs: 15_000, namespaceLabels: {} };
-    expect(webhookHazard(webhooks, renewed)?.match(/add up to \d+ s/)?.[0]).toBe(text);
+    expect(describeWebhookRiskToRenewals(webhooks, renewed)?.match(/add up to \d+ s/)?.[0]).toBe(text);
   });
 
-  it.each<[JsonObject, Partial<RenewedLock>?]>([
+  it.each<[JsonObject, Partial<LockForWebhookMatching>?]>([
     [{ failurePolicy: 'Ignore', timeoutSeconds: 3 }],
     [{ failurePolicy: 'Ignore', timeoutSeconds: 10 }, { leaseMs: 137_000 }],
     [rules({ operations: ['CREATE', 'DELETE'] })],

@@ -1,12 +1,15 @@
 /** The rows of `lockwarden locks`: their content, findings and order. */
 import { describe, expect, it } from 'vitest';
-import { LocksPrinter, type PrintOptions } from '../../../../../../src/commands/cli/shared/locks-table.ts';
-import { LockStore } from '../../../../../../src/commands/history/lock-store.ts';
-import { watchedWrite } from '../../../../../../src/commands/history/seen-write.ts';
+import {
+  LocksPrinter,
+  type LocksPrinterOptions,
+} from '../../../../../../src/commands/cli/shared/locks-table.ts';
+import { LockHistoryStore } from '../../../../../../src/commands/history/lock-store.ts';
+import { lockWriteFromWatchEvent } from '../../../../../../src/commands/history/seen-write.ts';
 import { PodIndex } from '../../../../../../src/commands/inspect/cluster/pods/pod-index.ts';
 import {
-  problemsOf,
-  rowsOf as rowsIn,
+  problemsOfLockRow,
+  lockRowsOf as rowsIn,
   type LockRow,
 } from '../../../../../../src/commands/inspect/cluster/rows/lock-rows.ts';
 import type { LockRef } from '../../../../../../src/core/lock.ts';
@@ -19,8 +22,8 @@ import { missing, snapshotWith, type Given } from '../../support/snapshots.ts';
 
 const start = monotonicMs(0);
 
-function lockStore(): LockStore {
-  const locks = new LockStore();
+function lockStore(): LockHistoryStore {
+  const locks = new LockHistoryStore();
   locks.addClockSample({ sentAt: start, receivedAt: start, dateMs: t0 });
   return locks;
 }
@@ -33,7 +36,7 @@ function pods(running: readonly string[], namespaces: readonly string[] | null =
   return index;
 }
 
-function rowsOf(locks: LockStore, given: Partial<Given> = {}, atMs = 0): readonly LockRow[] {
+function rowsOf(locks: LockHistoryStore, given: Partial<Given> = {}, atMs = 0): readonly LockRow[] {
   return rowsIn(snapshotWith({ ...given, locks, atMs }));
 }
 
@@ -132,12 +135,12 @@ describe('a listed lock', () => {
     ['kube-system', 'kube-scheduler', ['expired', 'clock-off']],
   ])('%s/%s has the problems %j when its renewals have stopped', (namespace, name, codes) => {
     const row = rowOf({ renewedAgoMs: 50_000, stampedAgoMs: 60_000 }, {}, { ...orders, namespace, name });
-    expect(problemsOf(row).map(({ code }) => code)).toEqual(codes);
+    expect(problemsOfLockRow(row).map(({ code }) => code)).toEqual(codes);
   });
 
   it('is a problem if another program keeps it in lockwarden’s namespace', () => {
     const row = rowOf({}, {}, { ...orders, namespace: 'lockwarden-system' });
-    expect(problemsOf(row)).toMatchObject([{ code: 'own-namespace' }]);
+    expect(problemsOfLockRow(row)).toMatchObject([{ code: 'own-namespace' }]);
     expect(findingsOf(row)).toContain('unguarded: it is not checked: it is in lockwarden’s own namespace');
   });
 
@@ -146,7 +149,7 @@ describe('a listed lock', () => {
     locks.found(lock, { metadata: { annotations: { [leaderAnnotation]: '{"holder' } } }, start);
     const findings = [{ code: 'unreadable' }];
     expect(rowsOf(locks)).toMatchObject([{ holder: null, lease: 'free', renewedAgoMs: null, findings }]);
-    locks.wrote(watchedWrite(lock, 'UPDATE', { metadata: {} }, start));
+    locks.wrote(lockWriteFromWatchEvent(lock, 'UPDATE', { metadata: {} }, start));
     expect(rowsOf(locks)).toEqual([]);
   });
 });
@@ -225,13 +228,13 @@ describe('the holder’s pod', () => {
 
 describe('a watch', () => {
   /** Each holder in turn writes the lock. */
-  function watched(holders: readonly string[], everyMs: number, clockBehindMs = 0): LockStore {
+  function watched(holders: readonly string[], everyMs: number, clockBehindMs = 0): LockHistoryStore {
     const locks = lockStore();
     locks.found(orders, lease(orders), start);
     for (const [index, holder] of holders.entries()) {
       const atMs = (index + 1) * everyMs;
       const written = { holder, renewedAgoMs: clockBehindMs - atMs, stampedAgoMs: -atMs, version: index + 2 };
-      locks.wrote(watchedWrite(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
+      locks.wrote(lockWriteFromWatchEvent(orders, 'UPDATE', lease(orders, written), monotonicMs(atMs)));
     }
     return locks;
   }
@@ -264,7 +267,7 @@ describe('a watch', () => {
     for (const lock of ['a', 'b', 'c'].map(named)) locks.found(lock, lease(lock), start);
     locks.listed('Lease', start);
     expect(rowsOf(locks)).toHaveLength(3);
-    locks.wrote(watchedWrite(named('a'), 'DELETE', null, start));
+    locks.wrote(lockWriteFromWatchEvent(named('a'), 'DELETE', null, start));
     locks.vanished(named('b'), start);
     locks.listed('ConfigMap', start);
     expect(rowsOf(locks)).toMatchObject([{ name: 'c' }]);
@@ -278,14 +281,14 @@ describe('a watch', () => {
 
 describe('rows', () => {
   /** The names that a watch prints for these successive states. */
-  function printed(sortBy: PrintOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
+  function printed(sortBy: LocksPrinterOptions['sortBy'], ...states: (readonly LockRow[])[]): string[] {
     const io = testIo();
     const printer = new LocksPrinter({ output: 'name', sortBy, allNamespaces: false, watch: true }, io);
     for (const rows of states) printer.printChanges(rows);
     return io.text.replaceAll('lease/', '').trimEnd().split('\n');
   }
 
-  it.each<[PrintOptions['sortBy'], string[]]>([
+  it.each<[LocksPrinterOptions['sortBy'], string[]]>([
     ['name', ['a', 'b', 'c']],
     ['age', ['b', 'c', 'a']],
     ['lease', ['c', 'a', 'b']],
