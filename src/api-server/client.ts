@@ -150,6 +150,7 @@ function createTransport(
   const { server = '', proxyUrl } = config.getCurrentCluster() ?? {};
   const base = new URL(server);
   const connections = new ConnectionPool(base, address);
+  const asKubeError = (error: unknown) => kubeErrorFromNetworkError(error, server, proxyUrl);
 
   /** Resolves with a successful response as soon as its headers have arrived. */
   async function open(
@@ -178,15 +179,7 @@ function createTransport(
       response.destroy();
       return open(request, deadline, true);
     }
-    const rejection = await readJson(response, request);
-    const impersonated = options.impersonate?.user;
-    throw kubeErrorFromStatus(
-      status,
-      rejection,
-      retryAfterMsOf(response),
-      warningsOf(response),
-      impersonated,
-    );
+    throw await errorOfResponse(response, request, options.impersonate?.user);
   }
 
   return {
@@ -196,7 +189,7 @@ function createTransport(
       try {
         return await readResponse(await open(request, deadline), request);
       } catch (error) {
-        throw kubeErrorFromNetworkError(error, server, proxyUrl);
+        throw asKubeError(error);
       } finally {
         deadline.dispose();
       }
@@ -210,13 +203,10 @@ function createTransport(
       try {
         const response = await open(request, deadline);
         deadline.clearTimeout();
-        return {
-          chunks: chunksOf(response, deadline, (error) => kubeErrorFromNetworkError(error, server, proxyUrl)),
-          close,
-        };
+        return { chunks: chunksOf(response, deadline, asKubeError), close };
       } catch (error) {
         deadline.dispose();
-        throw kubeErrorFromNetworkError(error, server, proxyUrl);
+        throw asKubeError(error);
       }
     },
     close: () => connections.close(),
@@ -224,6 +214,16 @@ function createTransport(
     opened: () => connections.opened,
     reconnect: (why) => connections.replace(why),
   };
+}
+
+async function errorOfResponse(
+  response: http.IncomingMessage,
+  request: KubeRequest,
+  impersonated: string | undefined,
+): Promise<KubeError> {
+  const { statusCode: status = 0 } = response;
+  const body = await readJson(response, request);
+  return kubeErrorFromStatus(status, body, retryAfterMsOf(response), warningsOf(response), impersonated);
 }
 
 async function* chunksOf(

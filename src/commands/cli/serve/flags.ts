@@ -1,4 +1,5 @@
 /** The flags of `serve` and `start`. */
+import type { Option } from 'commander';
 import { enforcementActions } from '../../../core/reasons.ts';
 import { logLevels } from '../../../reports/records/log-level.ts';
 import {
@@ -11,7 +12,17 @@ import {
 
 /** Defaults that are only mentioned in a description are applied in src/replica/config.ts. */
 function withServeFlags(command: CliCommand): CliCommand {
-  const general = [
+  command.clusterFlags();
+  command.addOption(
+    envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultLockwardenNamespace),
+  );
+  for (const option of [...generalFlags(), ...replicaFlags(), ...certificateFlags()])
+    command.addOption(option);
+  return command.hook('preAction', () => addIPv6(command));
+}
+
+function generalFlags(): Option[] {
+  return [
     envFlag('--port <port>', 'HTTPS port for reviews').default('9443'),
     envFlag('--health-port <port>', 'HTTP port for /livez, /readyz and /metrics').default('8080'),
     envFlag('--read-port <port>', 'HTTPS port of the read API for rejections and locks; off by default'),
@@ -44,7 +55,10 @@ function withServeFlags(command: CliCommand): CliCommand {
       'info',
     ),
   ];
-  const replicas = [
+}
+
+function replicaFlags(): Option[] {
+  return [
     booleanFlag(
       '--leader-elect',
       'elect one replica to manage certificates and registration; by default true, unless --webhook-url is given',
@@ -64,7 +78,10 @@ function withServeFlags(command: CliCommand): CliCommand {
       'time to drain connections; by default 100s, or 2500ms without election',
     ),
   ].map((option) => option.helpGroup('Replicas (durations such as 15s):'));
-  const certificates = [
+}
+
+function certificateFlags(): Option[] {
+  return [
     envFlag('--ca-validity <duration>', 'lifetime of a certificate authority (CA); by default 8760h'),
     envFlag('--certificate-validity <duration>', 'lifetime of a serving certificate; by default 720h'),
     envFlag('--publish-dwell <duration>', 'wait between publishing a new CA and using it; by default 30s'),
@@ -79,13 +96,6 @@ function withServeFlags(command: CliCommand): CliCommand {
       'require a client certificate from one of these CAs on the webhook port',
     ),
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
-
-  command.clusterFlags();
-  command.addOption(
-    envFlag('-n, --namespace <name>', 'lockwarden’s own namespace').default(defaultLockwardenNamespace),
-  );
-  for (const option of [...general, ...replicas, ...certificates]) command.addOption(option);
-  return command.hook('preAction', () => addIPv6(command));
 }
 
 /** The server listens on IPv6 too only if the address is the default. A user who gives 0.0.0.0 may have no firewall for IPv6. */

@@ -36,7 +36,7 @@ import { BestEffortClusterReader } from '../cluster/reading.ts';
 import type { LockProblem } from '../cluster/rows/lock-rows.ts';
 import type { LineCountsOfLogSource } from '../logs/log-evidence.ts';
 import { ClusterEvidenceReader, type ClusterDiagnosisOptions } from './cluster.ts';
-import { readEvidenceFromLogFiles } from './files.ts';
+import { readEvidenceFromLogFiles, type LogFileReadResult } from './files.ts';
 import {
   readCurrentLockProblems,
   findWorkloadsSharingOneLock,
@@ -89,17 +89,11 @@ function isAskedAbout(lock: string, { scope, logs }: DiagnoseCommandOptions): bo
 
 /** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
 export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Promise<DiagnosisReport> {
-  const { scope, logs, audit, ownNamespace, clock } = question;
-  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
-    throw usageError('give `-` once only');
+  const { scope, logs, ownNamespace, clock } = question;
   const isWanted = (lock: string): boolean => isAskedAbout(lock, question);
   const evidence = emptyDiagnosisEvidence();
-  const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
+  const files = await readFilesInto(evidence, question, isWanted);
   const inFiles = question.cluster && [...new Set(evidence.losses.map(({ lock }) => lock))];
-  const isUsable =
-    audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
-  if (!isUsable && question.cluster === null)
-    throw new LockwardenError('StorageFailed', files.caveats.join('; '));
   const sinceAgoMs = question.sinceAgoMs ?? (question.cluster && usualSinceMs);
   const cluster = await readClusterInto(evidence, question, { isWanted, sinceAgoMs: sinceAgoMs ?? 0 });
   const present =
@@ -108,14 +102,12 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     (await readCurrentLockProblems({ ...question.cluster, clock, ownNamespace }, cluster));
   const nowMs = cluster?.nowMs ?? clock.wallMs();
   const sinceMs = sinceAgoMs && nowMs - sinceAgoMs;
+  const fromMs = sinceMs ?? 0;
   const site = { ...(await siteOf(question, cluster)), ...restraintsOf(files, present?.problems) };
-  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, sinceMs ?? 0, site);
-  const lockouts = incidentsForLockedOutCandidates(
-    evidence,
-    lost,
-    (lock) => cluster?.renewedMsOf(lock) ?? null,
-  );
-  const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], sinceMs ?? 0);
+  const { incidents: lost, abandoned, otherFailures } = diagnoseLockLosses(evidence, fromMs, site);
+  const renewedMsOf = (lock: string) => cluster?.renewedMsOf(lock) ?? null;
+  const lockouts = incidentsForLockedOutCandidates(evidence, lost, renewedMsOf);
+  const incidents = withStuck([...lost, ...lockouts], cluster?.stuck ?? [], fromMs);
   const isShown = ({ lock }: { readonly lock: string }): boolean =>
     files.covers(lock) || cluster?.covers(lock) === true;
   const hidden = incidents.filter((each) => !isShown(each));
@@ -125,7 +117,7 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
       scope,
       isWanted: files.covers,
       ownNamespace,
-      sinceMs: sinceMs ?? 0,
+      sinceMs: fromMs,
     });
   const hasLock = cluster && hasLockIn(cluster, scope);
   const notFound = isLockNameIncomplete(scope.name) ? noLock : noSuchLock;
@@ -134,18 +126,14 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
   const isBlocked =
     lockouts.some(isShown) || (cluster?.losses() ?? []).some(({ ending }) => ending === 'blocked');
   const absent = (work?.concurrent.length ?? 0) > 0 || isBlocked ? [] : doubts;
+  const period = sinceMs === null ? null : { fromMs, toMs: nowMs };
   return {
     sinceMs,
     incidents: incidents.filter(isShown),
-    abandoned: abandoned.filter(
-      (each) => isShown(each) && isSince(each, sinceMs ?? 0) && mayExist(each, cluster),
-    ),
+    abandoned: abandoned.filter((each) => isShown(each) && isSince(each, fromMs) && mayExist(each, cluster)),
     findings: withoutAlreadyReportedProblems(
       [...findWorkloadsSharingOneLock(evidence, cluster).filter(isShown), ...(present?.problems ?? [])],
-      {
-        incidents,
-        abandoned,
-      },
+      { incidents, abandoned },
     ),
     otherFailures: otherFailures.filter(
       (each) => isShown(each) && !areFailuresExplainedByLockout(each, lockouts),
@@ -153,17 +141,13 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     // In a cluster, only a container that still runs is waiting.
     waiting: findCandidatesWaitingForLocks(
       evidence,
-      logs.length > 0 ? (sinceMs ?? 0) : nowMs,
+      logs.length > 0 ? fromMs : nowMs,
       cluster?.holders,
     ).filter(isShown),
     work,
     sources: [...files.sources, ...(cluster?.sources ?? [])],
-    writers: files.writers.filter(({ toMs }) => toMs >= (sinceMs ?? 0)),
-    coverage: coverageWith(
-      files.seen,
-      cluster?.coverage ?? null,
-      sinceMs === null ? null : { fromMs: sinceMs, toMs: nowMs },
-    ),
+    writers: files.writers.filter(({ toMs }) => toMs >= fromMs),
+    coverage: coverageWith(files.seen, cluster?.coverage ?? null, period),
     caveats: [
       ...files.caveats,
       ...(work?.caveats ?? []),
@@ -174,6 +158,22 @@ export async function buildDiagnosisReport(question: DiagnoseCommandOptions): Pr
     ],
     hasLock,
   };
+}
+
+async function readFilesInto(
+  evidence: DiagnosisEvidence,
+  question: DiagnoseCommandOptions,
+  isWanted: (lock: string) => boolean,
+): Promise<LogFileReadResult> {
+  const { logs, audit, clock } = question;
+  if ([...logs, ...audit.files].filter((file) => file === '-').length > 1)
+    throw usageError('give `-` once only');
+  const files = await readEvidenceFromLogFiles({ ...question, nowMs: clock.wallMs(), isWanted }, evidence);
+  const isUsable =
+    audit.files.length > 0 || files.sources.some((each) => each.electionLines + each.otherLines > 0);
+  if (!isUsable && question.cluster === null)
+    throw new LockwardenError('StorageFailed', files.caveats.join('; '));
+  return files;
 }
 
 async function readClusterInto(
@@ -234,7 +234,7 @@ async function siteOf(
 
 /** The cases in which no remedy helps. */
 function restraintsOf(
-  { overlaps }: Awaited<ReturnType<typeof readEvidenceFromLogFiles>>,
+  { overlaps }: LogFileReadResult,
   problems: readonly LockProblem[] = [],
 ): Pick<ClusterLookupsForRemedy, 'hasWorkedOn' | 'isElectionOff'> {
   return {
