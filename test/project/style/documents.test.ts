@@ -21,7 +21,7 @@ describe('docs/semantics.md', () => {
   );
 
   it('specifies every clause that the code can name', () => {
-    const union = /export type RuleClause =([\s\S]*?);/.exec(read('src/core/decision.ts'))?.[1] ?? '';
+    const union = /export type SpecClauseId =([\s\S]*?);/.exec(read('src/core/decision.ts'))?.[1] ?? '';
     const named = [...union.matchAll(/'(\w+)'/g)].map(([, clause]) => clause ?? '');
     expect(named.length).toBeGreaterThan(15);
     expect(named.filter((clause) => !specified.has(clause))).toEqual([]);
