@@ -1,8 +1,8 @@
 /**
- * Recognises a lock that has no leader because nobody needs it any more: its workload holds another lock instead, or is gone. Pure.
+ * Recognises a lock that has no leader because nobody needs the lock any more: its workload holds another lock instead, or is gone. Pure.
  *
- * A lock is matched to its workload by the names of its pods. A lockwarden replica sees only a newer lock in the same namespace, and not
- * that a workload is gone.
+ * A lock is matched to its workload by the pod names of its holders. A lockwarden replica can notice only a newer lock in the same
+ * namespace, and cannot notice that a workload is gone.
  */
 import type { Deployment } from '../../api-server/objects.ts';
 import type { Resource } from '../../api-server/paths.ts';
@@ -15,10 +15,16 @@ import { kubernetesTimestampResolutionMs } from './timing.ts';
 
 export type AbandonedLockFact = DiagnosisFactOfKind<'holds'> | DiagnosisFactOfKind<'gone'>;
 
-/** LIMIT: Kubernetes calls a rollout failed after ten minutes without progress. */
+/**
+ * LIMIT: a workload's new lock counts as the replacement of its old lock if it appears within ten minutes, the time after which Kubernetes
+ * calls a stalled rollout failed.
+ */
 const rolloutMs = 600_000;
 
-/** The API resource of each kind of workload. StatefulSets and DaemonSets fit the type of a Deployment, because all fields are optional. */
+/**
+ * The API resource from which each kind of workload is read. StatefulSets and DaemonSets can share the TypeScript type of a Deployment,
+ * because all fields of that type are optional.
+ */
 export const apiResourceByWorkloadKind: Readonly<Record<Workload['kind'], Resource<Deployment>>> = {
   Deployment: deployments,
   StatefulSet: statefulSets,
@@ -34,22 +40,31 @@ export function namespacedWorkloadKey(namespace: string, { kind, name }: Workloa
   return `${kind}/${namespace}/${name}`;
 }
 
-/** The key of the workload that a pod's name points to; null if it points to none. `pod` is `NAMESPACE/NAME`. */
+/**
+ * Returns `KIND/NAMESPACE/NAME` of the workload that a pod belongs to, guessed from the form of the pod's name; null if the name suggests
+ * no workload. `pod` is `NAMESPACE/NAME`.
+ */
 export function workloadKeyFromPodName(pod: string | null): string | null {
   const [namespace = '', name = ''] = pod?.split('/') ?? [];
   const workload = workloadOf(name);
   return workload && namespacedWorkloadKey(namespace, workload);
 }
 
-/** Whether the names of two pods show different Deployments. Other names may be those of static pods, which differ with their nodes. */
+/**
+ * Whether the names of two pods show that they belong to different Deployments. Pod names of other forms prove nothing, because static pods
+ * of one program have different names on different nodes.
+ */
 export function arePodsOfDifferentDeployments(a: string | null, b: string | null): boolean {
   const keys = [a, b].map(workloadKeyFromPodName);
-  // A log or an identity may not tell the namespace of a pod.
+  // Only the Deployments' names are compared, because a log or a holder identity may not tell the namespace of a pod.
   const [ofA, ofB] = keys.map((key) => key?.split('/')[2]);
   return keys.every((key) => key?.startsWith('Deployment/') === true) && ofA !== ofB;
 }
 
-/** Whether the names of two pods show different ReplicaSets. The pods of other workloads have no revision in their names. */
+/**
+ * Whether the names of two pods show that they belong to different ReplicaSets. False for pods of workloads other than Deployments, whose
+ * names contain no revision hash.
+ */
 export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   const [ofA = '', ofB = ''] = [a, b].map((pod) => pod.slice(pod.indexOf('/') + 1));
   const randomLength = 5;
@@ -58,7 +73,10 @@ export function arePodsOfDifferentReplicaSets(a: string, b: string): boolean {
   );
 }
 
-/** The fact that `pod` holds a live lock; empty if the pod's name shows no workload. */
+/**
+ * Builds the piece of evidence that `pod`, and so its workload, holds an unexpired lock. Returns an empty list if the pod's name suggests
+ * no workload.
+ */
 export function workloadHoldsLockFact(
   pod: string | null,
   known: Pick<DiagnosisFactOfKind<'holds'>, 'lock' | 'atMs' | 'earlierPods'>,
@@ -77,15 +95,16 @@ export function holdsLockFactFromLockState(
 }
 
 /**
- * Whether the workload now uses another lock instead of the lost one. A lock that was in use at the same time does not count, because
- * shards hold one lock each.
+ * Whether the workload that lost a lock has moved to another lock, as when a rollout renames the lock. A lock that was in use at the same
+ * time as the lost lock does not count, because the shards of a workload hold one lock each.
  */
 export function hasWorkloadMovedToOtherLock(
   holding: DiagnosisFactOfKind<'holds'>,
   { lock, pod, atMs, vacantMs }: Pick<LockLoss, 'lock' | 'pod' | 'atMs' | 'vacantMs'>,
 ): boolean {
   const { workload, holderPod, earlierPods, seenMs = Infinity } = holding;
-  // The other lock may have been given up since, as when a renaming is undone.
+  // An old sighting of the workload's other lock proves nothing: the workload may have given that lock up since, as when a renaming is
+  // rolled back.
   if (seenMs < (vacantMs ?? atMs)) return false;
   if (pod === null || holding.lock === lock || workload !== workloadKeyFromPodName(pod)) return false;
   const laterMs = holding.atMs + kubernetesTimestampResolutionMs - atMs;

@@ -1,4 +1,6 @@
-/** Says for each cause what to change, and for an unknown one which evidence would tell. Pure. */
+/**
+ * The advice for each cause of a lost lock: what the user should change or, if the cause is unknown, which evidence would reveal it. Pure.
+ */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { annotationLockKinds } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
@@ -18,7 +20,10 @@ import { webhookOrPolicyNamedInError, connectFailureMessagePattern } from './fai
 import { isLockNameIncomplete, describePartlyNamedLock } from './lock-names.ts';
 import { slowEtcdReadThresholdMs } from './meanwhile.ts';
 
-/** A hint for Leases of Apache Camel. The evidence has no labels, so they are recognised by Camel's default name. */
+/**
+ * Returns an extra sentence of advice if the Lease belongs to Apache Camel. The evidence has no labels, so Camel's Leases are recognised by
+ * their default name prefix.
+ */
 function ifCamel({ lock }: LockLoss): string {
   return /^lease\/[^/]+\/leaders-/.test(lock)
     ? ' Camel does this on purpose if the holder is not ready.'
@@ -100,7 +105,7 @@ export const adviceByLockLossCause: Readonly<
   Unknown: missing,
 };
 
-/** The webhook or policy that any of the evidence names. */
+/** Names the admission webhook or admission policy that blocked requests for the lock; null if no error or log line names any. */
 export function nameOfBlockingWebhookOrPolicy(around: LockLossCircumstances): string | null {
   const witnesses = [
     mostInformativeFailedRequest(around),
@@ -128,7 +133,8 @@ function grant(around: LockLossCircumstances): string {
   if (message.includes('managed-namespaces-limitation'))
     return 'GKE Autopilot manages this namespace, and no role helps. Configure the program to keep its lock in its own namespace.';
   const { lock } = around.loss;
-  // A client may keep one election in two objects, and lack the permissions for only one.
+  // The advice names the resource from the Forbidden error, because a client may keep one election in two objects (a ConfigMap and a Lease)
+  // and lack permissions for only one of them.
   const [, verb = '', resource] =
     new RegExp(String.raw`cannot (\w+) (?:resource ")?(${lockKindPatterns.resource})`).exec(message) ?? [];
   const verbs = [...new Set(['get', 'create', 'update', verb || 'get'])].join(', ');
@@ -155,7 +161,10 @@ function previousLog({ loss, end }: LockLossCircumstances): string {
   return `: \`kubectl logs --previous -n ${namespace ?? ''} ${name} -c ${end.container}\``;
 }
 
-/** Whether silence in an audit log is the only sign of an outage. */
+/**
+ * Whether the only evidence of an API server outage is a period without writes in an audit log. A missing piece of the audit log would look
+ * the same.
+ */
 export function isOutageOnlyAuditLogSilence({
   outage,
   failures,
@@ -183,7 +192,10 @@ function checkControlPlane(around: LockLossCircumstances): string {
     : 'Check the API server and etcd at that time.';
 }
 
-/** The advice to remove a leader annotation that cannot be parsed. Without it, the lock is free for the next candidate. */
+/**
+ * Returns the advice to remove a leader annotation that cannot be parsed. Once the annotation is removed, the next candidate can take the
+ * lock.
+ */
 export function unparsableLeaderAnnotationAdvice(lock: string): string {
   const [kind = '', namespace = '', name = ''] = lock.split('/');
   const object = annotationLockKinds.some((each) => each.toLowerCase() === kind) ? kind : 'configmap';
@@ -199,7 +211,7 @@ export function unparsableLeaderAnnotationAdvice(lock: string): string {
   return `Nobody can lead until the record is removed: \`${command}\`${other}. Find what wrote it, such as a deployment tool or a restore.`;
 }
 
-/** The advice for a loss of unknown cause: which further evidence would reveal the cause. */
+/** Returns the advice for a lock that was lost for an unknown reason: which further evidence would reveal the reason. */
 function missing(around: LockLossCircumstances): string {
   const { loss, end } = around;
   if (loss.owner !== undefined) return waitForOwner(loss.owner);
@@ -221,11 +233,15 @@ function missing(around: LockLossCircumstances): string {
   return wouldTell(around, holderLog, 'the status of its pod', auditLog);
 }
 
-// Events, `replay` and `review` show this advice too, so it names the command that has the flag.
+// The advice names `diagnose` together with its flag, because the same advice also appears in Events and in the output of `replay` and
+// `review`.
 const holderLog = 'the holder’s log (diagnose --log)';
 const auditLog = 'the audit log (diagnose --audit-log)';
 
-/** A sentence that names the sources that would reveal the cause, apart from the logs that were read already. */
+/**
+ * Returns a sentence that tells the user which sources of evidence would reveal why the lock was lost, leaving out the logs that were read
+ * already.
+ */
 function wouldTell({ isAudited, loss }: LockLossCircumstances, ...sources: readonly string[]): string {
   const read = [isAudited && auditLog, loss.process !== null && holderLog];
   const unread = sources.filter((each) => !read.includes(each));
@@ -245,7 +261,8 @@ function behindFailures(around: LockLossCircumstances): string {
     return 'The error above is incomplete, or none of the usual ones. The lines around it in the log may say more.';
   if (connectFailureMessagePattern.test(message))
     return 'The pod could not connect. Check its network (NetworkPolicies, DNS, kube-proxy); the logs of other leaders would tell whether the API server was away.';
-  // Admission never sees a read, nor a request that the client did not send.
+  // A slow webhook is a suspect only if a write timed out: admission never sees a read, nor a request that the client's rate limiter held
+  // back.
   const hasWritten = around.failures.some(
     (each) => !each.isRead && isUnansweredRequest(each) && !each.message.includes('rate limiter'),
   );

@@ -1,6 +1,6 @@
 /**
- * Collects the evidence of lost locks from the requests in an audit log, which must come in time order. The history of a lock says how its
- * terms ended. This adds what only an audit log shows: the requests that failed, and when the API server worked. Never throws.
+ * Collects evidence about lost locks from the requests in an audit log, which must come in time order. Besides the ends of leadership
+ * terms, it records what only an audit log shows: the requests that failed, and the periods in which the API server worked. Never throws.
  */
 import { describeLock, type LockRef } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
@@ -46,11 +46,14 @@ type Failure = DiagnosisFactOfKind<'failed'>;
 export interface AuditedRequestTimes {
   readonly arrivedMs: number;
   readonly doneMs: number;
-  /** Where the API server spent the time. It logs this only for slow requests. */
+  /**
+   * How many milliseconds the request spent in the API server's queue, in webhooks and in etcd. The audit log has these figures only for
+   * slow requests.
+   */
   readonly spentMs: Readonly<Record<'queue' | 'webhooks' | 'etcd', number>>;
 }
 
-/** A lock after a write. `key` is `lease/NAMESPACE/NAME`. */
+/** A lock, with its history of holders after an audited write. `key` is `lease/NAMESPACE/NAME`. */
 interface WrittenLock {
   readonly lock: LockRef;
   readonly key: string;
@@ -63,11 +66,11 @@ export interface FailedLockRequestInAuditLog extends AuditedRequestTimes {
   readonly status: number;
   readonly message: string;
   readonly isRead: boolean;
-  /** The holder in the object that was sent; empty if the log has none. */
+  /** The holder identity in the body of the failed request; empty if the audit log does not have it. */
   readonly sentHolder: string;
 }
 
-/** Consecutive writes of one client to a lock, for which the audit log has no request bodies. */
+/** A run of consecutive writes by one client to a lock, which the audit log shows without request bodies. */
 export interface ConsecutiveLockWritesByClient {
   readonly lock: string;
   readonly writer: string;
@@ -78,48 +81,69 @@ export interface ConsecutiveLockWritesByClient {
 
 interface Followed {
   history: LockLeadershipHistory;
-  /** The latest writes that the audit log shows without their request bodies. */
+  /** The latest run of one client's writes to this lock that the audit log shows without request bodies. */
   blind: ConsecutiveLockWritesByClient | null;
-  /** When the lock was created; 0 if the log does not show that. */
+  /** When the lock was created, in Unix milliseconds; 0 if the audit log does not show the creation. */
   createdMs: number;
-  /** Whether the last write deleted the lock after it had been released. */
+  /** Whether the last write to the lock was a deletion that followed a release. */
   isCleanedUp: boolean;
-  /** The last pods that have written the lock as its holders. */
+  /** The most recent pods that have written the lock as its holder, oldest first. */
   pods: readonly string[];
-  /** The users that have held the lock, or whose requests for it failed. */
+  /** The Kubernetes user names that have held the lock, or whose requests for the lock failed. */
   readonly users: Set<string>;
-  /** The failed requests since the last renewal. */
+  /** The requests for the lock that have failed since its last renewal. */
   failures: Failure[];
 }
 
-/** LIMIT: as many locks as `replay` follows, and more losses and failures than anybody reads. */
+/**
+ * LIMIT: to bound memory, 20,000 locks are tracked, as in `lockwarden replay`, and 200,000 lost locks or failed requests are kept, which is
+ * more than anybody reads.
+ */
 const [locksMax, foundMax] = [20_000, 200_000];
-/** LIMIT: more failed requests than a leader and a few candidates make within a lease. Beyond these, only the latest is kept. */
+/**
+ * LIMIT: the number of failed requests kept per lock between two renewals, which is more than a leader and a few candidates make within a
+ * lease. Of any further failures, only the latest is kept.
+ */
 const failuresMax = 60;
-/** LIMIT: it takes three silent leaders to show an outage, because two may stop together by chance, or with their node. */
+/**
+ * LIMIT: a period without writes counts as an API server outage only if three leaders missed a renewal in it, because two may stop together
+ * by chance, or with their node.
+ */
 const silentLeadersMin = 3;
-/** LIMIT: a shorter time without writes is no outage. The shortest outage that costs a usual leader its lock is twice as long. */
+/**
+ * LIMIT: a period without lock writes must last five seconds to count as an API server outage. The shortest outage that costs a typical
+ * leader its lock is twice as long.
+ */
 const holeMinMs = 5_000;
-/** LIMIT: a request is slow if it takes longer than lockwarden's own timeout, though less than the five seconds that client-go waits. */
+/**
+ * LIMIT: an audited request counts as slow from three seconds on, which is longer than lockwarden's webhook timeout and shorter than the
+ * five seconds that client-go waits.
+ */
 const slowMs = 3_000;
-/** LIMIT: enough former holders to include those from before a rollout. */
+/** LIMIT: this many holder pods are remembered per lock, enough to include the holders from before a rollout. */
 const podsMax = 8;
-/** LIMIT: usual clients renew five times in a lease, and the slowest of them every 26 s. */
+/**
+ * LIMIT: an unknown lease duration is estimated as five renewal intervals of at most 30 s, because typical clients renew five times per
+ * lease, and the slowest every 26 s.
+ */
 const [renewalsPerLease, retryMaxMs] = [5, 30_000];
 
 export class AuditLogEvidenceCollector {
   readonly writers: ConsecutiveLockWritesByClient[] = [];
   readonly #evidence = emptyDiagnosisEvidence();
   readonly #followed = new Map<string, Followed>();
-  /** The pods that have written a lock. The deletions of all others are of no interest. */
+  /** The pods that have written a lock. Only deletions of these pods are recorded as evidence. */
   readonly #pods = new Map<string, true>();
   readonly #goneWorkloads = new Map<string, DiagnosisFactOfKind<'gone'>>();
   readonly #contact = new ApiServerAvailability({ isAudited: true, periodsMax: 100_000 });
   readonly #ownNamespace: string;
-  /** When a webhook last rejected a request, or failed. It may stop all writes while the API server works. */
+  /**
+   * When admission last rejected or failed a request for a lock. A webhook can stop all lock writes while the API server works, so the
+   * silence around that time is not taken for an outage.
+   */
   #admissionMs = 0;
   #slowEtcdMs = 0;
-  /** Whether requests were left out, because there were too many losses or failures. */
+  /** Whether evidence from the audit log was dropped, because the log had too many lost locks or failed requests. */
   isCut = false;
 
   constructor(ownNamespace: string) {
@@ -135,17 +159,22 @@ export class AuditLogEvidenceCollector {
   }
 
   /**
-   * The locks that a ServiceAccount of the namespace has held, or failed to get. Every audit log names the ServiceAccount, but not the pod.
+   * Returns the locks that any ServiceAccount of the namespace has held, or failed to get. ServiceAccounts are used because every audit log
+   * names them, but not every audit log names pods.
    */
   locksUsedFrom(namespace: string): readonly string[] {
     const isOwn = (user: string): boolean => user.startsWith(`system:serviceaccount:${namespace}:`);
     return [...this.#followed].filter(([, { users }]) => [...users].some(isOwn)).map(([key]) => key);
   }
 
-  /** Notes that the API server has stored a write to any lock or heartbeat. Call this before `wrote`. */
+  /**
+   * Records that the API server stored a write to any lock or liveness Lease, as evidence that the API server worked at that time. Call
+   * this before `wrote`.
+   */
   stored(times: AuditedRequestTimes): void {
     this.#timed(times);
-    // A write that took seconds does not show that a leader could have renewed.
+    // Only a fast write counts as evidence of a working API server: a write that took seconds does not show that a leader could have
+    // renewed in time.
     if (times.doneMs - times.arrivedMs < slowMs) this.#served(times.doneMs);
   }
 
@@ -166,7 +195,7 @@ export class AuditLogEvidenceCollector {
         withFailures(lockLossFromTermChange(key, change), change.from, followed.failures, change.atMs),
       );
 
-    // A release or an edit does not show that anybody can lead.
+    // Only an acquisition or a renewal ends a run of failed requests: a release or an edit of the lock does not show that anybody can lead.
     if (term !== null && (term.release !== null || term.renewedMs !== atMs)) return;
     if (!hasLease(before) && followed.failures.some((each) => each.pod === pod)) {
       const blocked = blockedLoss(key, followed.failures);
@@ -218,7 +247,7 @@ export class AuditLogEvidenceCollector {
     else this.#goneWorkloads.delete(workload);
   }
 
-  /** Returns all evidence at the end of the audit log, whose last event is from `endMs`. */
+  /** Returns all evidence that was collected, once the whole audit log is read. `endMs` is the time of the log's last event. */
   evidence(endMs: number): DiagnosisEvidence {
     const { losses, facts } = this.#evidence;
     const all = [...this.#followed];
@@ -276,7 +305,10 @@ export class AuditLogEvidenceCollector {
     this.#add('facts', { kind: 'sign', atMs: doneMs, about: 'etcd', pod: null, message });
   }
 
-  /** A write was stored. If it is the first for a while, and several leaders were due meanwhile, the API server was away. */
+  /**
+   * Records that the API server stored a write at `atMs`. If no write was stored for a while before, although several leaders were due to
+   * renew, that period is recorded as an API server outage.
+   */
   #served(atMs: number): void {
     const lastMs = this.#contact.servedMs ?? atMs;
     if (atMs - lastMs >= holeMinMs && this.#admissionMs < lastMs) {
@@ -294,7 +326,7 @@ export class AuditLogEvidenceCollector {
   }
 }
 
-/** Whether the term has a lease that can expire. A lock record without a duration has none. */
+/** Whether a holder's term has a lease that can expire. False for a lock record without a lease duration. */
 function hasLease(term: LeadershipTerm | null): boolean {
   return term !== null && term.leaseMs !== Infinity;
 }
@@ -320,7 +352,8 @@ function lossAtEnd(
 ): LockLoss | null {
   const term = mostRecentlyRenewedTerm(history);
   if (term === null || !hasLease(term)) return blockedLoss(key, failures);
-  // A lock that is deleted and not created again was cleaned up. If the log has no request bodies, every known release is a deletion.
+  // A lock that is deleted and not created again was cleaned up, not lost. In an audit log without request bodies, the only releases that
+  // can be recognised are deletions.
   if (term.release !== null && (term.release.by === 'deleter' || term.record === null)) return null;
   if (isCleanedUp && failures.length === 0) return null;
   const isHidden = history.contest?.rivals.some((each) => mayHaveTaken(each, term, endMs)) === true;
@@ -336,9 +369,9 @@ function lossAtEnd(
 }
 
 /**
- * Adds the period of the holder's failed renewals to a loss whose lease duration is unknown, if the lock was not renewed until `untilMs`.
- * Otherwise only the failures within client-go's usual 15 s would count, and slower leaders have not even tried by then. If the renewals
- * have not shown how often the holder renews, its first failure does.
+ * Attaches the period of the holder's failed renewals to a lost lock whose lease duration is unknown, if the lock was not renewed until
+ * `untilMs`. Without that period, only failures within client-go's default lease of 15 s would count, and slower leaders have not even
+ * tried by then. If the holder's renewal interval is unknown, the time until its first failure serves as that interval.
  */
 function withFailures(
   loss: LockLoss | null,
@@ -359,14 +392,17 @@ function withFailures(
 }
 
 /**
- * Whether another client's later write, logged without its body, may have been a takeover. Once that client's lease is over too, the ending
- * `silent` is true anyway, but `expired` is not.
+ * Whether another client's later write, which was audited without its request body, may have been a takeover. If so, the lock cannot be
+ * reported as expired. It can still be reported that writes have stopped, once the other client's lease is over too.
  */
 function mayHaveTaken(rival: LeadershipTerm, term: LeadershipTerm, endMs: number): boolean {
   return rival.renewedMs > term.renewedMs && (term.record !== null || !hasLeaseOfTermExpiredAt(rival, endMs));
 }
 
-/** The loss for a lock that nobody was seen to hold, if a candidate was rejected more than once, or failed for a minute. */
+/**
+ * Reports a blocked candidate for a lock that nobody was seen to hold, if requests were rejected more than once or kept failing for a
+ * minute. Null otherwise.
+ */
 function blockedLoss(lock: string, failures: readonly Failure[]): LockLoss | null {
   const lasting = failures.filter(({ error }) => isPermanentError(error));
   const recent = failures.slice(-4).map(({ atMs }) => atMs);
@@ -394,8 +430,8 @@ const errorsBySpent = [
 ] as const;
 
 /**
- * The kind of error of a failed request; null if it is part of a normal election. For a timeout, the audit log tells where the request
- * hung, which the client never learns.
+ * Classifies the error of an audited request; null if the error is part of a normal election, such as a conflict. For a timeout, the audit
+ * log tells whether the request hung in a queue, a webhook or etcd, which the client never learns.
  */
 function errorOf({ status, message, spentMs }: FailedLockRequestInAuditLog): {
   readonly error: LockRequestErrorKind | null;

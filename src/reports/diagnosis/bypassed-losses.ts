@@ -1,6 +1,6 @@
 /**
- * Finds the terms that were ended by a write that bypassed lockwarden. A replica that has not checked a deletion takes it for a cleanup,
- * and reports no loss. Pure.
+ * Finds the leadership terms that were ended by a write which the API server stored without lockwarden's approval. Replicas do not report
+ * all of these, because a replica takes a deletion that it has not checked for a cleanup. Pure.
  */
 import type { LockLossCircumstances } from './circumstances.ts';
 import { causesOfLockLoss } from './classify.ts';
@@ -14,14 +14,20 @@ import {
 type Bypass = DiagnosisFactOfKind<'bypass'>;
 
 /**
- * The bypassing writes that end a term. The holder's next renewal undoes any other one, unless somebody takes the lock, and a replica
- * reports that loss itself.
+ * The kinds of write that end a holder's term when they get past the webhook unchecked. Any other such write is undone by the holder's next
+ * renewal, unless somebody takes the lock, and a replica reports that takeover itself.
  */
 const endsOfTerms: readonly Bypass['change'][] = ['delete', 'create', 'takeover'];
-/** LIMIT: the steps of one theft lie within a lease, and few leases are longer. */
+/**
+ * LIMIT: unchecked writes against the same holder count as steps of one theft if they lie within a minute. A theft happens within one
+ * lease, and few leases are longer.
+ */
 const sameTermMs = 60_000;
 
-/** One loss for each term that a bypass has ended, unless it is an incident in `known`. */
+/**
+ * Returns one lost lock for each leadership term that was ended by a write that got past the webhook unchecked, unless an incident in
+ * `known` already covers that term.
+ */
 export function lockLossesFromWebhookBypasses(
   facts: readonly DiagnosisFact[],
   known: readonly LockLossCircumstances[],
@@ -33,7 +39,7 @@ export function lockLossesFromWebhookBypasses(
     .flatMap(lossIn);
 }
 
-/** Groups the bypasses that concern one term, oldest first. */
+/** Groups the writes that got past the webhook unchecked by the holder's term that they affected, oldest first. */
 function termsOf(bypasses: readonly Bypass[]): readonly (readonly Bypass[])[] {
   const terms: Bypass[][] = [];
   const latest = new Map<string, Bypass[]>();

@@ -1,4 +1,7 @@
-/** Finds the candidates of each lock: from its terms, from failed requests, from the logs of waiting pods, and from their workloads. Pure. */
+/**
+ * Finds the pods that compete for each lock: past and present holders, pods whose requests failed, pods whose logs show them waiting, and
+ * the other pods of their workloads. Pure.
+ */
 import type { Pod } from '../../api-server/objects.ts';
 import { parseLockRef } from '../../core/lock.ts';
 import { identityContainsNodeName } from '../../core/pod-names.ts';
@@ -17,10 +20,10 @@ import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { mergeDuplicateLockLosses } from './merge.ts';
 import { namespacedPodName, defaultTerminationGracePeriodMs } from './pod-facts.ts';
 
-/** A pod in a list from the cluster. One that has finished, or is being deleted, is `gone`. */
+/** A pod that was listed in the cluster, with its workload and node. Its state is `gone` if the pod has finished or is being deleted. */
 export interface PodWithWorkloadAndState extends Pick<ElectionCandidatePod, 'pod' | 'workload'> {
   readonly state: 'runs' | 'gone';
-  /** Empty if it is not known. */
+  /** The name of the pod's node; empty if it is not known. */
   readonly node: string;
 }
 
@@ -35,14 +38,15 @@ export function podWithWorkloadAndState(pod: Pod): PodWithWorkloadAndState {
   };
 }
 
-/** The workload that makes a pod; null for a single pod. */
+/** The kind and name of the workload that controls a pod, such as its Deployment; null for a bare pod or a static pod. */
 export function workloadOwningPod({
   metadata,
 }: Pod): { readonly kind: string; readonly name: string } | null {
   const { labels = {}, ownerReferences = [] } = metadata ?? {};
   const { kind = 'Node', name = '' } = ownerReferences.find(({ controller }) => controller === true) ?? {};
-  // The owner of static pods is their node, and they have nothing else in common.
+  // The ownerReference of a static pod is its Node, which is no workload: the static pods of one node have nothing else in common.
   if (kind === 'Node') return null;
+  // The Deployment's name is the ReplicaSet's name without the pod-template-hash.
   // SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/ (a ReplicaSet is named DEPLOYMENT-HASH)
   const hash = `-${labels['pod-template-hash'] ?? ''}`;
   return kind === 'ReplicaSet' && name.endsWith(hash)
@@ -50,7 +54,10 @@ export function workloadOwningPod({
     : { kind, name };
 }
 
-/** The key of the workload that owns a pod. It equals `workloadKeyOf` wherever the pod's name shows its owner. */
+/**
+ * Returns `KIND/NAMESPACE/NAME` of the workload in a pod's ownerReferences. The result equals the key that is guessed from the pod's name,
+ * wherever that name shows the owner.
+ */
 function ownerKeyOf(pod: Pod): string {
   const owner = workloadOwningPod(pod);
   if (owner === null) return `Pod/${namespacedPodName(pod)}`;
@@ -59,7 +66,7 @@ function ownerKeyOf(pod: Pod): string {
   return byName ?? `${kind === 'DaemonSet' ? 'Generated' : kind}/${pod.metadata?.namespace ?? ''}/${name}`;
 }
 
-/** Whether a candidate that is not gone has waited for the lock, or failed to get it, since `sinceMs`. */
+/** Whether any candidate pod that may still exist has waited for the lock, or failed to get it, since `sinceMs`. */
 export function isLockWantedByCandidate(
   candidates: readonly ElectionCandidatePod[],
   sinceMs: number,
@@ -69,7 +76,10 @@ export function isLockWantedByCandidate(
   );
 }
 
-/** The candidate that a fact shows, as far as the fact alone tells. A conflict and a rejected second pod are parts of a working election. */
+/**
+ * Returns the candidate that one piece of evidence reveals: a pod that waits for the lock, or whose request failed. A conflict and the
+ * rejection of a second pod with the holder's identity are ignored, because both occur in a working election.
+ */
 export function candidateShownByFact(fact: DiagnosisFact): readonly ElectionCandidatePod[] {
   if (fact.kind === 'stands')
     return [{ ...signOf(fact.pod ?? '', 'waited', fact.atMs), waitsFor: fact.waitsFor }];
@@ -89,7 +99,10 @@ function signOf(pod: string, did: ElectionCandidatePod['did'], atMs: number): El
   };
 }
 
-/** The candidates of each lock. `isListed` tells whether `pods` has all pods of a namespace. By default, one pod of it implies that. */
+/**
+ * Returns the candidate pods of each lock in the evidence. `isListed` tells whether `pods` contains all pods of a namespace; by default,
+ * that is assumed for every namespace that occurs in `pods`.
+ */
 export function findCandidatesByLock(
   found: DiagnosisEvidence,
   pods: readonly PodWithWorkloadAndState[] = [],
@@ -125,7 +138,10 @@ interface LockEvidence {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/** LIMIT: a DaemonSet may have thousands of pods, and a lock for each of them. */
+/**
+ * LIMIT: at most this many pods of one workload are added as candidates of a lock, because a DaemonSet may have thousands of pods, and a
+ * lock for each of them.
+ */
 const replicasMax = 200;
 
 function candidatesOf(evidence: LockEvidence, census: Census): readonly ElectionCandidatePod[] {
@@ -160,7 +176,8 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
     ...taken.map(({ pod, atMs, untilMs }) => signOf(pod ?? '', 'held', untilMs ?? atMs)),
     ...losses.map(({ pod, ending, atMs, next }) => {
       const did = ending === 'blocked' ? 'failed' : ending === 'waiting' ? 'waited' : 'held';
-      // A frozen holder notices its loss only after the next term has begun.
+      // A former holder is dated before its successor's takeover, because a frozen holder notices that it lost the lock only after that
+      // takeover.
       return signOf(pod ?? '', did, Math.min(atMs, (next?.atMs ?? Infinity) - 1));
     }),
   ];
@@ -173,7 +190,10 @@ function signsIn(evidence: LockEvidence): readonly ElectionCandidatePod[] {
   return [...past, { ...signOf(holder, 'held', lastMs), isHolder: true }];
 }
 
-/** The term in the stored lock, if its holder renews it. */
+/**
+ * Returns the acquisition by the holder that the lock object in the cluster names; null if that holder has stopped renewing, or the object
+ * was not read.
+ */
 function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
   const stored = taken.find(({ untilMs }) => untilMs !== undefined);
   const isOver = losses.some(
@@ -183,8 +203,8 @@ function liveTermOf({ taken, losses }: LockEvidence): LockAcquisition | null {
 }
 
 /**
- * The holder as a candidate, if it is no known pod, such as a program on a laptop. Many identities name no pod, so such a holder counts
- * only if all pods of a workload wait for the lock.
+ * Returns the current holder as a candidate if the holder is no known pod, such as a program on a laptop. Many identities of pods name no
+ * pod either, so the holder counts as such an outsider only if all pods of a workload are waiting for the lock.
  */
 function outsiderOf(
   evidence: LockEvidence,
@@ -197,7 +217,8 @@ function outsiderOf(
   const waiting = signs.filter(
     ({ did, state, workload }) => did === 'waited' && state === 'runs' && workload !== own?.workload,
   );
-  // The pod that a new one replaces may renew for its grace period.
+  // The waiting pods must have run for a whole grace period, because the holder could otherwise be a terminating pod that they replace,
+  // which may renew for that long.
   const startedMs = untilMs - defaultTerminationGracePeriodMs;
   const isOutlasted = ({ pod }: PodWithWorkloadAndState): boolean =>
     waiting.some((each) => each.pod === pod) && census.ranBetween(pod, startedMs, startedMs);
@@ -207,8 +228,8 @@ function outsiderOf(
 }
 
 /**
- * Whether the lock is used as a mutex. A leader renews its lock and releases it only on exit, but the user of a mutex releases it and runs
- * on.
+ * Whether the lock is used as a mutex rather than for leader election. A leader renews its lock and releases it only on exit, whereas the
+ * user of a mutex releases the lock and keeps running.
  */
 function isMutex({ losses, taken, facts }: LockEvidence, census: Census): boolean {
   if (![...losses, ...taken].some(({ isElection }) => isElection))
@@ -227,13 +248,16 @@ function namespaceOf(pod: string): string {
   return pod.slice(0, Math.max(0, pod.indexOf('/')));
 }
 
-/** Looks up whether pods and workloads still exist, and when they ran. */
+/** Looks up whether the pods and workloads of a lock's candidates still exist, and when the pods ran. */
 class Census {
   readonly #pods: ReadonlyMap<string, PodWithWorkloadAndState>;
   readonly #byWorkload: ReadonlyMap<string, readonly PodWithWorkloadAndState[]>;
-  /** The workloads of listed pods, by what their names show. Kubernetes cuts long names, and operators name pods as they like. */
+  /**
+   * Maps the workload that a listed pod's name suggests to the workload that really owns the pod. The two can differ, because Kubernetes
+   * truncates long names, and operators name pods as they like.
+   */
   readonly #owners: ReadonlyMap<string | null, string>;
-  /** The facts about each pod and each workload. */
+  /** The collected evidence about each pod and each workload, by the key of that pod or workload. */
   readonly #facts: ReadonlyMap<string, readonly DiagnosisFact[]>;
   readonly #isListed: (namespace: string) => boolean;
 
@@ -252,7 +276,7 @@ class Census {
     this.#isListed = isListed;
   }
 
-  /** Adds the pod's owner and state. */
+  /** Returns the candidate with the workload that owns its pod, and with the pod's state: running, gone or unknown. */
   placed(sign: ElectionCandidatePod): ElectionCandidatePod {
     const listed = this.#pods.get(sign.pod);
     if (listed !== undefined) return { ...sign, workload: listed.workload, state: listed.state };
@@ -284,8 +308,8 @@ class Census {
   }
 
   /**
-   * Whether the candidate's workload has got another lock since, as when its lock was renamed. False for a pod that still runs and tries to
-   * get this lock.
+   * Whether the candidate's workload has since moved to another lock, as when a rollout renamed the lock. False for a pod that still runs
+   * and tries to get the old lock.
    */
   hasMovedOn(lock: string, { pod, did, atMs, state, isHolder }: ElectionCandidatePod): boolean {
     if (isHolder === true || (state !== 'gone' && did !== 'held')) return false;

@@ -1,4 +1,4 @@
-/** Picks the facts that bear on one loss, by lock, pod and time. Pure. */
+/** Selects, by lock, pod and time, the evidence that is relevant to one holder's loss of its lock. Pure. */
 import { mergeOverlappingPeriods } from '../records/coverage.ts';
 import {
   arePodsOfDifferentDeployments,
@@ -26,85 +26,125 @@ import {
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 
-/** One loss of a lock, with the facts from which its cause is found. */
+/** One holder's loss of its lock, with the related evidence from which the cause is determined. */
 export interface LockLossCircumstances {
   readonly loss: LockLoss;
-  /** The lease duration, or client-go's default if it is not known. */
+  /** The lease duration of the lost lock, or client-go's default of 15 s if it is not known. */
   readonly leaseMs: number;
-  /** By this time a healthy holder would have renewed again; null if the last renewal is not known. */
+  /** The time by which a healthy holder would have renewed the lock again; null if the time of the last renewal is not known. */
   readonly dueMs: number | null;
-  /** The holder's requests that failed between its last renewal and the loss, oldest first. */
+  /** The holder's requests that failed between its last renewal and the loss of the lock, oldest first. */
   readonly failures: readonly Failure[];
-  /** The requests of other processes that failed in the same period. */
+  /** The requests of other processes, for any lock, that failed while this holder could not renew. */
   readonly othersFailed: readonly Failure[];
-  /** The requests for this lock that failed then or soon after, of any candidate. Their errors may say more than a timeout. */
+  /**
+   * The requests of any candidate for this lock that failed while the holder could not renew, or soon after. Their errors may name the
+   * cause where the holder saw only a timeout.
+   */
   readonly aftermath: readonly Failure[];
-  /** The lines that show a fault of etcd, a webhook or the API server at that time. */
+  /** The log lines that show a fault of etcd, a webhook or the API server around the time at which the lock was lost. */
   readonly signs: readonly DiagnosisFactOfKind<'sign'>[];
-  /** A replica's observations while the renewal was late. */
+  /**
+   * The control plane's health as a lockwarden replica measured it while the holder's renewal was late: the latency of reads, and whether
+   * other leaders renewed on time.
+   */
   readonly meanwhile: DiagnosisFactOfKind<'meanwhile'> | null;
-  /** The write that ended the term, if it bypassed lockwarden. */
+  /** The write that ended the holder's term, if the API server stored that write without lockwarden's approval. */
   readonly bypass: DiagnosisFactOfKind<'bypass'> | null;
-  /** The kubelet's kill of a container of the holder for a failed probe, before the next holder came. */
+  /**
+   * The kubelet's killing of the holder's container after a failed liveness or startup probe, if that happened before the next holder took
+   * the lock.
+   */
   readonly probeKill: DiagnosisFactOfKind<'probeKill'> | null;
-  /** Whether the holder's process still wrote as the leader a whole lease after another one had begun to lead. */
+  /** Whether the holder's process still tried to renew as the leader a whole lease after another process had begun to lead. */
   readonly hasLedOn: boolean;
-  /** The last request for this lock that failed, of any candidate. */
+  /** The most recent failed request for this lock, by any candidate. */
   readonly lastFailure: Failure | null;
-  /** The requests that were rejected while the lock was free, if a candidate has taken it since. Oldest first. */
+  /**
+   * The requests that RBAC or admission rejected while the lock was free, oldest first. Empty unless a candidate has taken the lock since.
+   */
   readonly rejections: readonly Failure[];
-  /** The first termination of a container of the holder since it was known to hold the lock. */
+  /** The first termination of a container in the holder's pod after the holder was last known to hold the lock. */
   readonly end: DiagnosisFactOfKind<'ended'> | null;
-  /** A deletion of the holder's pod that came before renewals stopped. */
+  /** The deletion of the holder's pod, if the pod was deleted before its renewals stopped. */
   readonly deletion: DiagnosisFactOfKind<'deleted'> | null;
-  /** Whether `end` is a kill so close to the pod's deletion that either may have come first. */
+  /** Whether the holder's container was killed so close to the deletion of its pod that the timestamps cannot tell which came first. */
   readonly isKilledNearDeletion: boolean;
-  /** Until when the processes that held the lock are known to have run. */
+  /** The latest time at which the containers of the holder's pod are known to have still run without a restart. */
   readonly ranUntilMs: number | null;
-  /** The longest silence of the holder's node that began with the loss. */
+  /** The longest period in which the holder's node did not renew its node Lease, starting around the time at which the lock was lost. */
   readonly nodeSilence: DiagnosisFactOfKind<'node'> | null;
-  /** Whether the holder's node has reported since the last renewal, so that the pod's status is current. Null if the node has no Lease. */
+  /**
+   * Whether the holder's node has renewed its node Lease since the holder's last renewal, which shows that the pod's status is current.
+   * Null if the node has no Lease.
+   */
   readonly hasNodeReported: boolean | null;
-  /** An outage that began before the next renewal was due. */
+  /** An outage of the API server that began before the holder's next renewal was due. */
   readonly outage: DiagnosisFactOfKind<'outage'> | null;
-  /** Set if the API server served others while the lease expired. */
+  /** Set if the API server was seen to serve other clients during the time in which the holder failed to renew. */
   readonly served: DiagnosisFactOfKind<'served'> | null;
-  /** Whether an audit log of that time was read. */
+  /** Whether the evidence includes an audit log that covers the time at which the lock was lost. */
   readonly isAudited: boolean;
-  /** Set if the lock is vacant, its workload no longer needs it, and no candidate wants it. */
+  /**
+   * The evidence that the lock is abandoned: nobody holds it, its workload is gone or uses another lock, and no candidate wants it. Null
+   * otherwise.
+   */
   readonly abandonment: AbandonedLockFact | null;
-  /** Whether the lock is vacant while a candidate fails to get it. */
+  /** Whether the lock has no leader while a candidate's requests for it keep failing. */
   readonly isBlocked: boolean;
-  /** Whether the holder's workload is gone, or another one has taken the lock. */
+  /**
+   * Whether the holder's workload may have been uninstalled: the workload is deleted, or a pod of another Deployment has taken the lock.
+   */
   readonly mayBeUninstalled: boolean;
 }
 
-/** LIMIT: the time for a renewal to reach the API server, or for a runtime to notice an exit. */
+/** LIMIT: the time allowed for a renewal to reach the API server, or for the container runtime to notice that a process has exited. */
 const latencyMs = 750;
-/** LIMIT: the API server accepts the token of a deleted pod for ten seconds, and a runtime takes a few to kill it. */
+/**
+ * LIMIT: a deleted pod may still send requests for this long after its grace period: the API server accepts its token for ten more seconds,
+ * and the runtime takes a few seconds to kill it.
+ */
 const afterGraceMs = 15_000;
-/** LIMIT: a node dates the end of a container, and the API server a renewal or a deletion. Their clocks can differ by this much unnoticed. */
+/**
+ * LIMIT: a node's clock, which dates the end of a container, may differ unnoticed by this much from the API server's clock, which dates
+ * renewals and deletions.
+ */
 const nodeSkewMs = 4_000;
-/** LIMIT: the kubelet waits at most five minutes before it restarts a container. */
+/** LIMIT: the longest CrashLoopBackOff. The kubelet waits at most five minutes before it restarts a container. */
 const backOffMs = 300_000;
 
-/** LIMIT: in a quiet cluster, the API server is seen to work only every few seconds, and with a short lease only after it. */
+/**
+ * LIMIT: the API server counts as working throughout a lease even if three seconds pass without evidence, or the evidence comes up to 1.5 s
+ * after the lease. In a quiet cluster, successful requests are seen only every few seconds.
+ */
 export const [holeMinMs, afterLeaseMs] = [3_000, 1_500];
 
-/** LIMIT: a webhook's own error comes up to 30 s after the request, and a new candidate waits for a lease before it writes. */
+/**
+ * LIMIT: failed requests up to 45 s after a lock was lost may still explain the loss: a webhook's own error comes up to 30 s after the
+ * request, and a new candidate waits for a lease before it writes.
+ */
 const aftermathMs = 45_000;
-/** LIMIT: a lookup by time returns this many facts on each side, which is more of one kind than fit into the longest usual lease. */
+/**
+ * LIMIT: a lookup returns at most this many pieces of evidence before and after a given time. The longest common lease is too short to
+ * contain more of one kind.
+ */
 const nearMax = 100;
-/** LIMIT: a replica looks at a pod a dozen times for one loss, and a cluster has a few replicas. */
+/**
+ * LIMIT: this many observations of the holder's pod are considered before and after a lock was lost. Each lockwarden replica reads the pod
+ * about a dozen times per loss, and a cluster has a few replicas.
+ */
 const neighboursMax = 40;
 
 const timeOf = (fact: DiagnosisFact): number =>
   'atMs' in fact ? fact.atMs : fact.kind === 'served' || fact.kind === 'outage' ? fact.fromMs : fact.toMs;
 const noFacts = new TimeSortedList<DiagnosisFact>([], timeOf);
 
-/** The facts of a diagnosis, indexed so that many losses can be looked up. */
+/** Indexes the evidence of a diagnosis by kind, subject and time, so that the evidence around each of many lost locks is found quickly. */
 export class DiagnosisFactIndex {
-  /** The facts by `KIND`, and by `KIND SUBJECT`, where the subject is a lock, a pod or a workload. */
+  /**
+   * Time-sorted lists of evidence, under the keys `KIND` and `KIND SUBJECT`. The kind is the type of evidence, and the subject is a lock, a
+   * pod or a workload.
+   */
   readonly #timelines = new Map<string, TimeSortedList<DiagnosisFact>>();
 
   constructor(facts: readonly DiagnosisFact[]) {
@@ -117,7 +157,7 @@ export class DiagnosisFactIndex {
         }),
       ),
     );
-    // An outage is reported with each of its incidents, so duplicates are removed.
+    // Duplicate outages are removed, because an API server outage is reported again with every lock that was lost in it.
     const outages = new Map(
       ofKind(facts, 'outage').map((each) => [`${each.fromMs} ${each.toMs} ${each.isAudited}`, each]),
     );
@@ -139,7 +179,8 @@ export class DiagnosisFactIndex {
   circumstancesOf(loss: LockLoss): LockLossCircumstances {
     const leaseMs = loss.leaseMs ?? usualLeaseMs;
     const everyMs = loss.everyMs ?? leaseMs / 5;
-    // The jitter must not reach the renew deadline, at which a leader exits by itself.
+    // The allowance for jitter in the renewal interval is capped so that it stays below the renew deadline, at which a leader exits by
+    // itself.
     const waitMs = Math.min(1.2 * everyMs + latencyMs, Math.max(leaseMs / 2, everyMs + latencyMs));
     const ofPod = <Kind extends DiagnosisFact['kind']>(kind: Kind): readonly DiagnosisFactOfKind<Kind>[] =>
       loss.pod === null ? [] : this.#of(kind, loss.pod).near(loss.atMs, neighboursMax);
@@ -190,7 +231,7 @@ export class DiagnosisFactIndex {
     );
   }
 
-  /** Who still wants a lock that has no leader. */
+  /** Determines whether a lock without a leader is abandoned, and whether a candidate is trying and failing to take it. */
   #demandFor(
     loss: LockLoss,
     leaseMs: number,
@@ -203,8 +244,8 @@ export class DiagnosisFactIndex {
     const sinceMs = Math.max(loss.atMs, loss.vacantMs - backOffMs);
     const workload = workloadKeyFromPodName(loss.pod) ?? '';
     const gone = this.#of('gone', workload).all.at(-1);
-    // The holder's own pods still run, and fail, for a while as they are removed, so they count only after that. Pods of another workload
-    // always count.
+    // When a workload is removed, its pods keep running and failing for a while, so their requests show demand for the lock only after that
+    // time. Requests from the pods of another workload always count.
     const endedMs = Math.max(
       loss.atMs + leaseMs + defaultTerminationGracePeriodMs,
       (gone?.atMs ?? 0) + defaultTerminationGracePeriodMs + afterGraceMs,
@@ -249,12 +290,12 @@ export class DiagnosisFactIndex {
   ): Pick<LockLossCircumstances, 'othersFailed' | 'aftermath' | 'signs' | 'meanwhile'> {
     if (fromMs >= toMs) return { othersFailed: [], aftermath: [], signs: [], meanwhile: null };
     const untilMs = Math.min(toMs + aftermathMs, Math.max(toMs, loss.next?.atMs ?? Infinity));
-    // Logs without times all begin at the same made-up time.
+    // Without timestamps, only failures of the same process are compared, because all such logs begin at the same made-up time.
     const isOther = (each: Failure): boolean =>
       !isOfHolder(each, loss) &&
       !wasRejectedForDuplicateIdentity(each) &&
       (!isPlaceholderLogTimestamp(toMs) || each.process === loss.process);
-    // A pod may run an etcd of its own.
+    // A fault in the log of an unrelated pod is ignored, because that pod may run an etcd of its own.
     const isOfCluster = ({ pod }: DiagnosisFactOfKind<'sign'>): boolean =>
       pod === null || pod === loss.pod || pod.startsWith('kube-system/');
     const seen = this.#of('meanwhile', loss.lock).between(fromMs, fromMs + (loss.leaseMs ?? usualLeaseMs));
@@ -275,7 +316,8 @@ export class DiagnosisFactIndex {
           10 * nearMax,
         )
         .filter(isOfCluster),
-      // Each replica asks one API server. One fast answer shows that the control plane as a whole was not slow.
+      // Of the replicas' latency measurements, the fastest is used. Each replica asks one API server, and one fast answer shows that the
+      // control plane as a whole was not slow.
       meanwhile:
         seen.find(({ server }) => server !== null && wasRequestDelayedInApiServer(server)) ??
         seen.find(({ server }) => server !== null) ??
@@ -286,20 +328,23 @@ export class DiagnosisFactIndex {
 
   #outageOf(loss: LockLoss, fromMs: number, stoppedMs: number): LockLossCircumstances['outage'] {
     const near = this.#of('outage').near(stoppedMs, nearMax);
-    // A successor may have come before the next renewal was due.
+    // An outage counts only if it began before the next holder took the lock, which may have been before the old holder's next renewal was
+    // due.
     const endedMs = Math.min(stoppedMs, loss.next?.atMs ?? Infinity);
     const outages = near.filter((each) => each.fromMs <= endedMs && each.toMs > fromMs);
-    // Of several reports of one outage, the last has seen its end.
+    // Of several reports of the same API server outage, the report that ends last is used, because only that report has seen the outage's
+    // end.
     return outages.sort((a, b) => b.toMs - a.toMs).find((each) => !this.#isRefuted(each, loss)) ?? null;
   }
 
   /**
-   * Whether a supposed outage was none. If a write was stored during it, only the observer was cut off. If an audit log misses writes, a
-   * piece of the log is missing.
+   * Whether other evidence disproves a reported API server outage. If a write was stored during the outage, only the reporting replica was
+   * cut off. If an audit log lacks writes that must have happened, a piece of that log is missing.
    */
   #isRefuted(outage: DiagnosisFactOfKind<'outage'>, { next, ending }: LockLoss): boolean {
     const isInside = (ms: number): boolean => ms > outage.fromMs + 3_000 && ms < outage.toMs - 3_000;
-    // A client dates a takeover when it sends it, and a starting API server makes it wait.
+    // A takeover disproves an outage only if it lies a whole lease before the outage's end: the client sets acquireTime when it sends the
+    // request, and a starting API server keeps the request waiting.
     const isEarly = next !== null && isInside(next.atMs) && isInside(next.atMs + usualLeaseMs);
     const middleMs = (outage.fromMs + outage.toMs) / 2;
     const served = this.#of('served').near(middleMs, nearMax);
@@ -309,7 +354,10 @@ export class DiagnosisFactIndex {
     );
   }
 
-  /** The fact that the API server worked throughout a period. Null if there is a gap in which a holder might have been unable to renew. */
+  /**
+   * Returns the evidence that the API server worked throughout a period. Null if part of the period lacks such evidence for so long that a
+   * holder might have been unable to renew.
+   */
   #servedDuring(fromMs: number, toMs: number): LockLossCircumstances['served'] {
     const periods = this.#of('served')
       .near(fromMs, nearMax)
@@ -331,8 +379,8 @@ function ofKind<Kind extends DiagnosisFact['kind']>(
 }
 
 /**
- * The time at which the leader was killed, if its renewal interval is unknown and it may not have missed a renewal by then; otherwise 0.
- * Some programs, such as Camel, renew only after two thirds of the lease.
+ * Returns the time at which the leader's container was killed, if its renewal interval is unknown and it may not have missed a renewal by
+ * then; otherwise 0. Some programs, such as Camel, renew only after two thirds of the lease.
  */
 function killedInTimeMs(
   { atMs, everyMs }: LockLoss,
@@ -340,13 +388,14 @@ function killedInTimeMs(
   end: LockLossCircumstances['end'],
 ): number {
   const isKilled = end !== null && end.isOnly && wasContainerKilledBySignal(end);
-  // The node dates the kill, and the API server dates the deletion that caused it. So the deletion may seem to come a second later.
+  // A second is added because the node's clock dates the container's kill and the API server's clock dates the pod's deletion, so the
+  // deletion may seem to come a second after the kill that it caused.
   return everyMs === null && isKilled && end.atMs <= atMs + (2 / 3) * leaseMs
     ? end.atMs + kubernetesTimestampResolutionMs
     : 0;
 }
 
-/** The period in which a failed request may have cost the lock. */
+/** Returns the start and end of the period in which a failed request may have caused the holder to lose its lock. */
 function troubleOf(
   loss: LockLoss,
   leaseMs: number,
@@ -363,7 +412,8 @@ function troubleOf(
     ];
   }
   const endMs = end === null ? null : end.atMs + kubernetesTimestampResolutionMs;
-  // The API server logs a request that hung only after the client has given it up.
+  // The period for failed requests ends a second after the holder gave up, because the API server logs a request that hung only after the
+  // client has abandoned it.
   const limits = [
     gaveUpMs && gaveUpMs + kubernetesTimestampResolutionMs,
     next?.atMs,
@@ -375,7 +425,8 @@ function troubleOf(
 
 function isOfHolder(failure: Failure, { lock, pod, process, ending }: LockLoss): boolean {
   const isOtherPod = process !== null && pod !== null && failure.pod !== null && failure.pod !== pod;
-  // A log file that does not name its pod may be one of several files of the same process.
+  // Failures from another log file are excluded only for a blocked candidate. Otherwise they may be the holder's, because a log file that
+  // does not name its pod may be one of several files of the same process.
   const isOtherLog =
     ending === 'blocked' && process !== null && failure.process !== null && failure.process !== process;
   return failure.lock === lock && !isOtherPod && !isOtherLog && (failure.isHolder || ending === 'blocked');
@@ -396,7 +447,10 @@ function rejectionsOf(
     );
 }
 
-/** Whether the holder of a deleted pod may have released its lock unseen. A write well before the deletion was a renewal. */
+/**
+ * Whether the holder may have released its lock during the deletion of its pod, without the evidence showing the release. A last write that
+ * came well before the deletion was a renewal, not a release.
+ */
 export function mayDeletedPodHaveReleasedLock({ loss, deletion }: LockLossCircumstances): boolean {
   if (loss.ending !== 'silent') return loss.ending === 'replaced';
   return deletion !== null && loss.atMs + kubernetesTimestampResolutionMs >= deletion.fromMs;
@@ -421,7 +475,7 @@ function probeKillOf(
   const aliveMs = loss.isLastRenewal
     ? loss.atMs
     : (loss.releasedMs ?? loss.gaveUpMs ?? end?.atMs ?? loss.atMs - leaseMs);
-  // A process may go on renewing for its grace period.
+  // A kill for a failed probe may precede the last renewal, because a process may go on renewing during its grace period.
   const sinceMs = Math.max(
     aliveMs - defaultTerminationGracePeriodMs - afterGraceMs,
     loss.isLastRenewal ? 0 : (loss.heldMs ?? 0),
@@ -471,7 +525,8 @@ function ranUntil(
   ends: readonly DiagnosisFactOfKind<'ended'>[],
   runs: readonly DiagnosisFactOfKind<'running'>[],
 ): number | null {
-  // On a node whose clock is behind, the restart that ended the term seems to lie before it.
+  // Container terminations shortly before the last renewal count too: on a node whose clock is behind, the restart that ended the holder's
+  // term seems to lie before that renewal.
   const sinceMs = atMs - (isClockOff ? backOffMs : nodeSkewMs);
   if (ends.some((each) => each.atMs > sinceMs && each.atMs <= atMs)) return null;
   return runs.findLast(({ fromMs }) => fromMs <= atMs)?.toMs ?? null;

@@ -1,7 +1,8 @@
 /**
- * Names the first cause of a loss. Pure.
+ * Determines the root cause for which a holder lost its lock. Pure.
  *
- * INVARIANT: each cause needs evidence for itself. None follows from the mere absence of the others, and the answer in doubt is `Unknown`.
+ * INVARIANT: each cause needs evidence of its own. No cause is inferred merely because other causes are absent, and the answer in doubt is
+ * `Unknown`.
  */
 import { identityContainsPodName } from '../../core/pod-names.ts';
 import { isLeaseLiveAtAge, leaseExpiryToleranceMs } from '../history/term.ts';
@@ -21,8 +22,8 @@ import { wasContainerKilledBySignal } from './pod-facts.ts';
 import { kubernetesTimestampResolutionMs } from './timing.ts';
 
 /**
- * The rules that find a cause. The first match wins, because one fault brings on others: a leader that cannot renew exits, the pod of a
- * lost node is deleted, and no node reports during an outage.
+ * The rules that find the cause of a lost lock. The first match wins, because one fault brings on others: a leader that cannot renew exits,
+ * the pod of a lost node is deleted, and no node renews its Lease during an API server outage.
  */
 const rules: readonly ((around: LockLossCircumstances) => LockLossCause | null)[] = [
   sharedIdentity,
@@ -42,7 +43,9 @@ const rules: readonly ((around: LockLossCircumstances) => LockLossCause | null)[
   stall,
 ];
 
-/** The causes that are not reported for a Lease that may not be an election, or for a holder that never led. */
+/**
+ * The causes that are too uncertain to report as incidents if the Lease may not be used for leader election, or if its holder never led.
+ */
 const weakCauses: readonly LockLossCause[] = [
   'Unknown',
   'HolderStalled',
@@ -50,13 +53,16 @@ const weakCauses: readonly LockLossCause[] = [
   'ControlPlaneUnavailable',
 ];
 
-/** The causes of the incidents in the circumstances: none if the holder kept its lock, and two if the lock stayed vacant for another reason. */
+/**
+ * Returns the cause of each incident to report for one lost lock: no cause if the holder kept the lock after all, and two causes if the
+ * lock then stayed without a leader for a different reason.
+ */
 export function causesOfLockLoss(around: LockLossCircumstances): readonly LockLossCause[] {
   const { loss, end } = around;
-  // After a late renewal, the same identity still holds the lock. That is a loss only if the process logged that it gave up, or was
-  // restarted.
+  // After a late renewal, the same identity still holds the lock. The lock counts as lost only if the process logged that it gave up, or if
+  // its container was restarted.
   if (loss.ending === 'paused' && loss.gaveUpMs === null && end?.isOnly !== true) return [];
-  // A standby that a policy rejects is healthy.
+  // A second pod with the holder's identity, which a policy keeps from taking the lock, is a healthy standby and no incident.
   if (loss.ending === 'blocked' && isSecondPod(around)) return [];
   const cause = rootCauseOfLockLoss(around);
   const isFinished = cause === 'Crashed' && end?.exitCode === 0;
@@ -67,7 +73,7 @@ export function causesOfLockLoss(around: LockLossCircumstances): readonly LockLo
   return ['Released', 'HolderStalled', 'Unknown'].includes(cause) ? [later] : [cause, later];
 }
 
-/** Why the term ended. Any other cause of the loss says why the lock stayed vacant. */
+/** Returns the reason why the holder's term ended, as opposed to a later reason why the lock then stayed without a leader. */
 export function rootCauseOfLockLoss(around: LockLossCircumstances): LockLossCause {
   for (const rule of rules) {
     const cause = rule(around);
@@ -92,7 +98,8 @@ function sharedIdentity(around: LockLossCircumstances): LockLossCause | null {
     gaveUpMs !== null
   )
     return null;
-  // With another identity, the first process would have given up within its lease.
+  // Two processes share an identity if the earlier leader still runs a whole lease after the later one took the lock. With different
+  // identities, the earlier leader would have given up by then.
   const isSameIdentity =
     holder !== null && holder === next.holder && ranAt(around, next.atMs + around.leaseMs);
   return isSameIdentity || around.hasLedOn ? 'SharedIdentity' : null;
@@ -108,7 +115,10 @@ function takeover(around: LockLossCircumstances): LockLossCause | null {
   return releaser === 'deleter' ? 'LockDeleted' : 'TakenEarly';
 }
 
-/** Whether somebody other than the holder freed a lock that was being renewed, and the next term began before the old lease had expired. */
+/**
+ * Whether the lock was stolen in two steps: somebody other than the holder released or deleted it while it was being renewed, and the next
+ * holder took it before the old lease would have expired.
+ */
 function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: LockLossCircumstances): boolean {
   const { holder, next, releaser, releaserPod: pod, releasedMs, atMs } = loss;
   if (
@@ -131,8 +141,8 @@ function wasEmptiedAndTaken({ loss, leaseMs, dueMs, deletion }: LockLossCircumst
 }
 
 /**
- * The cause of a release that bypassed lockwarden, so that its author is unknown. A holder that led on until it found the lock taken has
- * not released it.
+ * Returns the cause for a release that got past the webhook unchecked, so that its author is unknown. If the holder kept leading until it
+ * found the lock taken, somebody else released the lock, and the cause is a theft.
  */
 function bypassedRelease({ bypass, loss, deletion }: LockLossCircumstances): LockLossCause | null {
   if (bypass === null || loss.ending !== 'released' || deletion !== null) return null;
@@ -140,8 +150,8 @@ function bypassedRelease({ bypass, loss, deletion }: LockLossCircumstances): Loc
 }
 
 /**
- * A holder that a coordinated election asks to step down stops renewing, and logs a failure to renew. Not every program then releases its
- * lock.
+ * Counts it as an orderly handover if coordinated leader election asked the holder to step down. Such a holder stops renewing and logs a
+ * failed renewal, and not every program then releases its lock.
  */
 function request({ loss }: LockLossCircumstances): LockLossCause | null {
   return loss.wasAskedToLeave === true ? 'Released' : null;
@@ -151,7 +161,8 @@ function handover({ loss, leaseMs, deletion, probeKill }: LockLossCircumstances)
   if (loss.ending === 'released' && loss.wasAskedToLeave === true) return 'Released';
   if (loss.ending !== 'released' || loss.gaveUpMs !== null) return null;
   if (probeKill !== null && deletion === null) return 'ProbeFailed';
-  // client-go also releases a lock that it has failed to renew.
+  // A release counts as an orderly handover only if it came soon after the last renewal or the pod was deleted, because client-go also
+  // releases a lock that it has failed to renew.
   const isPrompt = !loss.isLastRenewal || (loss.releasedMs ?? 0) - loss.atMs < leaseMs / 2;
   return isPrompt || deletion !== null ? 'Released' : null;
 }
@@ -160,21 +171,23 @@ function deletion(around: LockLossCircumstances): LockLossCause | null {
   const { deletion, loss, leaseMs, end } = around;
   if (deletion === null) return null;
   if (loss.ending !== 'replaced' && loss.ending !== 'silent') return 'PodDeleted';
-  // The leader's process had ended before its pod was deleted.
+  // The pod's deletion is not the cause if the leader's process had already ended before it.
   if (
     loss.heldMs !== null &&
     end?.isOnly === true &&
     end.atMs + kubernetesTimestampResolutionMs < deletion.fromMs
   )
     return null;
-  // The end of the term was not seen. But a successor that did not wait for a whole lease has found the lock released.
+  // The evidence does not show how the holder's term ended. But if the successor did not wait for a whole lease, the successor must have
+  // found the lock released.
   const nextMs = loss.next?.atMs ?? Infinity;
   if (loss.isLastRenewal) {
     if (nextMs - loss.atMs >= (2 / 3) * leaseMs) return 'PodDeleted';
-    // If the holder wrote nothing after its deletion, somebody else may have released the lock.
+    // If the holder wrote nothing after its pod was deleted, somebody else may have released the lock, so the cause is unknown.
     return mayDeletedPodHaveReleasedLock(around) ? 'Released' : 'Unknown';
   }
-  // The last renewal may have come a whole retry period before the pod's deletion.
+  // Less than a whole lease may have been left when the pod was deleted, because the last renewal may have come a whole retry period
+  // earlier.
   const leftMs = leaseMs - Math.max(leaseMs / 3, (loss.everyMs ?? 0) + leaseExpiryToleranceMs);
   return nextMs - deletion.fromMs < leftMs ? 'Released' : 'PodDeleted';
 }
@@ -198,12 +211,13 @@ function outage({
     (end.atMs + kubernetesTimestampResolutionMs <= outage.fromMs || end.reason === 'OOMKilled')
   )
     return null;
-  // A process that was killed before its next renewal was due has not been affected by the outage.
+  // An API server outage is not the cause if the holder's process was killed before its next renewal was due.
   if (end !== null && wasContainerKilledBySignal(end) && end.atMs <= (dueMs ?? -Infinity)) return null;
   const first = failures[0];
   if (first !== undefined && lossCauseProvenByFailedRequest(first) !== null && first.atMs < outage.fromMs)
     return null;
-  // Some clients exit at their first error. All others outlast a short outage.
+  // A short API server outage counts as the cause only if the holder exited during it or had failed requests. Some clients exit at their
+  // first error, and all other clients outlast a short outage.
   const endedInIt = end !== null && !wasContainerKilledBySignal(end) && end.atMs <= outage.toMs;
   const metUntilMs = Math.min(outage.toMs, loss.next?.atMs ?? Infinity);
   const isLong = metUntilMs - Math.max(outage.fromMs, loss.heldMs ?? 0) >= leaseMs / 2;
@@ -215,7 +229,10 @@ function failedRequests(around: LockLossCircumstances): LockLossCause | null {
   return failure && lossCauseProvenByFailedRequest(failure);
 }
 
-/** A failed probe is the cause only if no renewal had failed before it. The rules for failed renewals come before this one. */
+/**
+ * Blames a failed liveness or startup probe for the lost lock, but only if no renewal had failed before the kubelet killed the container.
+ * The rules for failed renewals are tried earlier.
+ */
 function failedProbe({ probeKill, failures, meanwhile }: LockLossCircumstances): LockLossCause | null {
   const hadFailed =
     failures.some(({ atMs }) => atMs < (probeKill?.atMs ?? 0)) ||
@@ -223,7 +240,10 @@ function failedProbe({ probeKill, failures, meanwhile }: LockLossCircumstances):
   return probeKill === null || hadFailed ? null : 'ProbeFailed';
 }
 
-/** Finds where the holder's requests were delayed, by comparing them with the reads that a lockwarden replica made at the same time. */
+/**
+ * Finds out whether etcd, admission or API Priority and Fairness delayed the holder's requests, by comparing those requests with the reads
+ * that a lockwarden replica made at the same time.
+ */
 function heldUp({ meanwhile, failures, loss, end }: LockLossCircumstances): LockLossCause | null {
   if (meanwhile === null) return null;
   const { answerMs, peers, server } = meanwhile;
@@ -231,7 +251,8 @@ function heldUp({ meanwhile, failures, loss, end }: LockLossCircumstances): Lock
     failures.some(isUnansweredRequest) ||
     (!loss.isLogged && end !== null && !wasContainerKilledBySignal(end));
   if (answerMs >= slowEtcdReadThresholdMs) {
-    // Slow reads alone may be the replica's own trouble, unless the API server answered other requests at once.
+    // A lockwarden replica's slow reads may be that replica's own trouble. They prove a slow control plane only if the holder timed out
+    // too, or if the API server still answered the replica's debug requests while other requests were delayed.
     const isShared =
       hasTimedOut || (server !== null && (wasRequestDelayedInApiServer(server) || peers.late > peers.onTime));
     return isShared ? 'ControlPlaneUnavailable' : null;
@@ -239,14 +260,17 @@ function heldUp({ meanwhile, failures, loss, end }: LockLossCircumstances): Lock
   if (server !== null && server.writeMs > 0) return 'BlockedByAdmission';
   if (server !== null && (server.queuedIn !== null || (server.fullLevel !== null && hasTimedOut)))
     return 'Throttled';
-  // Reads wait for a slow disk of etcd too. Only admission delays writes alone.
+  // If only writes timed out while reads succeeded, admission is the cause: a slow etcd disk would delay reads too.
   const timeouts = failures.filter(isUnansweredRequest);
   const isOfWrites =
     timeouts.some(({ isAfterRead }) => isAfterRead) && !timeouts.some(({ isRead }) => isRead);
   return isOfWrites ? 'BlockedByAdmission' : null;
 }
 
-/** A timeout does not show its cause, but a later error or another line of the log may. */
+/**
+ * Finds the cause of the holder's timeouts, which say nothing themselves, in the error of a later request or in a log line about etcd, a
+ * webhook or the API server.
+ */
 function explainedByOthers(around: LockLossCircumstances): LockLossCause | null {
   const [later, sign] = [laterRequestExplainingTimeout(around), logLineShowingControlPlaneFault(around)];
   if (later !== null) return lossCauseProvenByFailedRequest(later) ?? 'ControlPlaneUnavailable';
@@ -259,16 +283,21 @@ function containerEnd(around: LockLossCircumstances): LockLossCause | null {
   const isOom = end.reason === 'OOMKilled';
   const cause = isOom ? 'OutOfMemory' : around.isKilledNearDeletion ? 'Unknown' : 'Crashed';
   if (dueMs === null) {
-    // A process that exits by itself may have released its lock, or have given up. Only its log excludes the latter.
+    // A process that exited by itself counts as crashed only if its log was read and its exit code is abnormal. Otherwise the process may
+    // have released its lock, or have given up after failed renewals.
     const isAbrupt = isOom || (loss.isLogged && end.exitCode !== 0 && end.exitCode !== 143);
     return end.isOnly && isAbrupt && loss.ending === 'replaced' ? cause : null;
   }
   if (loss.isClockOff && !isOom && !wasContainerKilledBySignal(end)) return null;
-  // A process stalls for a while before the kernel kills it for its memory.
+  // An OOM kill counts as the cause up to a whole lease after the last renewal, because a process stalls for a while before the kernel
+  // kills it.
   return end.atMs <= (isOom ? loss.atMs + leaseMs : dueMs) ? cause : null;
 }
 
-/** LIMIT: a kubelet reports four times in each lease. One report may be late; after two, the node is away. */
+/**
+ * LIMIT: a node counts as late after 0.3 of its node Lease's duration without a renewal, and as lost after 0.6. A kubelet renews four times
+ * per lease, and one renewal may be late, but two missed renewals mean that the node is gone.
+ */
 const [nodeLate, nodeLost] = [0.3, 0.6];
 
 function isSilent({ nodeSilence: node }: LockLossCircumstances, share: number): boolean {
@@ -287,10 +316,13 @@ function unreachable(around: LockLossCircumstances): LockLossCause | null {
     : null;
 }
 
-/** LIMIT: a kubelet reports the end of a container within two seconds. */
+/** LIMIT: a pod's status lags by up to two seconds, the time that the kubelet takes to report the end of a container. */
 const reportMs = 2_000;
 
-/** Whether the pod's status shows that the holder's process still ran at `atMs`. The status of a silent node's pods is stale. */
+/**
+ * Whether the pod's status shows that the holder's process still ran at `atMs`. False if the pod's node has stopped renewing its Lease,
+ * because the status is then stale.
+ */
 function ranAt(around: LockLossCircumstances, atMs: number): boolean {
   const isCurrent = around.hasNodeReported !== false && !isSilent(around, nodeLate);
   return isCurrent && (around.ranUntilMs ?? 0) >= atMs;
@@ -305,7 +337,8 @@ function stall(around: LockLossCircumstances): LockLossCause | null {
   if (served === null || isSilent(around, nodeLate)) return null;
   if (failures.length === 0) return ranAt(around, expiredMs + reportMs) ? 'HolderStalled' : null;
   if (loss.gaveUpMs !== null && neverArrived(around)) return 'HolderStalled';
-  // A timeout may come from a webhook or a queue in the API server. It did not if the audit log has no such request.
+  // The holder's timeouts may come from a webhook or a queue in the API server. They show a holder that was cut off from the network only
+  // if the audit log has no trace of those requests.
   const isCutOff = failures.every((each) =>
     served.isAudited
       ? !each.isAudited && each.error !== 'conflict' && lossCauseProvenByFailedRequest(each) === null
@@ -316,7 +349,7 @@ function stall(around: LockLossCircumstances): LockLossCause | null {
     : null;
 }
 
-/** Whether the holder's requests timed out without reaching the API server, and only the holder's node was affected. */
+/** Whether the holder's requests timed out without reaching the API server, while leaders on other nodes were not affected. */
 function neverArrived({ meanwhile, failures }: LockLossCircumstances): boolean {
   if (
     meanwhile?.server == null ||
@@ -324,50 +357,61 @@ function neverArrived({ meanwhile, failures }: LockLossCircumstances): boolean {
     !failures.every(isUnansweredRequest)
   )
     return false;
-  // No webhook delays a read.
+  // A read that timed out also points to the holder's network, because admission webhooks never delay reads.
   return meanwhile.peers.late === 0 || meanwhile.peers.areLateOnNode || failures.some(({ isRead }) => isRead);
 }
 
 /**
- * How long a lock may be without a leader before it counts as having no candidate. A new candidate waits for a whole lease, and then tries
- * again.
+ * How long an expired or released lock may stay without a leader before it counts as having no candidate. A new candidate first waits for a
+ * whole lease, and then tries again.
  */
 export function allowedLeaderlessTimeMs(leaseMs: number): number {
   return Math.max(10_000, Math.min(leaseMs, 120_000) + 5_000);
 }
 
-/** When a candidate should have taken the lock at the latest. */
+/** The time by which a working candidate should have taken a lock that expired or was released. */
 export function latestExpectedTakeoverTimeMs({ loss, leaseMs, outage }: LockLossCircumstances): number {
   return (
     Math.max(loss.releasedMs ?? loss.atMs + leaseMs, outage?.toMs ?? 0) + allowedLeaderlessTimeMs(leaseMs)
   );
 }
 
-/** LIMIT: candidates try again within half a minute, and lockwarden logs repeated rejections late. */
+/**
+ * LIMIT: a failed request explains why a lock has no leader only if it is at most a minute old. Candidates retry within half a minute, and
+ * lockwarden logs repeated rejections with a delay.
+ */
 const retryMaxMs = 60_000;
 
-/** Why nobody has taken the lock; null if somebody has, or it is too early to ask. */
+/** Returns the reason why nobody has taken a lost lock; null if somebody has taken it, or if it is too early to tell. */
 function whyVacant(around: LockLossCircumstances): LockLossCause | null {
   const { loss, leaseMs, lastFailure } = around;
   if (
     loss.next !== null ||
     loss.vacantMs === null ||
     loss.ending === 'silent' ||
-    // A candidate that fails will not take the lock by waiting.
+    // If a candidate's requests are failing, there is no need to wait until a takeover is overdue: waiting will not let that candidate take
+    // the lock.
     (loss.vacantMs < latestExpectedTakeoverTimeMs(around) && !around.isBlocked)
   )
     return null;
   const openMs = loss.releasedMs ?? loss.atMs + leaseMs;
   if (lastFailure !== null && lastFailure.atMs > Math.max(openMs, loss.vacantMs - retryMaxMs))
     return lossCauseProvenByFailedRequest(lastFailure);
-  // A process that was restarted may be trying and failing, so only one that has run all along counts.
+  // The cause is "no candidate" only if the former holder's process has run all along. A process that was restarted may be trying to take
+  // the lock and failing.
   return ranAt(around, latestExpectedTakeoverTimeMs(around)) ? 'NoCandidate' : null;
 }
 
-/** LIMIT: an API server that has just started rejects requests for a few seconds. */
+/**
+ * LIMIT: rejections explain a late takeover only if they lasted ten seconds, because an API server that has just started rejects requests
+ * for a few seconds.
+ */
 const lockoutMinMs = 10_000;
 
-/** Why the lock stayed free for long, if its candidates were rejected until shortly before one took it. */
+/**
+ * Returns the reason why a free lock was taken late, if RBAC or admission rejected its candidates until shortly before the takeover;
+ * otherwise null.
+ */
 function whyTakenLate({ loss, rejections }: LockLossCircumstances): LockLossCause | null {
   const last = rejections.at(-1);
   if (last === undefined || last.atMs < (loss.next?.atMs ?? Infinity) - retryMaxMs) return null;
@@ -377,7 +421,9 @@ function whyTakenLate({ loss, rejections }: LockLossCircumstances): LockLossCaus
   return isLong ? lossCauseProvenByFailedRequest(last) : null;
 }
 
-/** False while a later look at the holder's pod and node could still change the cause. */
+/**
+ * Whether the diagnosed cause of a lost lock is final. False while a later read of the holder's pod and node could still change the cause.
+ */
 export function isLockLossCauseFinal(around: LockLossCircumstances, nowMs: number): boolean {
   const { loss, leaseMs, end, ranUntilMs } = around;
   if (end !== null || !['Unknown', 'HolderStalled'].includes(rootCauseOfLockLoss(around))) return true;

@@ -1,4 +1,4 @@
-/** Records when the API server was seen to work and when it was not, as periods. */
+/** Records the periods in which the API server was seen to work, and the periods of its outages. */
 import type { DiagnosisFactOfKind } from './evidence.ts';
 
 interface Period {
@@ -6,11 +6,20 @@ interface Period {
   toMs: number;
 }
 
-/** LIMIT: client-go renews every two seconds, and no usual election is lost in a shorter outage. */
+/**
+ * LIMIT: successful requests that are at most 2.5 s apart count as one period in which the API server worked. client-go renews every two
+ * seconds, and no typical leader loses its lock in a shorter outage.
+ */
 const joinMs = 2_500;
-/** LIMIT: the timestamp of a write may lie up to this long before or after the time at which a failed request was noticed. */
+/**
+ * LIMIT: a write within two seconds of the start or end of an outage does not disprove the outage, because the write's timestamp and the
+ * time at which a failed request is noticed can differ by that much.
+ */
 const edgeMs = 2_000;
-/** LIMIT: a slow control plane cannot store two writes of one lock this soon after each other. lockwarden's own are three seconds apart. */
+/**
+ * LIMIT: two stored writes to one lock within 3.5 s show a responsive control plane, because a slow control plane cannot store them that
+ * fast. lockwarden renews its own Lease every three seconds.
+ */
 const promptMs = 3_500;
 
 export class ApiServerAvailability {
@@ -19,7 +28,10 @@ export class ApiServerAvailability {
   readonly #isAudited: boolean;
   readonly #periodsMax: number;
   #isAway = false;
-  /** The last supposed outage during which writes were stored after all, and whether they came in quick succession. */
+  /**
+   * The last suspected API server outage that was disproved, because writes were stored during it. `wasPrompt` tells whether those writes
+   * came in quick succession.
+   */
   #refuted: (Period & { wasPrompt: boolean }) | null = null;
 
   constructor({ isAudited, periodsMax }: { readonly isAudited: boolean; readonly periodsMax: number }) {
@@ -27,26 +39,33 @@ export class ApiServerAvailability {
     this.#periodsMax = periodsMax;
   }
 
-  /** The last time at which the API server is known to have worked. */
+  /** The last time at which the API server is known to have worked; null if it was never seen to work. */
   get servedMs(): number | null {
     return this.#served.at(-1)?.toMs ?? null;
   }
 
-  /** Whether the last request has failed, and nothing was served since. */
+  /** Whether the API server seems to be down: the last request to it failed, and it has not been seen to serve any request since. */
   get isAway(): boolean {
     return this.#isAway;
   }
 
-  /** Whether the API server served others promptly at that time, while it did not answer this observer. */
+  /**
+   * Whether this process was cut off from the API server at `atMs`: its own requests got no answer, while the API server promptly stored
+   * the writes of other clients.
+   */
   wasCutOffAt(atMs: number): boolean {
     return this.#refuted?.wasPrompt === true && atMs >= this.#refuted.fromMs && atMs <= this.#refuted.toMs;
   }
 
-  /** Notes that the API server worked at `atMs`. For a write to a known lock, `previousMs` is the time of the write before it. */
+  /**
+   * Records that the API server worked at `atMs`. If the evidence is a write to a known lock, `previousMs` is the time of the previous
+   * write to that lock.
+   */
   served(atMs: number, previousMs = 0): void {
     const outage = this.#outages.at(-1);
     if (outage !== undefined && atMs > outage.fromMs) {
-      // One write that waited for etcd may have a timestamp inside the outage. Two in a row show that only this observer was cut off.
+      // A single write with a timestamp inside an outage may just have waited for etcd. Two such writes in a row disprove the outage, and
+      // show that only this process was cut off from the API server.
       if (atMs >= outage.toMs - edgeMs)
         outage.toMs = this.#isAway ? Math.max(atMs, outage.toMs) : outage.toMs;
       else if (previousMs > outage.fromMs + edgeMs) {
@@ -63,7 +82,7 @@ export class ApiServerAvailability {
     else this.#add(this.#served, { fromMs: atMs, toMs: atMs });
   }
 
-  /** Notes that the API server served nothing between the last success and `atMs`. */
+  /** Records an outage of the API server from the last successful request until `atMs`. */
   failed(atMs: number): void {
     const outage = this.#outages.at(-1);
     const fromMs = this.servedMs ?? atMs;
@@ -72,7 +91,10 @@ export class ApiServerAvailability {
     this.#isAway = true;
   }
 
-  /** The outages and the working periods of the API server that overlap the given period. Working periods are cut to it. */
+  /**
+   * Returns the API server's outages and working periods that overlap the period from `fromMs` to `toMs`. Working periods are clipped to
+   * that period.
+   */
   facts(fromMs = 0, toMs = Infinity): readonly DiagnosisFactOfKind<'served' | 'outage'>[] {
     const overlaps = (each: Period): boolean => each.toMs >= fromMs && each.fromMs <= toMs;
     const isAudited = this.#isAudited;

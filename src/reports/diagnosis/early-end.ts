@@ -1,6 +1,6 @@
 /**
- * Finds the stored writes that ended a live lease. It does not ask whether the rules would have rejected, so a mistake in the rules cannot
- * hide a write from it. Pure.
+ * Detects stored writes that ended a holder's lease before it expired. The detection does not use the webhook's rules, so a mistake in
+ * those rules cannot hide a theft from it. Pure.
  */
 import {
   isDeletionOfLease,
@@ -22,25 +22,34 @@ import {
 
 export interface EarlyLeaseEnd {
   readonly change: LeaseEndingWriteKind;
-  /** The holder whose lease was live. */
+  /** The identity of the holder whose unexpired lease the write ended. */
   readonly holder: string;
-  /** How much longer that lease would have lasted. */
+  /** How much longer the holder's lease would have lasted without the write. */
   readonly leftMs: number;
-  /** When the write was made, in the API server's time. */
+  /** When the write that ended the lease was made, in Unix milliseconds by the API server's clock. */
   readonly atMs: number;
-  /** Whether the write is known not to be the holder's. False if a holder that steps down would leave the same stored versions. */
+  /**
+   * Whether the write that ended the lease is known to come from somebody other than the holder. False if a holder that steps down would
+   * have left the same versions of the object.
+   */
   readonly isForeign: boolean;
 }
 
-/** One watch event: the lock before and after it. Null means that there is no object. */
+/** One watch event, as the state of the lock before and after the write. A null state means that the object does not exist. */
 export interface LockBeforeAndAfterWrite {
   readonly before: ObservedStoredLock | null;
   readonly after: LockState | null;
-  /** The last lease and who ended it early, if `before` no longer shows that lease. */
+  /**
+   * The remembered last lease and who ended it early, if an earlier write, such as a deletion or a release, has already removed that lease
+   * from the lock object.
+   */
   readonly ending: EndedLeaseWithSharedFacts | null;
 }
 
-/** The early end of a lease that this replica's watch has shown. The facts that replicas share may tell who caused it. */
+/**
+ * Returns the lease that was ended before its expiry according to this replica's watch; null if there is no such lease. For a deletion, the
+ * information that replicas share with each other may tell who deleted the lock.
+ */
 export function earlyLeaseEndSeenByWatch(
   { ending, known: { deleted } }: LockMemory,
   { at }: WatchEventArrivalTime,
@@ -72,9 +81,13 @@ export function detectEarlyLeaseEnd(
   return { change, holder: promise.holder, leftMs, atMs, isForeign };
 }
 
-/** How the write has ended the lease in `before`. Null if it leaves that lease intact, or if there is none. */
+/**
+ * Classifies how a write ended the lease that the lock had before, such as by a takeover, release or deletion. Null if the write leaves
+ * that lease intact, or if the lock had no lease.
+ */
 function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteKind | null {
-  // With a finalizer, the deletion was checked when it began, perhaps by a replica that has gone since.
+  // The final removal of a terminating lock is ignored: with a finalizer, the DELETE request was checked when the deletion began, perhaps
+  // by a replica that has gone since.
   if (before === null || (after === null && before.state.terminating)) return null;
   if (lockRecordOf(after) === null) return 'delete';
   const transition = lockWriteKindOf({ operation: 'UPDATE', before: before.state, after });
@@ -90,9 +103,9 @@ function changeOf({ before, after }: LockBeforeAndAfterWrite): LeaseEndingWriteK
 }
 
 /**
- * The second step of a theft: a write that takes a lock whose live lease was ended before, as by a deletion. Null if the holder itself had
- * ended the lease, or if it takes the lock back. A deletion that is attributed to `system` is no excuse, because a faster replica
- * publishes that attribution as soon as it has seen this very write.
+ * Detects the second step of a theft: a write that takes a lock whose unexpired lease was ended earlier, as by a deletion. Null if the
+ * holder itself ended the lease, or takes the lock back. A deletion that replicas attribute to Kubernetes itself (`system`) still counts,
+ * because a faster replica publishes that attribution as soon as it has seen this very write.
  */
 function secondStepOf(
   { before, after }: LockBeforeAndAfterWrite,
@@ -105,7 +118,8 @@ function secondStepOf(
 }
 
 /**
- * Whether a field manager other than the holder's made the write. lockwarden's own early releases do not count, because they are handovers.
+ * Whether managedFields show that a field manager other than the holder's made the write. False when lockwarden itself released the lock
+ * early, because that is an intended handover.
  */
 export function isWriteByForeignFieldManager(promised: LockState, after: LockState | null): boolean {
   const isOwnRelease = after?.stamps.entries.some(

@@ -1,4 +1,7 @@
-/** Tells elections from the Leases that are known to be something else, and reads what the stored state of a lock says about its past. */
+/**
+ * Tells leader-election locks from Leases that are known to serve another purpose, and reads what a lock object reveals about its past
+ * holders.
+ */
 import { describeLock, type LockRef, type LockState } from '../../core/lock.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { builtInSettings, isExcludedNamespace, nodeLeaseNamespace } from '../../policy/built-in.ts';
@@ -9,7 +12,7 @@ import { guessPodFromHolderIdentity } from './pod-facts.ts';
 import { kubernetesTimestampResolutionMs } from './timing.ts';
 
 /**
- * The Leases by which nodes and API servers show that they are alive.
+ * Whether a Lease is a node's or an API server's sign of life, and so no leader-election lock.
  * SOURCE: https://kubernetes.io/docs/concepts/architecture/leases/
  */
 export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'namespace' | 'name'>): boolean {
@@ -19,15 +22,18 @@ export function isNodeOrApiServerLease({ namespace, name }: Pick<LockRef, 'names
 }
 
 /**
- * Whether a lock may be an election. This includes those of the control plane, whose writes are not checked, but not lockwarden's own,
- * which reports itself.
+ * Whether a lock may be used for leader election, and so is worth diagnosing. True also for the control plane's locks, whose writes
+ * lockwarden does not check. False for lockwarden's own locks, about which lockwarden reports separately.
  */
 export function mayBeElectionLock(lock: LockRef, ownNamespace: string): boolean {
   if (isNodeOrApiServerLease(lock)) return false;
   return isExcludedNamespace(lock.namespace) || builtInSettings(lock, ownNamespace) !== null;
 }
 
-/** Adds the evidence in a stored lock: when its holder took it, and a loss if it is free or has expired at `nowMs`. */
+/**
+ * Adds the evidence that a lock object holds: when its holder acquired it, and that it lost its leader if it is free or has expired at
+ * `nowMs`.
+ */
 export function addEvidenceFromLockObject(
   evidence: DiagnosisEvidence,
   ref: LockRef,
@@ -53,7 +59,8 @@ export function addEvidenceFromLockObject(
     return;
   }
   if (leaseMs === null) return;
-  // Some clients write both acquireTime and renewTime anew with each renewal.
+  // A lock counts as renewed only if renewTime is at least a second after acquireTime, because some clients write both times anew with each
+  // write.
   const isElection =
     acquiredMs !== null && renewedMs !== null && renewedMs - acquiredMs >= kubernetesTimestampResolutionMs;
   const pod = guessPodFromHolderIdentity(lock, holder);

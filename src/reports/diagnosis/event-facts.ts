@@ -1,4 +1,7 @@
-/** Reads evidence from core Events: lockwarden's incidents, client-go's elections, and the kubelet's stops. */
+/**
+ * Reads evidence about lost locks from Kubernetes Events: lockwarden's own reports, client-go's "became leader", and the kubelet's Events
+ * about killed containers and evicted pods.
+ */
 import type { CoreEvent } from '../../api-server/objects.ts';
 import { parseJson } from '../../core/locks/json.ts';
 import { printable } from '../../text/print/text.ts';
@@ -17,14 +20,15 @@ import {
   defaultTerminationGracePeriodMs,
 } from './pod-facts.ts';
 
-/** Adds the evidence in one Event. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
+/** Adds the evidence in one Kubernetes Event to a diagnosis. `isGone` tells from a pod's uid whether the pod is known to be deleted. */
 export function addEvidenceFromKubernetesEvent(
   evidence: DiagnosisEvidence,
   event: CoreEvent,
   isGone: (uid: string) => boolean = () => false,
 ): void {
   const { kind = '', namespace = '', name = '', uid = '' } = event.involvedObject ?? {};
-  // A user who may write Events in one namespace must not be able to make up incidents in another.
+  // An Event about an object in another namespace is ignored: a user who may write Events in one namespace must not be able to make up
+  // incidents in another.
   if (namespace !== (event.metadata?.namespace ?? '')) return;
   const lock = `${kind.toLowerCase()}/${namespace}/${name}`;
   const observed = parseLockLossWithFacts(
@@ -39,6 +43,7 @@ export function addEvidenceFromKubernetesEvent(
   const { reason, message = '' } = event;
   const atMs = parseOptionalTimestampMs(event.lastTimestamp) ?? parseOptionalTimestampMs(event.eventTime);
   if (atMs === null) return;
+  // client-go records an Event with the message "IDENTITY became leader" when a candidate acquires a Lease.
   // SOURCE: https://github.com/kubernetes/client-go/blob/v0.36.3/tools/leaderelection/resourcelock/leaselock.go (RecordEvent)
   if (reason === 'LeaderElection' && kind === 'Lease' && message.endsWith(' became leader')) {
     const holder = printable(message.slice(0, -' became leader'.length), evidenceTextMaxLength);
@@ -48,7 +53,10 @@ export function addEvidenceFromKubernetesEvent(
   if (kind === 'Pod') addStop(evidence, event, atMs, isGone(uid));
 }
 
-/** Adds the shared identity that an Event reports, at the last time that a replica saw it. */
+/**
+ * Adds to the evidence a lockwarden Event which reports that several processes renew a lock under one identity. The evidence is dated at
+ * the last time that a replica observed the sharing.
+ */
 export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event: CoreEvent): void {
   const { kind = '', namespace = '', name = '' } = event.involvedObject ?? {};
   const sharing = printable(
@@ -64,12 +72,15 @@ export function addSharedIdentityFromEvent({ losses }: DiagnosisEvidence, event:
     losses.push(lockLossWithDefaults({ lock, ending: 'shared', atMs, sharing, isElection: true }));
 }
 
-/** SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer) */
+/**
+ * Adds the evidence in the kubelet's Events about a pod: a container killed for a failed probe, a deletion, or an eviction.
+ * SOURCE: https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kuberuntime/kuberuntime_container.go (killContainer)
+ */
 function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, isGone: boolean): void {
   const [reason, message] = [event.reason, printable(event.message ?? '', evidenceTextMaxLength)];
   const pod = `${event.involvedObject?.namespace ?? ''}/${event.involvedObject?.name ?? ''}`;
   if (reason === 'Killing' && /failed (?:liveness|startup) probe/.test(message)) {
-    // One Event counts all repetitions, and dates only the first and the last.
+    // Kubernetes merges repeated kills of a container into one Event, which has timestamps only for the first and the last kill.
     const times = [
       atMs,
       parseOptionalTimestampMs(event.firstTimestamp),
@@ -78,7 +89,7 @@ function addStop({ facts }: DiagnosisEvidence, event: CoreEvent, atMs: number, i
     for (const each of new Set(times))
       if (each !== null) facts.push({ kind: 'probeKill', atMs: each, pod, message });
   }
-  // The kubelet also says this when it restarts a container in a pod that stays.
+  // "Stopping container" shows a deletion only if the pod is gone, because the kubelet uses the same message when it restarts a container.
   const isDeleted = isGone && reason === 'Killing' && message.startsWith('Stopping container');
   const period = { fromMs: atMs - 1_000, toMs: atMs + defaultTerminationGracePeriodMs };
   if (isDeleted || reason === 'Evicted')

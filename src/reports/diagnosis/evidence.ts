@@ -1,8 +1,9 @@
 /**
- * The evidence for a diagnosis. A loss is the end of one holder's term, and a fact is something that happened around it. Logs, audit logs,
- * the cluster and the replicas all produce these, so one classification serves them all.
+ * The types of evidence from which lockwarden diagnoses why a leader lost its lock. A loss is the end of one holder's term, and a fact is
+ * something that happened around that time, such as a failed request. Logs, audit logs, the cluster and the replicas all produce these
+ * types, so one classification serves them all.
  *
- * The types are schemas, because replicas write losses and facts into their log, from which they are read again as untrusted input.
+ * The types are zod schemas, because replicas write losses and facts into their logs, from which they are read again as untrusted input.
  * Locks are named `lease/NAMESPACE/NAME` and pods `NAMESPACE/NAME`. Times are Unix milliseconds.
  */
 import { z } from 'zod';
@@ -38,15 +39,21 @@ export const lockLossCauses = [
 
 export type LockLossCause = (typeof lockLossCauses)[number];
 
-/** LIMIT: room for a namespace and a name, or for an error of the API server. */
+/**
+ * LIMIT: text in the evidence is truncated to this many characters, enough for a namespace and a name, or for an error message of the API
+ * server.
+ */
 export const evidenceTextMaxLength = 400;
 
 const text = z.string().transform((each) => printable(each, evidenceTextMaxLength));
-/** LIMIT: up to the year 9999, so that every time can be printed. */
+/** LIMIT: times in the evidence are accepted up to the year 9999, so that every time can be printed as a date. */
 const ms = z.number().min(0).max(253_402_300_799_000);
 
 const period = { fromMs: ms, toMs: ms };
-/** Identifies the process whose log gave the evidence. Older replicas do not write this key, nor the others that have a default. */
+/**
+ * Identifies the process from whose log a piece of evidence was read. This key, like every key with a default, is missing from the evidence
+ * that older replicas write.
+ */
 const process = text.nullable().default(null);
 
 export const lockLossSchema = z.object({
@@ -56,46 +63,54 @@ export const lockLossSchema = z.object({
     .pipe(text),
   holder: text.nullable(),
   pod: text.nullable(),
-  /** Whether the pod is known from a token or a lookup, and not guessed from the identity. */
+  /**
+   * Whether the holder's pod is known from a ServiceAccount token or a lookup in the cluster, rather than guessed from the holder's
+   * identity.
+   */
   isPodKnown: z.boolean().optional(),
   process,
-  /** The client that wrote the lock. It replaces the holder's name where an audit log has no identities. */
+  /**
+   * The client that wrote the lock, as a pod name or as a user and address. Reports name this client where an audit log lacks the holder's
+   * identity.
+   */
   writer: text.optional(),
   /**
-   * These come from the process's own log: its election library (see logs/wordings.ts), its container, and whether it tried to get the lock
-   * and never won.
+   * The next three keys come from the process's own log: its election library (see logs/wordings.ts), its container, and whether the
+   * process tried to get the lock and never won.
    */
   client: text.optional(),
   container: text.optional(),
   isCandidate: z.boolean().optional(),
-  /** Whether the holder's log shows that its process went on as a candidate after the loss. */
+  /** Whether the holder's log shows that the same process rejoined the election as a candidate after it lost the lock. */
   hasStoodAgain: z.boolean().optional(),
-  /** A coordinated election had asked the holder to step down. */
+  /** Whether coordinated leader election had asked the holder to step down, by setting preferredHolder. */
   wasAskedToLeave: z.boolean().optional(),
-  /** A coordinated election gave the lock to a candidate that never renewed it, and so never led. */
+  /** Whether coordinated leader election assigned the lock to a candidate that never renewed it, and so never led. */
   wasOnlyGranted: z.boolean().optional(),
-  /** The pod that owns the lock for as long as the pod exists, as with operator-lib's leader-for-life. */
+  /**
+   * Set if a candidate waits for a leader-for-life lock, as with operator-lib: the pod that owns the lock for as long as that pod exists.
+   */
   owner: text.optional(),
-  /** The second pod that renewed under the same identity. */
+  /** If two pods renewed the lock under one holder identity, the name of the second pod. */
   otherPod: text.optional(),
-  /** A replica's evidence for a shared identity. */
+  /** The text in which a lockwarden replica described its evidence that several processes use the holder's identity. */
   sharing: text.optional(),
   /**
-   * How the term ended.
+   * How the holder's term ended, or what else went wrong with the lock.
    * - `released`: the holder released the lock.
-   * - `freed`: somebody else released or deleted it.
-   * - `taken`: another identity took it while the lease was live.
+   * - `freed`: somebody else released or deleted the lock.
+   * - `taken`: another identity took the lock before the lease expired.
    * - `expired`: the lease expired.
    * - `paused`: renewals were late, but the lease did not expire.
    * - `gaveUp`: the holder logged that it could not renew.
-   * - `replaced`: somebody took the lock, and the end of the term before is not known.
+   * - `replaced`: somebody took the lock, and it is not known how the previous term ended.
    * - `failing`: the evidence ends while renewals fail.
    * - `blocked`: a candidate's requests for the lock kept failing.
    * - `waiting`: a candidate waits for a holder that does not renew.
    * - `silent`: the holder's writes stopped, and their content is not known.
    * - `shared`: two pods renewed under one identity.
    *
-   * INVARIANT: replicas write no ending that an older command does not know. They add a key instead.
+   * INVARIANT: replicas write no value here that an older CLI does not know. New information goes into a new key instead.
    */
   ending: z.enum([
     'released',
@@ -111,26 +126,37 @@ export const lockLossSchema = z.object({
     'silent',
     'shared',
   ]),
-  /** The last renewal if that is known, else the first sign of the loss. */
+  /** The time of the holder's last renewal if that is known; otherwise the earliest evidence that the lock was lost. */
   atMs: ms,
   isLastRenewal: z.boolean(),
-  /** A time at which the holder is known to have held the lock. */
+  /** A time at which the holder is known to have still held the lock that it later lost. */
   heldMs: ms.nullable(),
   leaseMs: ms.nullable(),
-  /** The usual time between the holder's renewals. */
+  /** The usual interval between the holder's renewals of the lock; null if it is not known. */
   everyMs: ms.nullable(),
-  /** Whether the holder is known to renew. A Lease that is written once is a mutex or a timer, and may expire by design. */
+  /**
+   * Whether the Lease is known to be used for leader election, because its holder renews it. A Lease that is written only once is a mutex
+   * or a timer, and may expire by design.
+   */
   isElection: z.boolean(),
-  /** The holder's clock disagrees with the API server's, so the times of its containers may be off as well. */
+  /**
+   * Whether the holder's clock disagrees with the API server's. If so, the timestamps in the status of its containers may be wrong as well.
+   */
   isClockOff: z.boolean(),
   releasedMs: ms.nullable(),
-  /** The pod that released the lock. `releaser` is set if that is known not to be the holder; a `deleter` has deleted the lock. */
+  /**
+   * `releaserPod` is the pod that released the lock. `releaser` is set if the lock was not freed by its holder, but by lockwarden, by
+   * another client (`stranger`), or by a deletion (`deleter`).
+   */
   releaserPod: text.nullable().default(null),
   releaser: z.enum(['lockwarden', 'stranger', 'deleter']).nullable().default(null),
   gaveUpMs: ms.nullable(),
-  /** From the first to the last of the failed requests that the process logged in a row. */
+  /** The period from the first to the last of the consecutive failed requests that the process logged. */
   failing: z.object(period).nullable().default(null),
-  /** The holder's own log was read, so a failure that is not among the facts did not happen. */
+  /**
+   * Whether the holder's own log was read. If so, the evidence has all of the holder's failed requests, and their absence means that no
+   * request failed.
+   */
   isLogged: z.boolean(),
   next: z
     .object({
@@ -140,13 +166,16 @@ export const lockLossSchema = z.object({
       writer: text.optional(),
     })
     .nullable(),
-  /** The latest time at which the lock was seen without a leader. */
+  /** The latest time at which the lost lock was observed to be still without a leader. */
   vacantMs: ms.nullable(),
 });
 
 export type LockLoss = Readonly<z.infer<typeof lockLossSchema>>;
 
-/** Makes a loss from the known keys, with defaults for the rest. Identities are truncated here, because a tenant chooses them. */
+/**
+ * Builds the record of a lost lock from the fields that are known, with defaults for the other fields. Holder identities are truncated
+ * here, because any tenant can make them arbitrarily long.
+ */
 export function lockLossWithDefaults(
   known: Pick<LockLoss, 'lock' | 'ending' | 'atMs'> & Partial<LockLoss>,
 ): LockLoss {
@@ -174,8 +203,8 @@ export function lockLossWithDefaults(
 }
 
 /**
- * Whether the holder gave up only after its successor came. A running leader gives up before its lease expires, so this one was frozen, or
- * lost the lock early.
+ * Whether the holder logged that it gave up only after its successor had taken the lock. A running leader gives up before its lease
+ * expires, so such a holder was frozen, or its lock was stolen.
  */
 export function hasGivenUpOnlyAfterTakeover({ gaveUpMs, next }: LockLoss): boolean {
   return (
@@ -190,7 +219,10 @@ export function truncatedIdentity(holder: string | null): string | null {
 }
 
 export const diagnosisFactSchema = z.discriminatedUnion('kind', [
-  /** A request for a lock failed. failure.ts explains `error`. `isAfterRead`: a write, right after a read that succeeded. */
+  /**
+   * Evidence that a request for a lock failed. failure.ts explains the values of `error`. `isAfterRead` marks a write that failed right
+   * after a successful read.
+   */
   z.object({
     kind: z.literal('failed'),
     atMs: ms,
@@ -214,14 +246,18 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
       'noNamespace',
       'noLock',
       'brokenRecord',
-      // Only commands find this error, so no older command has to read it in an incident.
+      // Only the CLI produces the error kind `invalid`. Replicas never log it, so an older CLI, which does not know the value, never has to
+      // parse it.
       'invalid',
       'conflict',
       'other',
     ]),
     message: text,
   }),
-  /** A pod's log shows that it waits for the lock, and perhaps for which holder. Only commands add this. */
+  /**
+   * Evidence from a pod's log that the pod waits for the lock, and perhaps for which holder. Only the CLI produces this evidence; replicas
+   * never do.
+   */
   z.object({
     kind: z.literal('stands'),
     atMs: ms,
@@ -230,7 +266,10 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     process: text.nullable().optional(),
     waitsFor: text.nullable(),
   }),
-  /** A log line shows a fault of etcd, a webhook or the API server. logs/wordings.ts has the patterns. `pod` is null for a saved log. */
+  /**
+   * Evidence from a log line that etcd, a webhook or the API server had a fault. logs/wordings.ts has the patterns of such lines. `pod` is
+   * null if the line comes from a log file rather than from the cluster.
+   */
   z.object({
     kind: z.literal('sign'),
     atMs: ms,
@@ -238,11 +277,17 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     pod: text.nullable(),
     message: text,
   }),
-  /** A write ended a live lease, and no replica had allowed it. Only commands add this: older ones could not read it in an incident. */
+  /**
+   * Evidence that a write ended an unexpired lease although no lockwarden replica had allowed the write. Only the CLI produces this kind,
+   * because an older CLI could not parse it in a replica's report.
+   */
   webhookBypassSchema.extend({ kind: z.literal('bypass') }),
-  /** The kubelet began to kill a container, because its probe had failed. */
+  /** Evidence that the kubelet began to kill a container, because its liveness or startup probe had failed. */
   z.object({ kind: z.literal('probeKill'), atMs: ms, pod: text, message: text }),
-  /** A replica's observations while the renewal of `lock` was late. meanwhile.ts explains the keys. */
+  /**
+   * Evidence of the control plane's health, as a lockwarden replica measured it while the renewal of `lock` was late. meanwhile.ts explains
+   * the keys.
+   */
   z.object({
     kind: z.literal('meanwhile'),
     lock: text,
@@ -251,7 +296,7 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     peers: z.object({ onTime: ms, late: ms, areLateOnNode: z.boolean() }),
     server: z.object({ queuedIn: text.nullable(), fullLevel: text.nullable(), writeMs: ms }).nullable(),
   }),
-  /** A container ended. `isOnly`: the pod has no other that could run the elector. */
+  /** Evidence that a container terminated. `isOnly` means that the pod has no other container that could be running the election. */
   z.object({
     kind: z.literal('ended'),
     atMs: ms,
@@ -263,13 +308,16 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     restarts: z.number(),
     memoryLimit: text.nullable(),
   }),
-  /** According to the pod's status, all its containers ran throughout the period. */
+  /** Evidence from a pod's status that all its containers ran without a restart from `fromMs` to `toMs`. */
   z.object({ kind: z.literal('running'), pod: text, ...period }),
-  /** The pod was deleted or evicted at `fromMs`, and had until `toMs` to end. */
+  /** Evidence that a pod was deleted or evicted at `fromMs`, with a grace period that lasted until `toMs`. */
   z.object({ kind: z.literal('deleted'), pod: text, reason: text, ...period }),
-  /** At `toMs`, the last report of the pod's node was from `fromMs`. */
+  /** Evidence about the pod's node: when its node Lease was read at `toMs`, the kubelet had last renewed that Lease at `fromMs`. */
   z.object({ kind: z.literal('node'), pod: text, node: text, leaseMs: ms, ...period }),
-  /** A pod of `workload` holds a live lock, which was created at `atMs` (0: not known). `earlierPods` held it before (null: not known). */
+  /**
+   * Evidence that a pod of `workload` holds an unexpired lock. `atMs` is when the lock was created (0 if unknown), and `earlierPods` are
+   * the previous holders (null if unknown).
+   */
   z.object({
     kind: z.literal('holds'),
     atMs: ms,
@@ -277,43 +325,61 @@ export const diagnosisFactSchema = z.discriminatedUnion('kind', [
     lock: text,
     holderPod: text,
     earlierPods: z.array(text).readonly().nullable(),
-    /** When a stored incident saw this. Without it, the fact holds at the end of the evidence. */
+    /**
+     * When the workload was seen to hold the lock, if this evidence comes from a replica's earlier report. If absent, the workload still
+     * holds the lock at the end of the diagnosed period.
+     */
     seenMs: ms.optional(),
   }),
-  /** A workload was deleted, or wants no pods. abandoned.ts makes the keys of workloads. */
+  /**
+   * Evidence that a workload was deleted or scaled to zero. `workload` is a key of the form `KIND/NAMESPACE/NAME`, as abandoned.ts builds
+   * it.
+   */
   z.object({ kind: z.literal('gone'), atMs: ms, workload: text, isScaledDown: z.boolean() }),
-  /** The API server stored the writes of others, or answered a replica. `isAudited`: it also logged each request that failed. */
+  /**
+   * Evidence that the API server worked during a period: it stored other clients' writes, or answered a lockwarden replica. `isAudited`
+   * means that an audit log covers the period, so every failed request that reached the API server is known.
+   */
   z.object({ kind: z.literal('served'), isAudited: z.boolean(), ...period }),
-  /** The API server did not answer a replica, or its audit log has no write to any lock. */
+  /**
+   * Evidence of an API server outage: the API server did not answer a lockwarden replica, or its audit log has no write to any lock in the
+   * period.
+   */
   z.object({ kind: z.literal('outage'), isAudited: z.boolean(), ...period }),
 ]);
 
 export type DiagnosisFact = Readonly<z.infer<typeof diagnosisFactSchema>>;
 export type DiagnosisFactOfKind<Kind extends DiagnosisFact['kind']> = Extract<DiagnosisFact, { kind: Kind }>;
 
-/** Whether a fact is about a candidate's attempt to get or keep a lock. */
+/**
+ * Whether a piece of evidence is about a candidate's attempt to get or keep a lock: a failed request, or a log line that shows the
+ * candidate waiting.
+ */
 export function isFailedRequestOrWaitingFact(
   fact: DiagnosisFact,
 ): fact is DiagnosisFactOfKind<'failed' | 'stands'> {
   return fact.kind === 'failed' || fact.kind === 'stands';
 }
 
-/** Somebody took a lock. */
+/** Evidence that a candidate acquired a lock at a certain time. */
 export interface LockAcquisition {
   readonly lock: string;
   readonly atMs: number;
   readonly holder: string | null;
   readonly pod: string | null;
   readonly process?: string | null;
-  /** The term is known to have lasted until then. */
+  /** The time until which the new holder is known to have kept the lock. */
   readonly untilMs?: number;
-  /** An election library has reported it. */
+  /** Whether the acquisition is known to be part of a leader election, as when an election library reported it. */
   readonly isElection: boolean;
-  /** It comes from the log of the process that took the lock. */
+  /** Whether the acquisition was read from the log of the process that took the lock. */
   readonly isLogged: boolean;
 }
 
-/** Finds in a cluster the pod that held `lock` as `holder` at `heldMs`. `PodIndex` explains the keys of the result. */
+/**
+ * Looks up in a cluster the pod that held `lock` under the identity `holder` at `heldMs`. In the result, `told` says whether the pod is
+ * known from its token in an admission request (`judged`), or only from the identity.
+ */
 export type HolderPodFinder = (
   lock: string,
   holder: string,
@@ -325,27 +391,35 @@ export type HolderPodFinder = (
   readonly state: 'runs' | 'gone' | 'unknown';
 } | null;
 
-/** A lockout (lockwarden rejects candidates while nobody leads), as one replica or one candidate's log has seen it. */
+/**
+ * A period in which lockwarden rejected a lock's candidates while nobody led (a lockout), as reported by one replica or by one candidate's
+ * log.
+ */
 export interface ObservedCandidateLockout extends Pick<
   Lockout,
   'lock' | 'reason' | 'isReleasable' | 'refusedAtMs'
 > {
   readonly sinceMs: number;
-  /** The last renewal before the lockout, if that is known. */
+  /** The time of the lock's last renewal before lockwarden began to reject its candidates, if that is known. */
   readonly renewedAtMs?: number | undefined;
-  /** The user or the pod that was rejected; null if its log does not say. */
+  /** The user or the pod that lockwarden rejected while nobody led; null if the log does not name it. */
   readonly candidate: string | null;
-  /** Null if the lockout still lasted when its source ended. */
+  /**
+   * When lockwarden stopped rejecting the lock's candidates; null if the rejections were still going on at the end of the log or report.
+   */
   readonly endedAtMs: number | null;
 }
 
-/** The findings of all sources, in any order and with duplicates. */
+/**
+ * All evidence for a diagnosis, as collected from logs, audit logs, Events and the cluster. The lists are unsorted and may contain
+ * duplicates.
+ */
 export interface DiagnosisEvidence {
   readonly losses: LockLoss[];
   readonly facts: DiagnosisFact[];
   readonly acquisitions: LockAcquisition[];
   lockouts?: ObservedCandidateLockout[];
-  /** Finds the pod of a holder. Absent unless a cluster was read. */
+  /** Looks up the pod that belongs to a holder identity. Absent unless the evidence was read from a cluster. */
   findPod?: HolderPodFinder;
 }
 

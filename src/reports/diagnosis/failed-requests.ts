@@ -1,4 +1,6 @@
-/** Picks the failed request, or the other line of a log, that tells why a holder could not renew. Pure. */
+/**
+ * Picks the failed request, or the log line about a control-plane fault, that best explains why a holder could not renew its lock. Pure.
+ */
 import type { LockLossCircumstances } from './circumstances.ts';
 import type { LockLossCause, DiagnosisFactOfKind } from './evidence.ts';
 import type { LockRequestErrorKind } from './failure.ts';
@@ -21,7 +23,10 @@ const causeByError: Readonly<Partial<Record<LockRequestErrorKind, LockLossCause>
   invalid: 'InvalidLock',
 };
 
-/** The cause that a failed request proves. Null for an error that can have several causes, such as a timeout. */
+/**
+ * Returns the cause of a lost lock that a failed request proves by its error alone. Null for an error that can have several causes, such as
+ * a timeout.
+ */
 export function lossCauseProvenByFailedRequest({ error, isHolder }: Failure): LockLossCause | null {
   return error === 'noLock' && isHolder ? 'LockDeleted' : (causeByError[error] ?? null);
 }
@@ -33,8 +38,9 @@ export function isUnansweredRequest({ error }: Failure): boolean {
 const unclear: readonly LockRequestErrorKind[] = ['noAnswer', 'limiter', 'conflict', 'other'];
 
 /**
- * The failed request that best explains a loss. For a holder it is the first one with a clear error, because an API server that has just
- * started rejects requests for a moment. For a blocked candidate, it is the most frequent error.
+ * Returns the failed request that best explains a lost lock. For a holder, that is the first request with an unambiguous error, because
+ * later errors may come from a restarting API server, which briefly rejects requests. For a candidate that never got the lock, it is a
+ * request with the most frequent error.
  */
 export function mostInformativeFailedRequest({
   failures,
@@ -43,24 +49,27 @@ export function mostInformativeFailedRequest({
   const byError = Map.groupBy(failures, ({ error }) => error);
   const countOf = (error: LockRequestErrorKind): number => byError.get(error)?.length ?? 0;
   const kinds = [...byError.keys()].filter(
-    // An API server rejects a single request when it cannot look up the token in time.
+    // A single 401 among other errors is ignored, because an API server also answers 401 when it cannot look up a valid token in time.
     (error) =>
       !unclear.includes(error) && (error !== 'unauthorized' || countOf(error) > 1 || failures.length === 1),
   );
   if (loss.ending === 'blocked') kinds.sort((a, b) => countOf(b) - countOf(a));
-  // The client's rate limiter is blamed only if it causes most failures, because it also fails a request whose time other failures have
-  // used up.
+  // The client's rate limiter is blamed only if it causes most of the failures, because the limiter also fails a request whose deadline
+  // earlier failures have used up.
   const isLimited = countOf('limiter') >= 2 && countOf('limiter') > failures.length / 2;
   const rest: readonly LockRequestErrorKind[] = isLimited ? ['limiter'] : ['noAnswer', 'other', 'conflict'];
   return [...kinds, ...rest].flatMap((error) => byError.get(error)?.[0] ?? [])[0] ?? null;
 }
 
-/** LIMIT: a process that exits because of an error does so within its retry period. */
+/**
+ * LIMIT: a process's exit is blamed on a failed request only if it follows within three seconds. A process that exits because of an error
+ * does so within its retry period.
+ */
 const reactionMs = 3_000;
 
 /**
- * The failed request that explains a loss, unless it was a single one that the holder survived: a later success would have moved the renew
- * deadline.
+ * Returns the failed request that explains a lost lock. Null if only one request failed and the holder kept running long after it, because
+ * a later renewal must then have succeeded.
  */
 export function failedRequestThatCostLock(around: LockLossCircumstances): Failure | null {
   const { failures, loss, end } = around;
@@ -75,7 +84,7 @@ export function failedRequestThatCostLock(around: LockLossCircumstances): Failur
     : null;
 }
 
-/** Whether the holder tried to renew, and its own errors leave the cause open. */
+/** Whether the holder tried and failed to renew, but its own errors, such as timeouts, do not reveal the cause. */
 function isUnexplained(around: LockLossCircumstances): boolean {
   const { loss, failures } = around;
   const telling = failedRequestThatCostLock(around);
@@ -84,7 +93,10 @@ function isUnexplained(around: LockLossCircumstances): boolean {
   );
 }
 
-/** A later request for the same lock that waited long enough to get the real error. */
+/**
+ * Returns a later request for the same lock whose error explains the holder's timeouts, because that request waited long enough to get the
+ * real error. Null if there is no such request.
+ */
 export function laterRequestExplainingTimeout(around: LockLossCircumstances): Failure | null {
   const { aftermath, failures, served } = around;
   if (!isUnexplained(around)) return null;
@@ -102,18 +114,20 @@ export function logLineShowingControlPlaneFault(
   const { signs, failures, served, loss, dueMs } = around;
   const find = (subject: DiagnosisFactOfKind<'sign'>['about']): DiagnosisFactOfKind<'sign'> | null =>
     signs.find(({ about }) => about === subject) ?? null;
-  // Without the holder's log, a slow etcd explains renewals that stopped while the API server served nobody in time.
+  // If the holder's log was not read, a log line about a slow etcd is enough to explain renewals that stopped while the API server served
+  // nobody in time.
   if (!isUnexplained(around))
     return !loss.isLogged && dueMs !== null && served === null ? find('etcd') : null;
-  // A webhook delays only writes.
+  // A log line about a failing webhook explains the holder's timeouts only if all of them were writes, because admission never delays
+  // reads.
   const isOfWrites =
     failures.length > 0 && failures.every((each) => isUnansweredRequest(each) && !each.isRead);
   return find('etcd') ?? (served === null ? find('refused') : null) ?? (isOfWrites ? find('webhook') : null);
 }
 
 /**
- * The locks of the control plane. Their holders use the network of the node on which the API server runs, so their timeouts point to the
- * API server.
+ * Matches the locks of control-plane components. Those components use the network of the node on which the API server runs, so their
+ * timeouts point to the API server rather than to the network.
  */
 const controlPlaneLock =
   /\/kube-system\/(?:kube-scheduler|kube-controller-manager|cloud-controller-manager|k3s|rke2)/;
@@ -135,10 +149,11 @@ export function wasApiServerDownForOtherClients({
   const silent = othersFailed.filter(
     (each) => isUnansweredRequest(each) && each.atMs >= fromMs && each.atMs <= toMs,
   );
-  // Timeouts of writes alone may come from a webhook.
+  // Timeouts show an API server outage only if a read timed out too, because timeouts of writes alone may come from a webhook.
   if (![...failures, ...silent].some(({ isRead }) => isRead)) return false;
   if (silent.some(({ lock }) => lock !== loss.lock && controlPlaneLock.test(lock))) return true;
-  // The locks of one pod fail together if its own network does, and two pods may share a node.
+  // Timeouts point to the API server only if at least two other pods had them. All locks of one pod fail together when its own network
+  // fails, and one other pod may share the holder's node.
   const others = silent.filter(({ pod }) => pod === null || pod !== loss.pod);
   return new Set(others.map(({ lock, pod, isHolder }) => pod ?? `${lock} ${isHolder}`)).size >= 2;
 }

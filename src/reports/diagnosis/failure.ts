@@ -1,19 +1,28 @@
-/** Tells from the message and the status of a failed request what kind of failure it was. */
+/** Classifies a failed request for a lock by its error message and HTTP status. */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import type { DiagnosisFactOfKind } from './evidence.ts';
 
 /**
- * `unavailable`: the API server said that it or etcd is away. `refused`: nothing listened at its address. `noAnswer`: a timeout or a broken
- * connection, which the API server, a webhook or the network may cause. `limiter`: the client's rate limiter did not send the request.
- * `certificate`: the client does not trust the API server. `brokenRecord`: it cannot parse the lock.
- * `invalid`: the API server or the client rejects the lock's name or settings. `conflict`: somebody else wrote the lock first. `other`: it is not understood.
+ * The kinds of error with which a request for a lock can fail. The less obvious kinds:
+ * - `unavailable`: the API server answered that it or etcd is unavailable.
+ * - `refused`: nothing listened at the API server's address.
+ * - `noAnswer`: a timeout or a broken connection, which the API server, a webhook or the network may cause.
+ * - `limiter`: the client's rate limiter did not send the request.
+ * - `certificate`: the client does not trust the API server.
+ * - `brokenRecord`: the client cannot parse the lock.
+ * - `invalid`: the API server or the client rejects the lock's name or settings.
+ * - `conflict`: somebody else wrote the lock first.
+ * - `other`: the error is not recognised.
  */
 export type LockRequestErrorKind = DiagnosisFactOfKind<'failed'>['error'];
 
 const admitter =
   /(?:admission webhook|failed calling webhook) \\{0,7}"{1,2}([^"\\]+)|ValidatingAdmissionPolicy '([^']+)'/;
 
-/** The reasons with which lockwarden rejects a candidate that comes too early. They show a healthy lock, not a blocked one. */
+/**
+ * The reasons with which lockwarden rejects a write that comes before the holder's lease has expired. Such a rejection protects a healthy
+ * holder, so a diagnosis does not count it as a failure.
+ */
 export const holderProtectingRejectionReasons: readonly string[] = [
   'PrematureTakeover',
   'PrematureRecreation',
@@ -22,15 +31,18 @@ export const holderProtectingRejectionReasons: readonly string[] = [
 ];
 const protectsHolder = new RegExp(holderProtectingRejectionReasons.join('|'));
 
-/** Matches the errors that show that no connection to the API server was made. */
+/** Matches the error messages which show that the client could not even connect to the API server. */
 export const connectFailureMessagePattern =
   /dial tcp|no route to host|network is unreachable|no such host|UnknownHost|connect timed out|ConnectTimeout|NewConnectionError|dns error/i;
 
-/** The first match wins. The errors of a webhook and of etcd quote their own connection errors, so they come first. */
+/**
+ * The patterns that classify an error message; the first match wins. The patterns for webhook and etcd errors come first, because those
+ * errors quote connection errors of their own.
+ */
 const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
   [null, protectsHolder],
   ['admission', admitter],
-  // This is no throttling. client-go reports it for a request whose time an earlier, hanging one has used up.
+  // This rate limiter error is a timeout, not throttling: client-go reports it when an earlier request hung and used up the deadline.
   ['noAnswer', /rate limiter Wait returned an error: context deadline/],
   ['limiter', /rate: Wait\(n=\d+\) would exceed|client-side throttling/],
   [
@@ -52,18 +64,19 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'noNamespace',
     /because it is being terminated|an empty namespace may not be set|unable to find leader election namespace/,
   ],
-  // A client that updates without a version or with an old uid succeeds after its next read.
+  // An invalid resourceVersion or uid does not count as an invalid lock, because the client succeeds after its next read.
   ['invalid', /is invalid: (?!\[?metadata\.(?:resourceVersion|uid))|invalid resource name/],
   [
     'invalid',
     /(?:leaseDuration|renewDeadline) must be greater than|Lock identity is empty|lock is removed, migrate|LeaderElectionID must be/,
   ],
-  // These errors come from Go's encoding/json. One that quotes `<` is about a proxy's HTML page, and not about the lock record.
+  // Matches the errors of Go's encoding/json about an unparsable lock record. An error that quotes `<` is excluded, because it is about a
+  // proxy's HTML page.
   [
     'brokenRecord',
     /invalid character '[^<]{1,6}' |cannot unmarshal \w+ into Go .{0,20}(?:LeaderElectionRecord|resourcelock)|parsing time .{0,80} as /,
   ],
-  // After a read that failed, client-go has forgotten the name for its next release or update.
+  // An empty resource name in a release or an update is no misconfiguration: after a failed read, client-go has forgotten the lock's name.
   ['invalid', /^(?!.*(?:release|update) l(?:ock|ease)).*resource name may not be empty/i],
   ['admission', /exceeded quota/],
   ['other', /is forbidden: (?!User)/],
@@ -79,7 +92,7 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     'conflict',
     /object has been modified|already exists|\bConflict\b|Concurrent update|Lease lock changed holder/,
   ],
-  // A name server or a proxy has rejected, so the API server was not even asked.
+  // A failure of DNS or of a proxy is classified before "connection refused", because the request never reached the API server's address.
   ['noAnswer', /\blookup \S{1,253} on |proxyconnect/],
   ['refused', /connection refused|ECONNREFUSED|actively refused/i],
   [
@@ -87,7 +100,7 @@ const patterns: readonly (readonly [LockRequestErrorKind | null, RegExp])[] = [
     /deadline (?:exceeded|has elapsed)|time(?:d ?)?out(?!=|Seconds)|time allotted|connection (?:reset|lost|closed)/i,
   ],
   ['noAnswer', /\bEOF\b|GOAWAY|broken pipe|closed network connection|request canceled/],
-  // The words of Patroni and Python's HTTP client.
+  // Matches the timeouts and broken connections that Patroni and Python's HTTP client log.
   [
     'noAnswer',
     /Exceeded retry deadline|Connection (?:broken|aborted)|RemoteDisconnected|Max retries exceeded|No more API server nodes/,
@@ -105,8 +118,8 @@ const byStatus: Readonly<Partial<Record<number, LockRequestErrorKind>>> = {
 };
 
 /**
- * The kind of failure in an error message; null if lockwarden has rightly protected the holder. Clients that log no message often log the
- * HTTP status.
+ * Classifies the error of a failed request for a lock; null if lockwarden rightly rejected the request to protect the holder. If the
+ * message is not recognised, the HTTP status decides, because some clients log only that.
  */
 export function classifyLockRequestError(
   message: string,
@@ -122,7 +135,7 @@ function statusIn(message: string): number {
   );
 }
 
-/** Whether a request that fails like this goes on failing until somebody repairs it. */
+/** Whether a request with this kind of error keeps failing until somebody repairs the cause, as with missing RBAC permissions. */
 export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   return (
     kind !== null &&
@@ -132,18 +145,27 @@ export function isPermanentError(kind: LockRequestErrorKind | null): boolean {
   );
 }
 
-/** Whether lockwarden has rejected a pod because another one leads under its identity. SOURCE: core/second-pod.ts */
+/**
+ * Whether a request failed because lockwarden rejected a pod whose identity another pod already leads under. SOURCE: core/second-pod.ts
+ * writes the message that is matched here.
+ */
 export function wasRejectedForDuplicateIdentity({ message }: DiagnosisFactOfKind<'failed'>): boolean {
   return message.includes('two pods go by one identity');
 }
 
-/** Whether the same request may succeed a little later. An API server in trouble also fails to look up tokens and to call webhooks. */
+/**
+ * Whether a failed request may succeed when retried a little later. A 401 and a failed webhook call count as transient, because an API
+ * server in trouble also fails to look up tokens and to call webhooks.
+ */
 export function isTransientFailure({ error, message }: DiagnosisFactOfKind<'failed'>): boolean {
   if (error === 'admission') return message.includes('failed calling webhook');
   return !isPermanentError(error) && error !== 'other' && error !== 'conflict';
 }
 
-/** `the webhook NAME` or `the admission policy NAME`; null if the message names neither. */
+/**
+ * Extracts from an error message who rejected the request, as `the webhook NAME` or `the admission policy NAME`; null if the message names
+ * neither.
+ */
 export function webhookOrPolicyNamedInError(message: string): string | null {
   const [, webhook, policy] = admitter.exec(message) ?? [];
   if (webhook !== undefined) return `the webhook ${webhook}`;

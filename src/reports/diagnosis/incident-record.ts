@@ -1,4 +1,7 @@
-/** The log line and the Event of an incident. Both carry the loss and its facts, so that a command can add its own evidence to them. */
+/**
+ * Builds and parses the log line and the Event with which a replica reports that a lock lost its leader. Both carry the raw evidence as
+ * JSON, so that the CLI can combine it with evidence of its own.
+ */
 import { z } from 'zod';
 import { truncateEventNote, type EventContent } from '../../api-server/event.ts';
 import type { LockRef } from '../../core/lock.ts';
@@ -14,7 +17,7 @@ import { isLockAbandonedWithoutFault, describeLeaderlessTime, type LockLossIncid
 import { slowFailoverWarning } from './remedy/durations.ts';
 
 export const leaderLostLogMessage = 'lock lost its leader';
-/** The log message that follows an incident that was logged while nobody led. */
+/** The message that a replica logs when a lock has a leader again, after the replica reported the lock as having no leader. */
 export const leaderRegainedLogMessage = 'lock has a leader again';
 export const lockLossEventAnnotation = 'lockwarden.dev/incident';
 
@@ -23,7 +26,10 @@ export interface LockLossWithFacts {
   readonly facts: readonly DiagnosisFact[];
 }
 
-/** The fields of an incident's log line. The logger sets `time`. The fields are flat, because log stores index them. */
+/**
+ * Returns the fields of the log line that reports a lost lock, except `time`, which the logger sets. The fields are not nested, so that log
+ * stores can index them.
+ */
 export function leaderLostLogFields(incident: LockLossIncident, observed: LockLossWithFacts): object {
   const { lock, cause, time: since, holder, pod, nextHolder, leaderlessMs, ongoing, abandoned } = incident;
   const advice = adviceOf(incident);
@@ -46,7 +52,10 @@ export function leaderRegainedLogFields(loss: LockLoss): object {
   return { lock: loss.lock, nextHolder: loss.next?.holder ?? null, observed };
 }
 
-/** The Event about an incident. `id` is the same on all replicas, so that only one of them creates the Event. */
+/**
+ * Builds the Kubernetes Event that reports a lost lock. All replicas pass the same `id` for the same loss, so that only one replica creates
+ * the Event.
+ */
 export function kubernetesEventForLockLoss(
   incident: LockLossIncident,
   observed: LockLossWithFacts,
@@ -72,13 +81,17 @@ export function kubernetesEventForLockLoss(
   };
 }
 
-// A later version may log kinds of facts that this one does not know.
+// A piece of evidence that cannot be parsed is skipped, because a later version of lockwarden may log kinds of evidence that this version
+// does not know.
 const observedSchema = z.object({
   loss: lockLossSchema,
   facts: z.array(diagnosisFactSchema.nullable().catch(null)),
 });
 
-/** Reads the value of `observed` in a log line, or of the annotation of an Event. Null if it is not valid. */
+/**
+ * Parses a lost lock and its evidence from the JSON that a replica put into the `observed` field of a log line, or into an Event's
+ * annotation. Null if the value is not valid.
+ */
 export function parseLockLossWithFacts(value: unknown): LockLossWithFacts | null {
   const { data } = observedSchema.safeParse(value);
   return data === undefined ? null : { loss: data.loss, facts: data.facts.filter((each) => each !== null) };

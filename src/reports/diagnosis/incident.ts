@@ -1,4 +1,6 @@
-/** Turns evidence into incidents: a loss with its cause, in words. Pure. */
+/**
+ * Turns collected evidence into incidents. An incident is the report of one lost lock, with its cause, evidence and advice in words. Pure.
+ */
 import { webhookBypassAdvice } from '../records/bypass.ts';
 import { describeWhyLockIsAbandoned } from './abandoned.ts';
 import {
@@ -31,54 +33,73 @@ import { remedyForLockLoss, type LockLossRemedy, type ClusterLookupsForRemedy } 
 import { formatDiagnosisDuration, describeLockLossEvidence } from './sentences.ts';
 import { isPlaceholderLogTimestamp, kubernetesTimestampResolutionMs, TimeSortedList } from './timing.ts';
 
-/** An entry of `incidents` in the JSON of `diagnose`. Times are RFC 3339, and unknown values are null. */
+/**
+ * The report of one lost lock, as an element of `incidents` in the JSON output of `lockwarden diagnose`. Times are RFC 3339, and unknown
+ * values are null.
+ */
 export interface LockLossIncident {
-  /** `lease/NAMESPACE/NAME`, with `?` for a part that the log does not name. */
+  /** The lost lock as `lease/NAMESPACE/NAME`, with `?` for any part that the candidate's log does not name. */
   readonly lock: string;
   readonly cause: LockLossCause;
-  /** When the holder stopped leading: its last renewal, if it gave up or froze. A log without times gives 1970. */
+  /**
+   * When the holder stopped leading. For a holder that gave up or froze, this is its last renewal. If the evidence is a log without
+   * timestamps, the time lies in 1970.
+   */
   readonly time: string;
-  /** The identity that lost the lock. */
+  /** The holder identity that lost the lock. */
   readonly holder: string | null;
-  /** The holder's pod. It lacks its namespace if a saved log does not tell it. */
+  /** The holder's pod as `NAMESPACE/NAME`, or only its name if the evidence is a log file that does not tell the namespace. */
   readonly pod: string | null;
-  /** The identity that took the lock. */
+  /** The identity of the next holder, which took the lock after the incident. */
   readonly nextHolder: string | null;
-  /** When somebody led again. */
+  /** When the lock had a leader again after the incident. */
   readonly ledAgain: string | null;
-  /** The time of the last failed request in a candidate's log. */
+  /** The time of the last failed request for the lock in a candidate's log. */
   readonly failedUntil: string | null;
-  /** How long nobody led. */
+  /** How long the lock was without a leader. */
   readonly leaderlessMs: number | null;
-  /** Whether nobody led when the lock was last seen. */
+  /** Whether the lock still had no leader when it was last observed. */
   readonly ongoing: boolean;
-  /** Set if nobody needs the lock any more. It is a clause that says why. */
+  /** Set if no workload needs the lock any more. The value is a clause that says why, such as "the workload NAME is gone". */
   readonly abandoned?: string;
-  /** What incidents with a common cause share: an outage, a node, a webhook, a coordinated election, or else the lock. */
+  /**
+   * A label that is the same for incidents with a common cause, so that they can be shown together. It names an outage, a node, a webhook,
+   * a coordinated election, or else the lock.
+   */
   readonly group: string;
-  /** `evidence` and `advice` are sentences for people, whose wording may change. */
+  /**
+   * An incident's `evidence` and `advice` are sentences for people. Their wording may change between versions, so programs should not parse
+   * them.
+   */
   readonly evidence: readonly string[];
   readonly advice: string;
   /**
-   * The advised `durations` (`leaseMs`, `renewDeadlineMs` and `retryPeriodMs`), and the `steps` to take, each with `text` and `command`.
+   * How to prevent such an incident: the advised election `durations` (`leaseMs`, `renewDeadlineMs` and `retryPeriodMs`), and the `steps`
+   * to take, each with `text` and `command`.
    */
   readonly remedy: LockLossRemedy | null;
 }
 
-/** An entry of `otherFailures` in the JSON of `diagnose`: the failed requests for one lock that belong to no incident. */
+/**
+ * The failed requests for one lock that belong to no reported loss of that lock, as an element of `otherFailures` in the JSON output of
+ * `lockwarden diagnose`.
+ */
 export interface FailedRequestsOutsideIncidents {
   readonly lock: string;
   readonly count: number;
   readonly first: string;
   readonly last: string;
-  /** The error of the last failed request. */
+  /** The error message of the last failed request for the lock. */
   readonly message: string;
 }
 
 export interface LockLossDiagnosis {
-  /** Oldest first. */
+  /** The reports of lost locks, oldest first. */
   readonly incidents: readonly LockLossIncident[];
-  /** The locks that were left behind without a fault. They are no incidents. */
+  /**
+   * The locks that have no leader only because their workload is gone or uses another lock. They are listed apart from the incidents,
+   * because nothing failed.
+   */
   readonly abandoned: readonly LockLossIncident[];
   readonly otherFailures: readonly FailedRequestsOutsideIncidents[];
 }
@@ -94,10 +115,11 @@ export function lockLossIncidentsInEvidence(evidence: DiagnosisEvidence): readon
 }
 
 /**
- * Finds all incidents in the evidence. Other failed requests before `sinceMs` are left out.
+ * Finds every lost lock in the evidence, and reports each as an incident with its cause. Failed requests that belong to no incident are
+ * listed only from `sinceMs` on.
  *
- * A candidate whose requests keep failing has an incident too, unless a replica of it is known to lead. A leader that kept its lock through
- * a fault has none. An abandoned lock keeps its incident if its last holder ended by a fault.
+ * A candidate whose requests keep failing gets an incident too, unless another pod of its workload is known to lead. A leader that kept its
+ * lock through a fault gets no incident. A lock that no workload needs any more gets an incident only if a fault ended its last holder.
  */
 export function diagnoseLockLosses(
   found: DiagnosisEvidence,
@@ -150,8 +172,9 @@ interface Explained {
 }
 
 /**
- * A blocked candidate's incident also says why a lock stayed vacant. It is the one that stays, because it names the pod. `counterparts` are
- * the lock's ended terms for a blocked candidate, and its blocked candidates for an ended term.
+ * Avoids reporting the same failure twice. If a candidate's failing requests also explain why a lock stayed without a leader, only the
+ * candidate's incident is kept, because it names the pod. `counterparts` are the lock's ended terms when called for a failing candidate,
+ * and the lock's failing candidates when called for an ended term.
  */
 function toldOnce(
   { around, incidents }: Explained,
@@ -164,7 +187,8 @@ function toldOnce(
   return incidents.map((each) => {
     for (const vacancy of counterparts) {
       const same = vacancy.incidents.find((one) => explains(each, one, vacancy.around));
-      // The time without a leader is counted for the end of the term, if that is an incident too.
+      // The time without a leader is counted only once: if the end of the previous holder's term is an incident too, that incident carries
+      // the time, and the failing candidate's incident does not.
       const leaderlessMs = vacancy.incidents.length === 1 ? (same?.leaderlessMs ?? null) : null;
       if (same !== undefined) return { ...each, ongoing: same.ongoing, leaderlessMs };
     }
@@ -183,8 +207,8 @@ function explains(
 }
 
 /**
- * Removes the timeout that a replaced leader logs when its renew deadline ends. It follows from the loss, and says nothing about the API
- * server or the next holder.
+ * Removes from the evidence the timeout that an already replaced leader logs when its renew deadline passes. That timeout is a result of
+ * the lost lock, and says nothing about the API server or the next holder.
  */
 function withoutLastTimeouts(
   facts: readonly DiagnosisFact[],
@@ -202,7 +226,7 @@ function withoutLastTimeouts(
   return facts.filter((fact) => fact.kind !== 'failed' || !isOutOfTime(fact) || !isLast(fact));
 }
 
-/** Removes the failed requests of a candidate's log that the audit log has too. */
+/** Removes the failed requests from a candidate's log that also appear in the audit log, so that no request is counted twice. */
 function withoutRepeats(
   facts: readonly DiagnosisFact[],
   failures: Iterable<DiagnosisFactOfKind<'failed'>>,
@@ -221,7 +245,10 @@ function withoutRepeats(
   );
 }
 
-/** The holder's failures, and those of the other candidates that met the same error. */
+/**
+ * Returns the failed requests that a lost lock's incidents account for: the holder's requests, and the requests of other candidates that
+ * met the same error.
+ */
 function explainedBy(
   around: LockLossCircumstances,
   incidents: readonly LockLossIncident[],
@@ -259,7 +286,10 @@ export function incidentsOfOneLockLoss(
   }));
 }
 
-/** The causes that say no more than that the holder has stopped. */
+/**
+ * The causes of a lost lock that show no fault, only that the holder stopped. A lock that no workload needs any more is no incident if it
+ * was lost for one of these causes.
+ */
 const plainEnds: readonly LockLossCause[] = ['Released', 'PodDeleted', 'NoCandidate', 'Unknown'];
 const leftoverAdvice = 'Nothing: this is no outage, and the lock may be deleted.';
 
@@ -277,14 +307,16 @@ function wordsOf(
   const { lastFailure, rejections } = whole;
   const isAbout = (failure: LockLossCircumstances['lastFailure']): boolean =>
     failure !== null && lossCauseProvenByFailedRequest(failure) === cause;
-  // The cause may be a failure of the candidates that came after the holder.
+  // If the cause concerns the candidates that failed after the holder was gone, their failed requests are described instead of the
+  // holder's.
   const later = (whole.loss.vacantMs !== null && lastFailure !== null ? [lastFailure] : rejections).filter(
     isAbout,
   );
   const around =
     later.length > 0 && !isAbout(mostInformativeFailedRequest(whole)) ? { ...whole, failures: later } : whole;
   const ofCause = around.bypass === null ? adviceByLockLossCause[cause](around) : webhookBypassAdvice;
-  // No duration and no early release stops a pod that works without the lock, and an abandoned lock needs neither.
+  // Longer durations or an early release are not advised if the pod kept working without the lock, which neither would stop, or if no
+  // workload needs the lock any more.
   const hasWorkedOn = site.hasWorkedOn?.(around.loss) === true;
   const hasRemedy = around.bypass === null && around.abandonment === null && !hasWorkedOn;
   const isInDoubt = cause === 'ControlPlaneUnavailable' && isOutageOnlyAuditLogSilence(around);
@@ -292,19 +324,21 @@ function wordsOf(
   return {
     group: groupOf(cause, around),
     evidence: [...describeLockLossEvidence(cause, around), ...(hasWorkedOn ? [workedOn] : [])],
-    // The advice includes the remedy's summary, because Events and log lines show no `remedy`.
+    // The advice repeats the summary of the `remedy` field, because Events and log lines show only the advice.
     advice: [ofCause, remedy?.summary].filter((each) => each != null).join(' '),
     remedy,
   };
 }
 
 /**
- * When the holder stopped leading: it released the lock, lost it to another, or was killed. Otherwise its last renewal counts, so that its
- * log does not shorten an outage. Giving up counts only if the last renewal is not known.
+ * Returns when the holder stopped leading: when it released the lock, lost it to a takeover, or was killed. Otherwise the time of its last
+ * renewal is used, so that reading the holder's log does not shorten the reported time without a leader. The time at which the holder gave
+ * up is used only if the last renewal is not known.
  */
 function stoppedLeadingMs({ loss, end, leaseMs, bypass }: LockLossCircumstances): number | null {
   const { ending, atMs, next, isLastRenewal } = loss;
-  // Somebody else may have released the lock, while its holder went on.
+  // After a release that got past the webhook unchecked, it is unknown when the holder stopped: somebody else may have released the lock
+  // while the holder kept leading.
   if (ending === 'released' && bypass !== null && loss.gaveUpMs === null && end === null) return null;
   if (ending === 'blocked' || ending === 'waiting') return atMs;
   const signs = [ending === 'released' ? loss.releasedMs : null];
@@ -312,12 +346,12 @@ function stoppedLeadingMs({ loss, end, leaseMs, bypass }: LockLossCircumstances)
   if (end !== null && (!isLastRenewal || wasContainerKilledBySignal(end))) signs.push(end.atMs);
   if (ending === 'taken') signs.push(next?.atMs ?? null);
   const firstMs = Math.min(...signs.filter((each) => each !== null));
-  // A leader that notices its loss only after its successor came has stopped renewing at an unknown time.
+  // If a leader noticed the loss of its lock only after its successor took over, the time at which it stopped renewing is unknown.
   if (!isLastRenewal) return Number.isFinite(firstMs) && !hasGivenUpOnlyAfterTakeover(loss) ? firstMs : null;
   return firstMs <= atMs + leaseMs ? Math.max(atMs, firstMs) : atMs;
 }
 
-/** The key that the incidents of a common cause share. */
+/** Returns the label under which incidents with a common cause are shown together, such as the lost node or the blocking webhook. */
 function groupOf(cause: LockLossCause, around: LockLossCircumstances): string {
   if (cause === 'NodeLost') return `the node ${around.nodeSilence?.node ?? ''}`;
   if (cause === 'Released' && around.loss.wasAskedToLeave === true)
@@ -326,7 +360,10 @@ function groupOf(cause: LockLossCause, around: LockLossCircumstances): string {
   return admitter ?? around.loss.lock;
 }
 
-/** LIMIT: the leaders that one outage costs give up within their leases, of which few are longer. */
+/**
+ * LIMIT: locks lost within a minute of each other are attributed to the same API server outage. Leaders give up within one lease, and few
+ * leases are longer than a minute.
+ */
 const sameOutageMs = 60_000;
 
 function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
@@ -341,7 +378,9 @@ function withOutagesGrouped(incidents: readonly LockLossIncident[]): readonly Lo
   });
 }
 
-/** How long nobody led, as a clause; null if that is not known. */
+/**
+ * Returns a short clause on the effect of an incident, such as "no leader for 20 s" or "two led at once"; null if the effect is not known.
+ */
 export function describeLeaderlessTime({
   leaderlessMs,
   ongoing,
@@ -352,7 +391,8 @@ export function describeLeaderlessTime({
   if (abandoned !== undefined) return `the lock is abandoned, because ${abandoned}`;
   if (cause === 'SharedIdentity') return holder === null ? 'two seem to have led at once' : 'two led at once';
   if (cause === 'TakenEarly' || cause === 'LockDeleted') return 'two may have led at once';
-  // Many programs leave a free Lease behind after each task.
+  // A released Lease with no known holder is described as free rather than as lacking a leader, because many programs leave a free Lease
+  // behind after each task.
   if (cause === 'Released' && ongoing && holder === null) return 'free since then';
   if (leaderlessMs === null) return ongoing ? 'no leader now' : null;
   return ongoing

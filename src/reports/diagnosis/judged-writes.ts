@@ -1,4 +1,7 @@
-/** Reads evidence from the records of writes that lockwarden has judged. All versions log these, also those that log no incidents. */
+/**
+ * Reads evidence about lost locks from lockwarden's log lines about rule violations and changes of holder. Every version of lockwarden logs
+ * these lines, including versions that do not diagnose lost locks.
+ */
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serviceAccountOf } from '../../core/identity.ts';
 import { identityContainsPodName, workloadOf } from '../../core/pod-names.ts';
@@ -15,7 +18,7 @@ import {
 import { holderProtectingRejectionReasons } from './failure.ts';
 import { guessPodFromHolderIdentity } from './pod-facts.ts';
 
-/** The keys that name the lock and its holder in a record of lockwarden's log. docs/review.md describes them. */
+/** The fields that name the lock and its holder in a line of lockwarden's log. docs/review.md describes these fields. */
 interface Judged {
   readonly lockKind: string;
   readonly namespace: string;
@@ -26,7 +29,7 @@ interface Judged {
 export interface LoggedViolatingWrite extends Judged {
   readonly enforcement: string;
   readonly wouldBeHolder: string | null;
-  /** The name of the requester's pod. */
+  /** The name of the pod that sent the violating write, according to its ServiceAccount token. */
   readonly pod?: string | null;
   readonly rule?: string;
   readonly reason: string;
@@ -51,7 +54,10 @@ export function lockNameInLogRecord({ lockKind, namespace, name }: Omit<Judged, 
   return `${lockKind.toLowerCase()}/${namespace}/${name}`;
 }
 
-/** The failed requests for a rejection that may keep a lock from being renewed or taken: one at its first time, and one at its last. */
+/**
+ * Converts a logged rejection into evidence of failed requests, dated at the first and the last occurrence. Empty unless the rejection may
+ * have kept a legitimate client from renewing or taking the lock.
+ */
 export function failedRequestsFromRejection(
   record: LoggedViolatingWrite,
 ): readonly DiagnosisFactOfKind<'failed'>[] {
@@ -88,8 +94,8 @@ export function failedRequestsFromRejection(
 }
 
 /**
- * Whether a rejected write came from a thief that shortens the lease or strips its times. It leaves the holder in place, so it looks like a
- * renewal.
+ * Whether a rejected write came from a thief that tried to shorten the lease or remove its timestamps. Such a write leaves the holder's
+ * identity in place, so it could be mistaken for a rejected renewal.
  */
 function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   const { holder, wouldBeHolder, reason, pod = null } = record;
@@ -102,7 +108,10 @@ function isStepOfTheft(record: LoggedViolatingWrite): boolean {
   );
 }
 
-/** Who has ended another's term, if the record is of a foreign release or deletion that lockwarden did not reject. */
+/**
+ * Tells whether a logged violation is a release (`stranger`) or a deletion (`deleter`) of another client's lock that lockwarden let
+ * through. Null for rejected writes, dry runs and other violations.
+ */
 export function foreignReleaserOrDeleterKind({
   reason,
   enforcement,
@@ -124,7 +133,10 @@ export function addEvidenceFromViolation(
   losses.push(lockLossWithDefaults({ ...known, ending: 'freed', releaser }));
 }
 
-/** LIMIT: a timestamp in managedFields and the API server's time are each known only to a second. */
+/**
+ * LIMIT: the time of the last renewal counts as known if its logged bounds are at most 2.5 s apart. The managedFields timestamp and the API
+ * server's current time are each known only to a second.
+ */
 const exactMs = 2_500;
 
 export function addEvidenceFromHolderChange(
@@ -152,7 +164,10 @@ export function addEvidenceFromHolderChange(
   );
 }
 
-/** The requester's pod, if the holder's identity names it. Its namespace is that of its ServiceAccount, which need not be the lock's. */
+/**
+ * Returns the requester's pod as the holder's pod, if the holder's identity contains that pod's name. The pod's namespace is taken from its
+ * ServiceAccount, and may differ from the lock's namespace.
+ */
 function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
   const account = serviceAccountOf({ username: requester, groups: [], pod: null });
   if (account === null || pod === null || !identityContainsPodName(holder ?? '', pod)) return {};
@@ -160,8 +175,8 @@ function ownPodOf({ holder, pod, requester }: Change): Partial<LockLoss> {
 }
 
 /**
- * Who released the lock, if not the holder. Another pod of the holder's workload is a stranger, even if the replica never saw the holder's
- * pod write.
+ * Tells who released the lock if the holder did not: lockwarden, or another client (`stranger`). Another pod of the holder's workload
+ * counts as another client, even if the replica never saw a write by the holder's pod.
  */
 function releaserOf(change: Change): LockLoss['releaser'] {
   const { holder, pod, releaseReason, requester } = change;

@@ -1,6 +1,6 @@
 /**
- * Decides which pod a loss names. A guess from an identity may be the name of a node, or have the wrong namespace, so it counts only if
- * other evidence shows that pod, or nothing else could have such a name. Pure.
+ * Decides which pod to name as the holder of a lost lock. A pod name guessed from a holder identity may really be a node's name, or have
+ * the wrong namespace. So a guess is accepted only if other evidence shows that pod, or if only a pod could have such a name. Pure.
  */
 import { parseLockRef } from '../../core/lock.ts';
 import { possiblePodNamesInIdentity } from '../../core/holder-pod.ts';
@@ -21,7 +21,7 @@ type Mention = Pick<LockLoss, 'lock' | 'pod' | 'atMs'> &
   Pick<DiagnosisFactOfKind<'stands'>, 'process'>;
 
 export class GuessedPodNameVerifier {
-  /** The pods that are known to have existed, by their names without the namespace. */
+  /** The `NAMESPACE/NAME` of every pod that the evidence shows to have existed, indexed by the pod's name alone. */
   readonly #byName: ReadonlyMap<string, readonly string[]>;
   readonly #find: HolderPodFinder | undefined;
 
@@ -36,14 +36,14 @@ export class GuessedPodNameVerifier {
     this.#find = findPod;
   }
 
-  /** Replaces a guessed pod with the real one, or with null. */
+  /** Returns the piece of evidence with its guessed pod name replaced by a confirmed pod, or by null if the guess cannot be confirmed. */
   corrected<Item extends Mention>(item: Item): Item {
     if (item.pod === null) return item;
     if (isFromFile(item)) return { ...item, pod: this.#ofFile(item, item.pod) };
     return isGuess(item) ? { ...item, pod: this.ofHolder(item) } : item;
   }
 
-  /** Adds the pod if no source has named one. */
+  /** Returns the record of a lost lock with the holder's pod filled in, if no source of evidence has named the pod. */
   completed(loss: LockLoss): LockLoss {
     return loss.pod === null ? { ...loss, pod: this.ofHolder(loss) } : loss;
   }
@@ -64,7 +64,10 @@ export class GuessedPodNameVerifier {
       : null;
   }
 
-  /** The pod of a saved log. Such a file names its pod without a namespace, so the lock's namespace was assumed and is checked here. */
+  /**
+   * Finds the real namespace of a pod that a log file names. A log file gives the pod's name without a namespace, so the lock's namespace
+   * was assumed, and that assumption is checked here.
+   */
   #ofFile({ lock, atMs }: Mention, pod: string): string {
     if (this.#has(pod) || isLockNameIncomplete(lock)) return pod;
     const name = nameOf(pod);
@@ -78,8 +81,8 @@ export class GuessedPodNameVerifier {
   }
 
   /**
-   * Finds a pod of this name in another namespace. Tenants often run StatefulSets of the same name, so only a name with a random part
-   * counts.
+   * Finds a known pod of this name in a namespace other than the lock's. Tenants often run StatefulSets of the same name, so a match
+   * normally counts only for a name with a random suffix.
    */
   #elsewhere(lock: string, name: string): string | null {
     const [only = null, ...others] = this.#byName.get(name) ?? [];
@@ -88,7 +91,10 @@ export class GuessedPodNameVerifier {
   }
 }
 
-/** Whether a host name is a pod's by its form. `worker-1` may be a node, unless the lock is named after `worker`. */
+/**
+ * Whether a host name from a holder identity has the form of a pod's name. A name such as `worker-1` may be a node's, so it counts only if
+ * the lock is named after `worker`.
+ */
 export function looksLikePodName(name: string, lock: string): boolean {
   const workload = workloadOf(name);
   return (
@@ -97,7 +103,8 @@ export function looksLikePodName(name: string, lock: string): boolean {
 }
 
 /**
- * Gives the pods that saved logs name their real namespaces. The facts get them too, because their pods are compared with those of losses.
+ * Returns the evidence with guessed pod names verified, and with the real namespaces of the pods that log files name. Failed requests are
+ * corrected too, because they are matched to lost locks by pod.
  */
 export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const pods = new GuessedPodNameVerifier(evidence);
@@ -109,7 +116,10 @@ export function evidenceWithPodNamesCorrected(evidence: DiagnosisEvidence): Diag
   };
 }
 
-/** Whether the pod was only guessed from the holder's identity. Replicas of earlier releases did not mark such guesses. */
+/**
+ * Whether the pod in a piece of evidence was only guessed from the holder's identity. The guess is recomputed and compared, because older
+ * replicas do not mark such guesses.
+ */
 function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Mention): boolean {
   return (
     isPodKnown !== true &&
@@ -119,7 +129,10 @@ function isGuess({ lock, holder = null, pod, process = null, isPodKnown }: Menti
   );
 }
 
-/** Whether the evidence comes from a saved log. In a log that was read from the cluster, `process` equals `pod`. */
+/**
+ * Whether a piece of evidence comes from a log file that the user supplied. For a log that was read from the cluster, `process` equals
+ * `pod`.
+ */
 function isFromFile({ pod, process = null }: Mention): boolean {
   return process !== null && process !== pod;
 }

@@ -1,4 +1,7 @@
-/** A log may name its lock only in part, or not at all. Such a name has `?` for each missing part, until other evidence supplies it. Pure. */
+/**
+ * Handles the names of locks that a candidate's log gives only in part, or not at all. Such a name has `?` for a missing kind, namespace or
+ * name, until other evidence supplies that part. Pure.
+ */
 import { isFailedRequestOrWaitingFact, type DiagnosisEvidence } from './evidence.ts';
 
 export type PartialLockName = Readonly<Record<'kind' | 'namespace' | 'name', string>>;
@@ -14,7 +17,7 @@ export function isLockNameIncomplete(lock: string): boolean {
   return lock.includes(missing);
 }
 
-/** Whether two names may mean the same lock. */
+/** Whether two lock names of the form `KIND/NAMESPACE/NAME` may mean the same lock, where `?` matches any part. */
 export function mayBeSameLock(a: string, b: string): boolean {
   const others = b.split('/');
   return a
@@ -22,7 +25,7 @@ export function mayBeSameLock(a: string, b: string): boolean {
     .every((part, index) => [part, missing].includes(others[index] ?? '') || part === missing);
 }
 
-/** The lock as messages name it, also if its name is partly unknown. */
+/** Returns the words with which a message refers to a lock, even if the lock's kind, namespace or name is unknown. */
 export function describePartlyNamedLock(lock: string): string {
   const name = lock.split('/')[2] ?? missing;
   if (name === missing) return 'a lock that the log does not name';
@@ -34,7 +37,9 @@ interface Mention {
   readonly pod: string | null;
 }
 
-/** Completes each partial name from the one lock that has that name, or that the same pod has held. */
+/**
+ * Fills in the unknown parts of lock names in the evidence, if exactly one fully named lock has the same name or was used by the same pod.
+ */
 export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): DiagnosisEvidence {
   const { losses, facts, acquisitions } = evidence;
   const mentions: readonly Mention[] = [
@@ -55,7 +60,7 @@ export function evidenceWithLockNamesCompleted(evidence: DiagnosisEvidence): Dia
     const ofPod = pod === null || pod === '' ? [] : byPod.get(lastPart(pod));
     const known = (name === missing ? ofPod : byName.get(name)) ?? [];
     const fitting = [...new Set(known.map((each) => each.lock))].filter((each) => mayBeSameLock(each, lock));
-    // Leases are the default of every client that logs a namespace and a name.
+    // If only the lock's kind is unknown, it is assumed to be a Lease, the default of every client that logs a namespace and a name.
     const usual = lock.slice(1).includes(missing) ? lock : lock.replace(missing, 'lease');
     const named = fitting.length === 1 ? (fitting[0] ?? usual) : usual;
     const namespace = named.split('/')[1] ?? missing;

@@ -1,5 +1,6 @@
 /**
- * Turns lockouts (lockwarden rejects candidates while nobody leads) into incidents. Replicas and the logs of candidates report them. Pure.
+ * Reports as incidents the periods in which lockwarden rejected a lock's candidates while nobody led (lockouts). The evidence comes from
+ * lockwarden's replicas and from the logs of candidates. Pure.
  */
 import {
   lockoutReportExpiryMs,
@@ -21,7 +22,10 @@ export function lockoutFromReplicaReport(
   return { lock, reason, isReleasable, candidate: requester, ...times };
 }
 
-/** One incident for each lockout that `known` lacks. `renewedMsOf` tells from a cluster when a lock last had a holder at work. */
+/**
+ * Returns one incident for each period in which lockwarden rejected candidates while nobody led, unless `known` already reports that
+ * period. `renewedMsOf` looks up in the cluster when a holder last renewed a lock.
+ */
 export function incidentsForLockedOutCandidates(
   { lockouts = [], acquisitions }: DiagnosisEvidence,
   known: readonly LockLossIncident[],
@@ -36,7 +40,10 @@ export function incidentsForLockedOutCandidates(
   });
 }
 
-/** Joins the reports of one lockout. The reason of the latest rejection decides which remedy is advised. */
+/**
+ * Merges the reports that describe the same period of rejected candidates. The reason of the latest rejection is kept, because that reason
+ * decides which fix is advised.
+ */
 function merged(accounts: readonly ObservedCandidateLockout[]): readonly ObservedCandidateLockout[] {
   const all: ObservedCandidateLockout[] = [];
   for (const each of accounts.toSorted((a, b) => a.sinceMs - b.sinceMs)) {
@@ -46,7 +53,7 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
       continue;
     }
     const latest = each.refusedAtMs > last.refusedAtMs ? each : last;
-    // An end of the lockout counts only if no source has seen a rejection after it.
+    // A reported end of the rejections counts only if no other source has seen a rejection after that time.
     const endMs = Math.max(last.endedAtMs ?? 0, each.endedAtMs ?? 0);
     const endedAtMs = endMs >= latest.refusedAtMs ? endMs : null;
     all[all.length - 1] = {
@@ -59,7 +66,10 @@ function merged(accounts: readonly ObservedCandidateLockout[]): readonly Observe
   return all;
 }
 
-/** Ends a lockout when the lock is next taken or renewed. A candidate that has not won logs nothing when the lockout ends. */
+/**
+ * Marks a period of rejected candidates as ended once the lock is next taken or renewed. The end must be inferred, because a candidate that
+ * does not win the lock logs nothing when the rejections stop.
+ */
 function withEnd(
   lockout: ObservedCandidateLockout,
   takenMs: readonly number[],
@@ -69,7 +79,7 @@ function withEnd(
   const nextMs = takenMs.reduce((min, ms) => (ms >= refusedAtMs ? Math.min(min, ms) : min), Infinity);
   const endMs = Math.min(nextMs, endedAtMs ?? Infinity);
   if (endMs < Infinity) return { ...lockout, endedAtMs: endMs };
-  // The time of the renewal comes from managedFields, which have whole seconds.
+  // A second is added to the time of the renewal, because it comes from managedFields, whose timestamps are rounded down to seconds.
   return (renewedMs ?? 0) + 1_000 > refusedAtMs ? { ...lockout, endedAtMs: refusedAtMs } : lockout;
 }
 

@@ -1,8 +1,10 @@
 /**
- * Sums up what a replica saw while a renewal was late: how long its own reads took, and whether other leaders renewed. Pure.
+ * Summarises the control plane's health while a holder's renewal was late, as a lockwarden replica measured it: how long the replica's own
+ * reads took, and whether other leaders renewed on time. Pure.
  *
- * A replica never reads the tables under /debug/api_priority_and_fairness. The API server writes them under the lock that every request
- * needs, so a reader that is cut off stalls it. Logs of 3e52074d have a summary of them in `server`, which is still understood.
+ * A replica never reads the tables under /debug/api_priority_and_fairness. The API server writes that response while holding a mutex that
+ * every request needs, so a reader that is cut off stalls the API server. Logs written by commit 3e52074d have a summary of those tables in
+ * the field `server`, which the diagnosis can read.
  */
 import type { TimePeriod } from '../records/coverage.ts';
 import type { DiagnosisFactOfKind } from './evidence.ts';
@@ -11,20 +13,26 @@ type Meanwhile = DiagnosisFactOfKind<'meanwhile'>;
 
 export interface ControlPlaneLatencySample {
   readonly atMs: number;
-  /** How long a read from etcd took. */
+  /** How long the lockwarden replica waited for a read that the API server answers from etcd. */
   readonly answerMs: number;
-  /** How many leaders renewed on time and how many did not, with the first few of the latter. */
+  /**
+   * How many leaders in the cluster had renewed on time when the sample was taken, and how many were late. `latePods` names the first few
+   * late leaders.
+   */
   readonly onTime: number;
   readonly late: number;
   readonly latePods: readonly { readonly lock: string; readonly pod: string | null }[];
 }
 
-/** LIMIT: a healthy etcd answers in milliseconds. Kubernetes promises a second for 99 of 100 requests. */
+/**
+ * LIMIT: a read from etcd counts as slow from one second on. A healthy etcd answers in milliseconds, and the Kubernetes SLO is one second
+ * for 99 of 100 requests.
+ */
 export const slowEtcdReadThresholdMs = 1_000;
 
 /**
- * Sums up the samples in a period; null without any. `answerMs` and the numbers of other leaders are medians. The caller finds out on which
- * nodes the late leaders run.
+ * Summarises a replica's control-plane samples in a period as medians: the latency of reads, and the numbers of other leaders that were on
+ * time or late. Null if the period has no samples. The caller must fill in whether the late leaders run on the holder's node.
  */
 export function controlPlaneHealthDuringPeriod(
   all: readonly ControlPlaneLatencySample[],
@@ -42,7 +50,7 @@ export function controlPlaneHealthDuringPeriod(
     fromMs: first.atMs,
     toMs: last.atMs,
     answerMs: median(({ answerMs }) => answerMs),
-    // The holder itself is one of the late ones.
+    // One is subtracted from the number of late leaders, because that number includes the holder that is being diagnosed.
     peers: {
       onTime: median(({ onTime }) => onTime),
       late: Math.max(0, median(({ late }) => late) - 1),
@@ -53,8 +61,8 @@ export function controlPlaneHealthDuringPeriod(
 }
 
 /**
- * Whether a request for the lock itself was seen in the API server. `queuedIn`: it waited in this priority level. `writeMs`: the API server
- * worked this long on a write to the lock.
+ * Whether a request for the lock was seen to be delayed inside the API server: it was queued in the API Priority and Fairness level
+ * `queuedIn`, or the API server had worked on a write to the lock for `writeMs`.
  */
 export function wasRequestDelayedInApiServer({
   queuedIn,

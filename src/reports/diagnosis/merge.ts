@@ -1,4 +1,7 @@
-/** Joins what several sources say about the same loss, and finds the losses that only a new holder reveals. Pure. */
+/**
+ * Merges what several sources of evidence say about the same lost lock, and infers the losses that show only in a new holder's acquisition.
+ * Pure.
+ */
 import { periodSpanningAll } from '../records/coverage.ts';
 import { arePodsOfDifferentDeployments } from './abandoned.ts';
 import {
@@ -11,12 +14,21 @@ import { GuessedPodNameVerifier } from './known-pods.ts';
 import { isLockNameIncomplete } from './lock-names.ts';
 import { TimeSortedList, usualLeaseMs } from './timing.ts';
 
-/** LIMIT: sources date the same write by managedFields, which have whole seconds, by its arrival, or by the holder's clock. */
+/**
+ * LIMIT: times from different sources that are at most two seconds apart count as the same event. Sources date a write by managedFields,
+ * which have whole seconds, by its arrival, or by the holder's clock.
+ */
 const sameMs = 2_000;
-/** LIMIT: a holder records when it sent its takeover, and logs when that was answered. A busy API server takes this long. */
+/**
+ * LIMIT: reports of an acquisition up to ten seconds apart count as the same acquisition. A holder sets acquireTime when it sends the
+ * request but logs the success on the answer, and a busy API server can take that long.
+ */
 const slowMs = 10_000;
 
-/** If sources disagree on how a term ended, the earlier ending in this list wins, because its source saw more. */
+/**
+ * The ways in which a holder's term can end, by precedence. If two sources disagree, the value that comes earlier in this list wins,
+ * because its source saw more.
+ */
 const endingsByRank: readonly LockLoss['ending'][] = [
   'taken',
   'freed',
@@ -31,16 +43,26 @@ const endingsByRank: readonly LockLoss['ending'][] = [
   'waiting',
   'shared',
 ];
-/** The endings that end no term: they are about a candidate, or about two holders. */
+/**
+ * The kinds of trouble that are recorded like a lost lock, although no holder's term ends: a blocked candidate, a waiting candidate, and
+ * two holders with one identity.
+ */
 const lastingEndings: readonly LockLoss['ending'][] = ['blocked', 'waiting', 'shared'];
-/** LIMIT: at most this many other losses of a lock lie between two reports of the same loss. */
+/**
+ * LIMIT: a duplicate report of a lost lock is searched for only among this many earlier and later losses of that lock. No more losses than
+ * that lie between two reports of the same loss.
+ */
 const neighbours = 8;
 
-/** All losses, each only once. The pods in `evidence` must have passed `withPodsCorrected`, or one loss may count as two. */
+/**
+ * Returns each loss of a lock once, with the reports from all sources merged. `evidence` must have been passed through `withPodsCorrected`,
+ * or a loss whose pod is named in two ways may count twice.
+ */
 export function mergeDuplicateLockLosses(evidence: DiagnosisEvidence): readonly LockLoss[] {
   const { losses, acquisitions } = evidence;
   const pods = new GuessedPodNameVerifier(evidence);
-  // Locks without a name are not known to be the same.
+  // Evidence about an incompletely named lock is merged only within one process, because two such names are not known to mean the same
+  // lock.
   const keyOf = ({ lock, process }: LockLoss | LockAcquisition): string =>
     isLockNameIncomplete(lock) ? `${lock} ${process ?? ''}` : lock;
   const [lossesByLock, takenByLock] = [Map.groupBy(losses, keyOf), Map.groupBy(acquisitions, keyOf)];
@@ -60,7 +82,8 @@ function lossesOfLock(
   losses: readonly LockLoss[],
   taken: TimeSortedList<LockAcquisition>,
 ): readonly LockLoss[] {
-  // Losses with a known last renewal come first, in time order, so that each other one meets the first that fits it.
+  // Losses with a known time of the last renewal are merged first, in time order, so that each vaguer report is merged into the earliest
+  // precise loss that fits it.
   const ordered = losses.toSorted(
     (a, b) => Number(b.isLastRenewal) - Number(a.isLastRenewal) || a.atMs - b.atMs,
   );
@@ -83,7 +106,7 @@ function lossesOfLock(
   return [...ended.all, ...withAll(timelineOf<LockLoss>([]), unled).all];
 }
 
-/** Adds each loss, or joins it with the one that it repeats. */
+/** Adds each report of a lost lock to `merged`. A report that duplicates a loss in the list is merged into that loss instead. */
 function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]): TimeSortedList<LockLoss> {
   for (const loss of losses) {
     const near = merged.near(loss.atMs, neighbours);
@@ -95,7 +118,10 @@ function withAll(merged: TimeSortedList<LockLoss>, losses: readonly LockLoss[]):
   return merged;
 }
 
-/** Joins the reports of one acquisition. A holder that recreates its deleted lock has taken it twice, however soon. */
+/**
+ * Merges duplicate reports of the same acquisition of a lock. A holder that recreates its deleted lock has acquired it twice, however close
+ * together the two acquisitions are.
+ */
 function distinct(
   acquisitions: readonly LockAcquisition[],
   deletions: TimeSortedList<LockLoss>,
@@ -105,14 +131,15 @@ function distinct(
   for (const each of acquisitions.toSorted((a, b) => a.atMs - b.atMs)) {
     const last = result.at(-1);
     const windowMs = last?.isLogged === true && each.isLogged ? 0 : slowMs;
-    // A process that logs a takeover in the middle of the stored term has that term's identity.
+    // If a process logs an acquisition in the middle of the term that the lock object shows, the process must be using the identity of that
+    // term's holder.
     const isInStored = stored !== undefined && each.atMs > stored.atMs && each.atMs < (stored.untilMs ?? 0);
     const holder = each.holder ?? (isInStored ? stored.holder : null);
     const isRecreation = (deletions.lastUntil(each.atMs)?.atMs ?? -Infinity) > (last?.atMs ?? Infinity);
     if (last === undefined || isRecreation || each.atMs - last.atMs > windowMs || !agree(last.holder, holder))
       result.push({ ...each, holder });
     else {
-      // A pod's own log names it better than an identity does.
+      // The pod named by the process's own log is preferred to a pod that was guessed from the holder identity.
       const [first, second] = each.isLogged ? [each, last] : [last, each];
       const known = {
         holder: last.holder ?? holder,
@@ -145,7 +172,8 @@ function replacements(
       isElection,
       next: { holder: successor, atMs, process: by },
     } as const;
-    // If that term is known to have ended earlier, somebody else has led in between.
+    // The previous known holder is not named as the replaced holder if its term is known to have ended earlier, because somebody else may
+    // have led in between.
     const hasEnded = (losses.firstAfter(before.atMs - sameMs - 1)?.atMs ?? Infinity) < atMs;
     return lockLossWithDefaults(
       hasEnded ? known : { ...known, holder, pod, process, isLogged, heldMs: before.atMs },
@@ -163,7 +191,8 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   const isNear = (a: number | null = null, b: number | null = null): boolean =>
     a !== null && b !== null && Math.abs(a - b) <= sameMs;
   if (loss.ending === 'replaced') {
-    // After a restart under the same identity, only the start of the container is known.
+    // A restart under the same identity is matched to a known loss within two leases, because only the container's start time is known, and
+    // not when the process led again.
     const isRestart = loss.holder !== null && loss.holder === loss.next?.holder;
     if (isRestart && Math.abs(known.atMs - loss.atMs) < 2 * (loss.leaseMs ?? usualLeaseMs)) return true;
     if (known.next === null || loss.next === null || known.ending === 'replaced')
@@ -174,42 +203,50 @@ function isSame(known: LockLoss, loss: LockLoss): boolean {
   }
   if (!agree(known.holder, loss.holder)) return false;
   if (known.process !== null && loss.process !== null && !agree(known.pod, loss.pod)) return false;
-  // Two processes may give up at once: one that has just woken, and its successor.
+  // Two reports of giving up are different losses if their terms began at different times. A leader that has just woken from a freeze and
+  // its successor may give up at the same moment.
   const haveOwnTerms = [known, loss].every(({ ending, heldMs }) => ending === 'gaveUp' && heldMs !== null);
   if (haveOwnTerms && !isNear(known.heldMs, loss.heldMs)) return false;
   if (isNear(known.releasedMs, loss.releasedMs) || isNear(known.gaveUpMs, loss.gaveUpMs)) return true;
   if (loss.isLastRenewal) return isNear(known.atMs, loss.atMs);
-  // If a client never logs that it gives up, its last failed request dates that.
+  // For a client that never logs that it gives up, the time of its last failed request is used instead.
   const noticedMs = loss.gaveUpMs ?? loss.failing?.toMs;
   if (noticedMs === undefined) return isNear(known.next?.atMs, loss.next?.atMs) || isReleaseOf(known, loss);
   return agree(known.pod, loss.pod) && known.gaveUpMs === null && isNoticedAt(known, loss, noticedMs);
 }
 
-/** client-go releases a lock right after it has given up. */
+/**
+ * Whether a release belongs to the same loss as a holder that gave up shortly before. client-go releases a lock right after it has failed
+ * to renew it.
+ */
 function isReleaseOf({ gaveUpMs, leaseMs }: LockLoss, { releasedMs }: LockLoss): boolean {
   if (gaveUpMs === null || releasedMs === null) return false;
   return releasedMs > gaveUpMs - sameMs && releasedMs < gaveUpMs + (leaseMs ?? usualLeaseMs);
 }
 
-/** Whether `known` is the loss that a process noticed when it gave up. A frozen process may notice it much later. */
+/**
+ * Whether `known` is the same loss of the lock that a process logged when it gave up at `gaveUpMs`. A frozen process may notice its loss
+ * much later.
+ */
 function isNoticedAt(known: LockLoss, { heldMs }: LockLoss, gaveUpMs: number): boolean {
   const leaseMs = known.leaseMs ?? usualLeaseMs;
   if (known.atMs > gaveUpMs + sameMs || known.atMs < (heldMs ?? 0) - sameMs) return false;
   const { next, holder } = known;
-  // A holder that renewed again had not given up yet.
+  // If the same holder renewed again after the known loss, giving up later than that renewal belongs to a different loss.
   if (next !== null && next.holder === holder) return gaveUpMs <= next.atMs + sameMs;
   return heldMs !== null || gaveUpMs <= (next?.atMs ?? known.atMs + leaseMs) + 2 * leaseMs;
 }
 
 function join(a: LockLoss, b: LockLoss): LockLoss {
-  // Of two equal endings, the one from a source that followed the renewals is more exact.
+  // If two reports agree on how the term ended, the report that knows the renewal interval wins, because its source followed every renewal
+  // and is more exact.
   const rank = (loss: LockLoss): number =>
     endingsByRank.indexOf(loss.ending) + (loss.everyMs === null ? 0.5 : 0);
   const [best, other] = rank(b) < rank(a) ? [b, a] : [a, b];
   const timed = best.isLastRenewal || !other.isLastRenewal ? best : other;
   const next = best.next ?? other.next;
   return {
-    // Both losses are spread, because an optional key may be in only one of them.
+    // Both reports of the lost lock are spread into the result, because an optional key may be present in only one of them.
     ...other,
     ...best,
     atMs: timed.atMs,
@@ -223,7 +260,8 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
         ? periodSpanningAll([best.failing, other.failing])
         : (best.failing ?? other.failing),
     releaserPod: best.releaserPod ?? other.releaserPod,
-    // lockwarden's own releases are logged as foreign too.
+    // If either report says that lockwarden released the lock, that report wins, because lockwarden's own releases are also logged as
+    // releases by a client other than the holder.
     releaser: other.releaser === 'lockwarden' ? other.releaser : (best.releaser ?? other.releaser),
     leaseMs: best.leaseMs ?? other.leaseMs,
     everyMs: best.everyMs ?? other.everyMs,
@@ -237,7 +275,10 @@ function join(a: LockLoss, b: LockLoss): LockLoss {
   };
 }
 
-/** Adds to a loss the process that took the lock last. The log of a process that was killed shows only the start of its term. */
+/**
+ * Attributes a lost lock to the process that acquired the lock last. The log of a killed process shows only its acquisition, so the loss
+ * itself comes from another source.
+ */
 function withProcess(
   loss: LockLoss,
   losses: TimeSortedList<LockLoss>,
@@ -248,7 +289,7 @@ function withProcess(
   return losses.firstAfter(last.atMs - sameMs / 2) === loss ? { ...loss, process: last.process } : loss;
 }
 
-/** Adds the last known holder to a release, because a free lock does not say who has released it. */
+/** Attributes a release to the last known holder of the lock, because a released lock object does not say who released it. */
 function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const last = taken.lastUntil(loss.atMs + sameMs / 2);
   if (loss.ending !== 'released' || last === undefined || !agree(loss.holder, last.holder)) return loss;
@@ -256,12 +297,16 @@ function withHolder(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): Loc
   return { ...loss, holder, pod, isElection: loss.isElection || last.isElection };
 }
 
-/** LIMIT: a container restarts within five minutes. A later holder may have followed others, whose logs are gone. */
+/**
+ * LIMIT: an acquisition counts as the successor of a holder that gave up only within six minutes, since a container restarts within five.
+ * Before a later acquisition there may have been other holders, whose logs are gone.
+ */
 const successorMaxMs = 360_000;
 
 function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): LockLoss {
   const { heldMs, atMs, leaseMs, vacantMs } = loss;
-  // A process that gives up may have been replaced a while ago.
+  // For a holder that gave up, the successor is searched for from the start of the holder's term, because the holder may have been replaced
+  // a while before it noticed.
   const sinceMs = loss.ending === 'gaveUp' ? (heldMs ?? atMs - (leaseMs ?? usualLeaseMs)) : atMs;
   const next = taken.firstAfter(
     Math.max(sinceMs + (loss.releaser === null ? 100 : -1), (vacantMs ?? 0) - sameMs),
@@ -272,7 +317,8 @@ function withSuccessor(loss: LockLoss, taken: TimeSortedList<LockAcquisition>): 
 }
 
 /**
- * Whether a candidate was blocked while only other workloads led. Their leaders do not do its work, so their terms do not end its incident.
+ * Whether a candidate's requests kept failing while only pods of other workloads held the lock. Those leaders do not do the candidate's
+ * work, so the candidate is still reported as an incident.
  */
 function isOfRival(
   { ending, pod, atMs }: LockLoss,
@@ -289,7 +335,10 @@ function isOfRival(
   );
 }
 
-/** Whether a blocked candidate needs no incident: another one leads, or the loss of the leader is an incident already. */
+/**
+ * Whether a candidate with failing requests needs no incident of its own, because another candidate leads, or because the leader's loss of
+ * the lock is reported already.
+ */
 function isLed(
   { atMs, process }: LockLoss,
   losses: TimeSortedList<LockLoss>,

@@ -1,4 +1,4 @@
-/** Reads facts from Pods and from the Leases of nodes. */
+/** Reads evidence about a holder from its Pod (container terminations, deletion, running time) and from the Lease of its node. */
 import type { ContainerState, ContainerStatus, Lease, Pod } from '../../api-server/objects.ts';
 import { resolveHolderPod } from '../../core/holder-pod.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
@@ -6,14 +6,20 @@ import { readLock } from '../../core/locks/registry.ts';
 import { printable } from '../../text/print/text.ts';
 import { evidenceTextMaxLength, type DiagnosisFact, type DiagnosisFactOfKind } from './evidence.ts';
 
-/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination */
+/**
+ * Kubernetes' default terminationGracePeriodSeconds, in milliseconds.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination
+ */
 export const defaultTerminationGracePeriodMs = 30_000;
 
 export function namespacedPodName({ metadata }: Pod): string {
   return `${metadata?.namespace ?? ''}/${metadata?.name ?? ''}`;
 }
 
-/** The facts that a Pod showed at `seenMs`. */
+/**
+ * Returns the evidence in a Pod object that was read at `seenMs`: the terminations of its containers, its deletion, and since when all its
+ * containers have run.
+ */
 export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly DiagnosisFact[] {
   const statuses = pod.status?.containerStatuses ?? [];
   const ends = statuses.flatMap((status) =>
@@ -30,7 +36,7 @@ export function lifecycleFactsOfPod(pod: Pod, seenMs: number): readonly Diagnosi
   ];
 }
 
-/** The evidence in the Lease of the pod's node at `seenMs`. */
+/** Returns the evidence of when the pod's node last renewed its node Lease, given that Lease as it was read at `seenMs`. */
 export function factsFromNodeLease(
   pod: string,
   lease: Lease | null,
@@ -42,7 +48,8 @@ export function factsFromNodeLease(
   const fromMs = renewTime?.at ?? stamp;
   if (leaseMs === null || fromMs === null) return [];
   const node = lease?.metadata?.name ?? '';
-  // A node whose clock is behind would seem to be silent.
+  // The later of renewTime and the API server's managedFields timestamp is used, because a node whose clock is behind would otherwise seem
+  // to have stopped renewing.
   return [{ kind: 'node', pod, node, leaseMs, fromMs: Math.max(fromMs, stamp ?? 0), toMs: seenMs }];
 }
 
@@ -53,7 +60,8 @@ function endOf(
 ): DiagnosisFactOfKind<'ended'> | null {
   const { finishedAt, reason = '', exitCode = 0 } = state?.terminated ?? {};
   const atMs = parseOptionalTimestampMs(finishedAt);
-  // With these reasons, `finishedAt` says when the kubelet or the runtime noticed the end, as after a reboot, and not when it happened.
+  // Terminations with an unknown reason are ignored: their `finishedAt` says when the kubelet or the runtime noticed the end, as after a
+  // reboot, and not when the container ended.
   if (atMs === null || reason === 'Unknown' || reason === 'ContainerStatusUnknown') return null;
   const container = status.name ?? '';
   const containers = pod.spec?.containers ?? [];
@@ -71,7 +79,10 @@ function endOf(
   };
 }
 
-/** SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions */
+/**
+ * Returns the evidence that a pod was deleted or evicted, with the reason from its DisruptionTarget condition; null if neither happened.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions
+ */
 function deletionOf(
   pod: Pod,
   ends: readonly DiagnosisFactOfKind<'ended'>[],
@@ -83,7 +94,8 @@ function deletionOf(
   const reason = printable(isEvicted ? 'Evicted' : (disruption?.reason ?? ''), evidenceTextMaxLength);
   const deleted = { kind: 'deleted', pod: namespacedPodName(pod), reason } as const;
   if (isEvicted || reason === 'TerminationByKubelet') {
-    // The kubelet stops the containers first, and writes the status afterwards.
+    // An eviction is dated no later than the end of the pod's containers, because the kubelet stops the containers first and writes the
+    // pod's status afterwards.
     const lastEndMs = ends.length === 0 ? Infinity : Math.max(...ends.map(({ atMs }) => atMs));
     const fromMs = Math.min(parseOptionalTimestampMs(disruption?.lastTransitionTime) ?? Infinity, lastEndMs);
     if (Number.isFinite(fromMs))
@@ -92,25 +104,32 @@ function deletionOf(
   const deadlineMs = parseOptionalTimestampMs(pod.metadata?.deletionTimestamp);
   if (deadlineMs === null) return null;
   const fromMs = deadlineMs - 1_000 * (pod.metadata?.deletionGracePeriodSeconds ?? 0);
-  // The last state of a pod always has a grace period of 0.
+  // The grace period is also read from the pod's spec, because deletionGracePeriodSeconds is always 0 in the final version of a deleted
+  // pod.
   const graceMs = 1_000 * (pod.spec?.terminationGracePeriodSeconds ?? 0);
   return { ...deleted, fromMs, toMs: Math.max(deadlineMs, fromMs + graceMs) };
 }
 
-/** A time in Unix milliseconds. Null if it is unset, which may also be written as the start of 1970. */
+/** Parses a Kubernetes timestamp into Unix milliseconds. Null if the timestamp is unset, which may also be written as the start of 1970. */
 export function parseOptionalTimestampMs(time: string | null | undefined): number | null {
   const ms = Date.parse(time ?? '');
   return ms > 0 ? ms : null;
 }
 
-/** The likely pod of a holder, as evidence names it. The pod need not exist, so `KnownPods` checks it before it is shown. */
+/**
+ * Guesses a holder's pod, as `NAMESPACE/NAME`, from the holder's identity and the lock's namespace. The pod need not exist, so `KnownPods`
+ * verifies the guess before it is shown.
+ */
 export function guessPodFromHolderIdentity(lock: string, holder: string): string | null {
   const [, namespace = '', name = ''] = lock.split('/');
   const pod = resolveHolderPod({ namespace, name }, holder);
   return pod && `${pod.namespace}/${pod.name}`;
 }
 
-/** SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html (128 plus the signal; runtimes report the same) */
+/**
+ * Whether a container's exit code shows that a signal killed it: container runtimes, like shells, report 128 plus the signal's number.
+ * SOURCE: https://www.gnu.org/software/bash/manual/html_node/Exit-Status.html
+ */
 export function wasContainerKilledBySignal({ exitCode }: DiagnosisFactOfKind<'ended'>): boolean {
   return exitCode > 128 && exitCode < 160;
 }

@@ -1,13 +1,19 @@
-/** Tells a lock that a rollout has renamed from the locks of shards. Pure. */
+/**
+ * Decides why pods of one workload hold different locks: because a rollout renamed the lock, which gives two leaders, or because the pods
+ * are shards with one lock each. Pure.
+ */
 import { arePodsOfDifferentReplicaSets } from './abandoned.ts';
 
-/** A pod that holds locks, with the pods that held those locks before it. All pods are replicas of one workload. */
+/** A pod that holds locks, together with the pods that held those locks before it. All of these pods belong to one workload. */
 export interface HolderPodWithPredecessors {
   readonly pod: string;
   readonly earlierPods: readonly string[];
 }
 
-/** Whether each of two revisions of a Deployment keeps to its own lock. Shards hand their locks on from one revision to the next. */
+/**
+ * Whether a rollout has renamed a lock: the two holders belong to different revisions of a Deployment, and neither revision has held the
+ * other's lock. Shards, in contrast, hand their locks on from one revision to the next.
+ */
 export function wasLockRenamedByRollout(a: HolderPodWithPredecessors, b: HolderPodWithPredecessors): boolean {
   const keepsOut = (
     { earlierPods }: HolderPodWithPredecessors,

@@ -1,15 +1,18 @@
-/** Evidence about a lock from the restarts of its holder's container. */
+/** Infers lost locks from the restarts of their holders' containers. */
 import type { Pod } from '../../api-server/objects.ts';
 import { lockLossWithDefaults, type DiagnosisEvidence, type DiagnosisFactOfKind } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 import { parseOptionalTimestampMs, lifecycleFactsOfPod } from './pod-facts.ts';
 
-/** LIMIT: the kubelet waits at most five minutes before it restarts a container, and the new process waits for a lease. */
+/**
+ * LIMIT: a container's end and a later acquisition or loss of the lock are taken to be related within seven minutes. The kubelet waits at
+ * most five minutes before a restart, and the new process then waits for a lease.
+ */
 const returnMaxMs = 420_000;
 
 /**
- * Adds the losses that restarts of the holders' containers reveal. `holders` has the present holder of each lock, and `pods` all pods of
- * those holders' namespaces. The facts of these pods must be in `evidence`.
+ * Adds to the evidence the lost locks that restarts of the holders' containers reveal. `holders` maps each lock to its current holder, and
+ * `pods` has all pods in those holders' namespaces. `evidence` must already contain the container terminations of these pods.
  */
 export function addLockLossesFromRestarts(
   evidence: DiagnosisEvidence,
@@ -31,12 +34,13 @@ export function addLockLossesFromRestarts(
     if (pod === undefined || endedMs === undefined || acquiredMs === undefined) continue;
     const startedMs = parseOptionalTimestampMs(pod.status?.containerStatuses?.[0]?.state?.running?.startedAt);
     const known = { lock, ending: 'replaced', pod: key, atMs: endedMs, isElection: true } as const;
-    // An identity that is only the pod's name outlives its process, and the lock shows no change.
+    // If the holder identity is just the pod's name, a restarted process has the same identity and the lock shows no change of holder. Only
+    // the restart reveals that the lock was lost.
     if (acquiredMs < endedMs && startedMs !== null && key.endsWith(`/${holder ?? ''}`))
       evidence.losses.push(
         lockLossWithDefaults({ ...known, holder, heldMs: acquiredMs, next: { holder, atMs: startedMs } }),
       );
-    // If a workload has only one replica, the previous holder was an earlier process of the same pod.
+    // If a workload has only one replica, the previous holder must have been an earlier process in the same pod.
     const hasPredecessor = evidence.losses.some(
       (each) => each.lock === lock && each.next?.atMs === acquiredMs,
     );
@@ -56,10 +60,16 @@ function isOnlyReplica(pod: Pod, pods: ReadonlyMap<string, Pod>): boolean {
   return [...pods.values()].every((each) => each === pod || accountOf(each) !== accountOf(pod));
 }
 
-/** LIMIT: two restarts may be chance, and so may a few in a pod's long life. */
+/**
+ * LIMIT: a holder is reported as restarting repeatedly only after three restarts, at an average of at least one in six hours. Two restarts
+ * may be chance, and so may a few in a pod's long life.
+ */
 const [restartsMin, restartEveryMs] = [3, 6 * 3_600_000];
 
-/** A sentence about a holder that restarts again and again; null if it does not. `incidents` are the recent ones of its lock. */
+/**
+ * Returns a sentence about a holder whose container restarts again and again; null if the container does not. `incidents` are the recent
+ * losses of the holder's lock.
+ */
 export function describeRepeatedHolderRestarts(
   pod: Pod | null,
   incidents: readonly LockLossIncident[],
@@ -69,7 +79,8 @@ export function describeRepeatedHolderRestarts(
   if (pod === null || last === undefined) return null;
   const lostMs = Date.parse(last.time);
   const ageMs = nowMs - (parseOptionalTimestampMs(pod.metadata?.creationTimestamp) ?? 0);
-  // Another container of the pod may restart without harm to the lock, so the last end must go with the last loss.
+  // A container's restarts count only if its last termination is close in time to the last loss of the lock, because another container of
+  // the pod may restart without harm to the lock.
   const end = lifecycleFactsOfPod(pod, nowMs)
     .filter((fact) => fact.kind === 'ended')
     .find(

@@ -1,4 +1,4 @@
-/** Finds two workloads that want one lock. Only one of them can lead, so the other does no work. Pure. */
+/** Detects two different workloads that compete for one lock. Only one of them can lead, so the other workload does no work. Pure. */
 import { parseLockRef } from '../../core/lock.ts';
 import { isIstioLock, isExcludedNamespace } from '../../policy/built-in.ts';
 import { printable } from '../../text/print/text.ts';
@@ -15,7 +15,10 @@ export function isLockSharedByDesign(lock: string): boolean {
   return isIstioLock(ref) || isNodeOrApiServerLease(ref);
 }
 
-/** The workload of the last holder, and another one that still wants the lock. */
+/**
+ * Returns the workload of the lock's last holder, and a different workload that still competes for the lock; null if there is no such
+ * competitor.
+ */
 export function workloadsCompetingForLock(
   lock: string,
   candidates: readonly ElectionCandidatePod[],
@@ -24,7 +27,10 @@ export function workloadsCompetingForLock(
   return rivals && [rivals.leader.workload, rivals.other.workload];
 }
 
-/** The sentence for the finding `two-workloads`. Only a pod that runs and tries to get the lock proves the finding. */
+/**
+ * Returns the sentence for the finding `two-workloads`, which reports that two workloads compete for one lock. The sentence says "seem to"
+ * unless a running pod of the second workload is trying to get the lock.
+ */
 export function describeCompetingWorkloads(
   lock: string,
   candidates: readonly ElectionCandidatePod[],
@@ -53,7 +59,8 @@ function rivalsOf(
     signs.findLast(({ isHolder }) => isHolder === true) ?? signs.findLast(({ did }) => did === 'held');
   if (leader === undefined || !living.has(leader.workload)) return null;
   const others = signs.filter(({ workload }) => workload !== leader.workload && living.has(workload));
-  // In a cluster, a former holder whose namespace was not read is left to the command that reads it.
+  // If the leader is known to run, a former holder whose namespace was not read does not count as a competitor. Only a command that reads
+  // that namespace can tell whether the former holder still exists.
   const isTelling = ({ did, state }: ElectionCandidatePod): boolean =>
     leader.state !== 'runs' || state !== 'unknown' || did !== 'held';
   const other = others.findLast(isTrying) ?? others.findLast(isTelling);
@@ -61,14 +68,15 @@ function rivalsOf(
 }
 
 /**
- * Whether a candidate's workload can compete with another one. Jobs, static pods and other single pods cannot: they share a lock as
- * replicas do.
+ * Whether a candidate's workload can count as one of two workloads that compete for a lock. Jobs, static pods and bare pods cannot, because
+ * they share a lock in the same way as the replicas of one workload.
  */
 function mayRival({ workload, state }: ElectionCandidatePod): boolean {
   const [kind, namespace = ''] = workload.split('/');
   if (state === 'gone') return false;
   if (kind === 'Deployment' || kind === 'Process') return true;
-  // By its name alone, a DaemonSet's pod may be a Job's, and a StatefulSet's may be a static pod of the control plane.
+  // A workload that is only guessed from a pod's name is not trusted: a DaemonSet's pod is named like a Job's pod, and a StatefulSet's pod
+  // may be named like a static pod of the control plane.
   if (kind === 'Generated') return state === 'runs';
   return kind === 'StatefulSet' && (state === 'runs' || !isExcludedNamespace(namespace));
 }

@@ -1,4 +1,4 @@
-/** Puts what is known about a loss into words. Pure. */
+/** Describes the evidence about a lost lock in sentences for the user. Pure. */
 import { formatDurationInSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
@@ -12,7 +12,7 @@ import {
 } from './failed-requests.ts';
 import { isPlaceholderLogTimestamp, kubernetesTimestampResolutionMs } from './timing.ts';
 
-/** Formats a duration. Tenths of a second are shown only below 100 s. */
+/** Formats a duration in milliseconds for the text of a diagnosis. Tenths of a second are shown only below 100 s. */
 export function formatDiagnosisDuration(ms: number): string {
   return ms < 100_000 ? formatDurationInSeconds(Math.max(0, ms)) : formatTimeSpan(ms);
 }
@@ -21,7 +21,7 @@ function clockTime(ms: number): string {
   return formatRfc3339Seconds(ms).slice(11, 19);
 }
 
-/** ` at HH:MM:SS`; empty for a log without times. */
+/** Returns the text ` at HH:MM:SS` for use in a sentence; empty if the time is a placeholder from a log without timestamps. */
 function at(ms: number): string {
   return isPlaceholderLogTimestamp(ms) ? '' : ` at ${clockTime(ms)}`;
 }
@@ -123,9 +123,11 @@ function candidateOf({ pod }: LockLoss): string {
 
 function freedOf(loss: LockLoss): string {
   const when = at(loss.releasedMs ?? loss.atMs);
-  // A deletion is also recorded if the deleter may have been the holder.
+  // The sentence does not say that somebody else deleted the lock, because a deletion is also recorded when the holder itself may have made
+  // it.
   if (loss.releaser === 'deleter') return `It was deleted${when}.`;
-  // The evidence has one value for a release by hand and for one by a replica.
+  // The sentence names both possibilities, because the evidence does not tell a manual `lockwarden release` from a replica's automatic
+  // release of a dead holder's lock.
   if (loss.releaser === 'lockwarden')
     return `It was released${when}, with \`lockwarden release\` or by fast failover; lockwarden’s log says by whom and why.`;
   return `Somebody else released it${when}.`;

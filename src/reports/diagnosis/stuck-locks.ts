@@ -1,4 +1,7 @@
-/** Incidents that only the present state of a lock shows: a record that nobody can read, and a lock without a lease that has no leader. Pure. */
+/**
+ * Reports the stuck locks that only the current lock object reveals: a leader annotation that nobody can parse, and a lock that never
+ * expires and has no living leader. Pure.
+ */
 import { describeLock, hasRecordInAnnotation, type LockRef, type LockState } from '../../core/lock.ts';
 import type { JsonObject } from '../../core/locks/json.ts';
 import {
@@ -13,14 +16,20 @@ import { unparsableLeaderAnnotationAdvice } from './advice.ts';
 import { evidenceTextMaxLength, type LockLossCause, type DiagnosisFact } from './evidence.ts';
 import type { LockLossIncident } from './incident.ts';
 
-/** LIMIT: the slowest usual leaders write once a minute. */
+/**
+ * LIMIT: a lock with an ambiguous leader annotation counts as stuck only after 75 s without a write, because the slowest common leaders
+ * renew once a minute.
+ */
 const quietMs = 75_000;
-/** LIMIT: Camel's and Spring's candidates are told of a free lock at once, and need a few seconds to take it. */
+/**
+ * LIMIT: a free lock of Camel or Spring is reported as having no candidate only after ten seconds. Their candidates learn of a free lock at
+ * once, and need a few seconds to take it.
+ */
 const handoverMs = 10_000;
 
 /**
- * The incident for a lock whose leader annotation no client can parse. lockwarden also calls a record unreadable that two clients would
- * read differently, so one that is still renewed is no incident.
+ * Returns an incident for a lock whose leader annotation no client can parse; otherwise null. lockwarden also treats an annotation as
+ * unreadable if two clients would read it differently, and such a lock is no incident as long as it is being renewed.
  */
 export function incidentForUnparsableLockRecord(
   lock: LockRef,
@@ -35,7 +44,10 @@ export function incidentForUnparsableLockRecord(
   return ongoing(lock, { cause: 'BrokenRecord', evidence: [evidence], advice }, writtenMs, nowMs);
 }
 
-/** The incidents of a lock that has no lease and no living holder. `facts` may tell how and when the holder's pod ended. */
+/**
+ * Returns the incidents for a lock that has no lease duration, and so never expires, if the lock has no living holder. `facts` may tell how
+ * and when the holder's pod ended.
+ */
 export function incidentsForStuckDurationlessLock(
   found: DurationlessLock,
   facts: readonly DiagnosisFact[],
@@ -44,7 +56,8 @@ export function incidentsForStuckDurationlessLock(
   const { lock, program, holders, state } = found;
   const kind = `This lock of ${program} has no lease, so it does not expire.`;
   const freedMs = lastWriteOf(state);
-  // The Leases among these locks are mutexes, which are free most of the time.
+  // A free lock without a lease duration is reported only if it is a ConfigMap or Endpoints. Leases without a duration are used as mutexes,
+  // which are free most of the time.
   if (holders.length === 0 && hasRecordInAnnotation(lock.kind) && nowMs - (freedMs ?? 0) >= handoverMs) {
     const advice = `A pod takes it only while it is ready: \`kubectl -n ${lock.namespace} get pods\`. If the program was removed, delete the ConfigMap.`;
     const evidence = [`This lock of ${program} names no leader.`];

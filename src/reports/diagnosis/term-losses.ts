@@ -1,4 +1,6 @@
-/** Turns the changes in the history of a lock into losses, which replicas store and all commands read. Pure. */
+/**
+ * Converts the ends of leadership terms in a lock's history into records of lost locks, which replicas store and the CLI diagnoses. Pure.
+ */
 import { printable } from '../../text/print/text.ts';
 import { classifyReleaseByAuthor, type LeadershipTermChange } from '../history/change.ts';
 import type { ClientInAuditLog } from '../history/event.ts';
@@ -10,7 +12,10 @@ import {
 } from '../history/term.ts';
 import { lockLossWithDefaults, evidenceTextMaxLength, type LockLoss } from './evidence.ts';
 
-/** The loss that a change of term means; null if no leader was lost. A shared identity is a loss only once, when it first shows. */
+/**
+ * Converts the end or interruption of a holder's term into the record of a lost lock; null if no leader was lost. Two pods that renew under
+ * one identity are recorded only once, when the sharing first shows.
+ */
 export function lockLossFromTermChange(
   lock: string,
   { how, from, to, atMs }: LeadershipTermChange,
@@ -19,7 +24,7 @@ export function lockLossFromTermChange(
   if (how === 'shared')
     return from.isShared || mayBeSharedLivenessLease(to) ? null : sharedLoss(lock, to, from, atMs);
   const holder = to.record?.holder ?? null;
-  // If two pods use one identity, only their tokens show that another pod has taken over.
+  // If two pods use one holder identity, only their ServiceAccount tokens show that another pod has taken over.
   const [before, after] = [podNameOfAuditedClient(from.client), podNameOfAuditedClient(to.client)];
   const isOtherPod =
     holder !== null &&
@@ -38,7 +43,10 @@ export function lockLossFromTermChange(
   });
 }
 
-/** The loss of a lock that nobody has taken by `nowMs`; null while it is live. */
+/**
+ * Returns the record of a lost lock if the lock was released or has expired, and nobody has taken it by `nowMs`. Null while the holder's
+ * lease is unexpired.
+ */
 export function lockLossIfStillLeaderless(
   lock: string,
   term: LeadershipTerm,
@@ -80,7 +88,8 @@ export function lockLossFromEndedTerm(
     heldMs: renewedMs,
     isLastRenewal: ending !== 'replaced' && release?.isNext !== false,
     everyMs,
-    // Without request bodies, the two writes that take and release a mutex look like a renewal.
+    // In an audit log without request bodies, a lock counts as a leader election only once it has a steady renewal interval, because the
+    // two writes that take and release a mutex look like a renewal.
     isElection: record === null ? everyMs !== null : term.renewals > 0,
     isClockOff,
     releasedMs: release && term.endedMs,
@@ -88,7 +97,10 @@ export function lockLossFromEndedTerm(
   });
 }
 
-/** In a coordinated election, the API server writes the first record of a term. */
+/**
+ * Whether coordinated leader election assigned the lock to a candidate that never renewed it. In such an election, kube-apiserver makes the
+ * first write of a holder's term.
+ */
 function wasOnlyGranted({ writes, fromMs, client }: LeadershipTerm): boolean {
   return writes === 1 && fromMs !== -Infinity && client?.agent.startsWith('kube-apiserver/') === true;
 }

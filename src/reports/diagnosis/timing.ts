@@ -1,18 +1,33 @@
-/** The usual times of an election, and lookups in lists that are sorted by time. Pure. */
+/** The default durations of a leader election, the time tolerances of a diagnosis, and a list for fast lookups by time. Pure. */
 
-/** SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go */
+/**
+ * The default lease duration and renew deadline of the Kubernetes components.
+ * SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/v1alpha1/defaults.go
+ */
 export const [usualLeaseMs, usualDeadlineMs] = [15_000, 10_000];
-/** LIMIT: the times of containers, deletions and managedFields are rounded down to seconds. */
+/**
+ * LIMIT: Kubernetes timestamps may be up to a second early, because the times of container states, deletions and managedFields are rounded
+ * down to seconds.
+ */
 export const kubernetesTimestampResolutionMs = 1_000;
-/** LIMIT: leaders renew every few seconds, so those that one fault hits fail this close to each other. */
+/**
+ * LIMIT: failures within five seconds of each other are attributed to the same fault. Leaders renew every few seconds, so all leaders that
+ * one fault hits fail that close together.
+ */
 export const simultaneousFailuresWindowMs = 5_000;
 
-/** The lines of a log without any time are counted from 1970, so that they meet no real event. */
+/**
+ * Whether a time is a placeholder for a line from a log without timestamps. Such lines get times counted from the start of 1970, so that
+ * they coincide with no real event.
+ */
 export function isPlaceholderLogTimestamp(ms: number): boolean {
   return ms < 1e10;
 }
 
-/** Items in the order of time. A month of one flapping lock has 20,000 losses, so no lookup may go through all of them. */
+/**
+ * A list that is sorted by time and searched by bisection. A month of one flapping lock gives 20,000 changes of leader, so no lookup may
+ * scan the whole list.
+ */
 export class TimeSortedList<Item> {
   readonly #items: Item[];
   readonly #timeOf: (item: Item) => number;
@@ -26,7 +41,7 @@ export class TimeSortedList<Item> {
     return this.#items;
   }
 
-  /** The last item up to `ms`. */
+  /** Returns the last item whose time is at or before `ms`. */
   lastUntil(ms: number): Item | undefined {
     return this.#items[this.#indexAfter(ms) - 1];
   }
@@ -35,13 +50,13 @@ export class TimeSortedList<Item> {
     return this.#items[this.#indexAfter(ms)];
   }
 
-  /** The first items after `fromMs` and up to `toMs`. */
+  /** Returns the items whose time is after `fromMs` and at most `toMs`, limited to the first `max` items. */
   between(fromMs: number, toMs: number, max = Infinity): readonly Item[] {
     const start = this.#indexAfter(fromMs);
     return this.#items.slice(start, Math.min(this.#indexAfter(toMs), start + max));
   }
 
-  /** Up to `count` items on each side of `ms`. */
+  /** Returns up to `count` items before the time `ms`, and up to `count` items after it. */
   near(ms: number, count: number): readonly Item[] {
     const index = this.#indexAfter(ms);
     return this.#items.slice(Math.max(0, index - count), index + count);

@@ -1,10 +1,13 @@
-/** Lists the processes whose logs end while they wait for a lock. Pure. */
+/** Lists the candidates whose logs end while they are still waiting to acquire a lock. Pure. */
 import type { DiagnosisEvidence } from './evidence.ts';
 import { GuessedPodNameVerifier, evidenceWithPodNamesCorrected } from './known-pods.ts';
 import { evidenceWithLockNamesCompleted } from './lock-names.ts';
 import { isPlaceholderLogTimestamp } from './timing.ts';
 
-/** A process that waits for a lock. `waitsFor` is the holder, and `last` is the time of the last sign of waiting. */
+/**
+ * A candidate that waits to acquire a lock. `waitsFor` is the lock's holder, and `last` is the latest time at which the candidate's log
+ * showed it waiting.
+ */
 export interface WaitingCandidate {
   readonly lock: string;
   readonly pod: string | null;
@@ -13,8 +16,8 @@ export interface WaitingCandidate {
 }
 
 /**
- * The processes that wait for locks. `holders` has the present holder of each lock of a cluster, because most clients log it only at a high
- * verbosity.
+ * Returns the candidates that are waiting to acquire locks. `holders` gives the current holder of each lock in the cluster, which is needed
+ * because most clients log the holder only at a high verbosity.
  */
 export function findCandidatesWaitingForLocks(
   found: DiagnosisEvidence,

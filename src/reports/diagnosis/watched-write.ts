@@ -1,4 +1,7 @@
-/** Dates a write that a watch shows. The time at which its event arrives is no evidence, because a watch may lag. */
+/**
+ * Determines when a write to a lock happened, given its watch event. The API server's managedFields timestamps are preferred to the event's
+ * arrival time, because a watch may lag.
+ */
 import {
   emptyLockRecord,
   protectedLeaseDurationMaxMs,
@@ -22,28 +25,32 @@ import {
 } from '../history/event.ts';
 import { isLeaseLiveAtAge } from '../history/term.ts';
 
-/** LIMIT: a stamp (the time of a write in managedFields) is up to a second early, and a request may take another. */
+/**
+ * LIMIT: two clocks count as agreeing on the time of a write if they differ by at most two seconds. The managedFields timestamp is up to a
+ * second early, and the request may take another second.
+ */
 const agreeMs = 2_000;
 
-/** When a replica read a watch event, by its own clock and by the API server's. */
+/** When a lockwarden replica read a watch event, by the replica's monotonic clock (`at`) and by the API server's clock (`serverMs`). */
 export interface WatchEventArrivalTime {
   readonly at: MonotonicMs;
-  /** How long the event may have waited while the replica's process was stalled. */
+  /** How long the watch event may have waited unread, because the replica's own process was stalled. */
   readonly waitedMs: number;
   readonly serverMs: number;
 }
 
 /**
- * The time that the API server recorded for a write in managedFields. Null if the write has only removed fields or the object, or if the
- * lock has no managedFields.
+ * Returns the timestamp that the API server recorded for a write in managedFields. Null if the write only removed fields or deleted the
+ * object, or if the lock has no managedFields.
  */
 export function managedFieldsTimeOfWrite(before: LockState | null, after: LockState | null): number | null {
   return after && (stampedEntry(before, after)?.at ?? null);
 }
 
 /**
- * Answers whether the lease in `promise` was live when `after` was written, for the bypass check and for the cause `TakenEarly`. The stamps
- * of the two versions decide. The arrival counts only if a stamp is missing, or to expose the wrong clock of an API server.
+ * Computes whether the lease in the earlier lock version `promise` was unexpired when the version `after` was written, and how much of the
+ * lease was left. The result is used to detect thefts after they were stored. The managedFields timestamps of the two versions decide; the
+ * watch event's arrival time counts only if a timestamp is missing, or to expose an API server's wrong clock.
  */
 export function remainingLeaseAtWrite(
   promise: ObservedStoredLock,
@@ -66,20 +73,26 @@ function ageOf(
   const seenMs = arrival.at - arrival.waitedMs - since.max;
   const start = stampedAt ?? startOfLease(state).stamp;
   const writtenMs = writtenAt(after) - writtenAt(state);
-  // A lock without managedFields has only the clients' own times, which may lengthen the age but not shorten it.
+  // For a lock without managedFields, only the clients' own renewTime values date the writes. Those values may make the lease seem older
+  // than the watch observed, but never younger.
   if (start === null || after?.stamps.count === 0)
     return writtenMs >= seenMs - agreeMs ? Math.max(writtenMs, seenMs) : seenMs + arrival.waitedMs;
-  // A lease that came from a list, and not from the watch, was renewed before it arrived.
+  // If the lease was read from a list rather than from a watch event, its age is also measured from its managedFields timestamp, because
+  // the renewal happened some time before the list arrived.
   if (stamp === null)
     return stampedAt === null ? Math.max(seenMs, arrival.serverMs - arrival.waitedMs - start) : seenMs;
   const stampedMs = subsecondManagedFieldsTimeMs(stamp, after) - subsecondManagedFieldsTimeMs(start, state);
   if (agree(stampedMs, writtenMs) || agree(stampedMs, seenMs)) return stampedMs;
-  // The stamp in a list may be that of a later write to another field.
+  // For a lock that was read from a list, the managedFields timestamp may belong to a later write to another field, so the larger of the
+  // two estimates of the lease's age is used.
   if (stampedAt === null) return Math.max(stampedMs, seenMs);
   return agree(writtenMs, seenMs) || stamp > arrival.serverMs + agreeMs ? seenMs : stampedMs;
 }
 
-/** Adds the fraction of a second from the writer's renewTime to a time from managedFields. The result stays within that second. */
+/**
+ * Refines a managedFields timestamp, which has whole seconds, with the fraction of a second from the writer's renewTime. The result stays
+ * within the second of the managedFields timestamp.
+ */
 export function subsecondManagedFieldsTimeMs(stamp: number, state: LockState | null): number {
   const writtenMs = writtenAt(state);
   return agree(writtenMs, stamp)
@@ -95,7 +108,10 @@ function agree(aMs: number, bMs: number): boolean {
   return Math.abs(aMs - bMs) <= agreeMs;
 }
 
-/** The event for the history of a lock. Null if the write has changed nothing that a history reads. `nowMs` dates a write without a stamp. */
+/**
+ * Converts two successive versions of a watched lock into a write for the lock's history of holders. Null if the write changed nothing that
+ * the history uses. `nowMs` dates a write that has no managedFields timestamp.
+ */
 export function lockWriteEventFromWatch(
   before: ObservedStoredLock | null,
   after: ObservedStoredLock,
@@ -127,7 +143,10 @@ function hasSameSettings(a: LockRecord, b: LockRecord): boolean {
   return a.leaseDurationMs === b.leaseDurationMs && a.preferredHolder === b.preferredHolder;
 }
 
-/** Whether the old lease was live at a takeover. Null if the holder has stayed, or managedFields do not date the takeover. */
+/**
+ * Whether the previous holder's lease was unexpired when the lock changed holder. Null if the holder did not change, or if managedFields
+ * have no timestamp for the takeover.
+ */
 function wasLiveAtTakeover(
   before: ObservedStoredLock,
   after: ObservedStoredLock,
@@ -138,7 +157,10 @@ function wasLiveAtTakeover(
   return remainingLeaseAtWrite(before, after.state, after.stampedAt, arrival).isLive;
 }
 
-/** Whether another clock agrees with the stamps on the time between two writes. API servers' clocks may differ, and may be set. */
+/**
+ * Whether the replica's clock or the holder's clock confirms the time between two writes that their managedFields timestamps show. The
+ * timestamps alone can mislead, because the clocks of API servers may differ or be reset.
+ */
 function isSteady(before: ObservedStoredLock, after: ObservedStoredLock): boolean {
   const stampedMs =
     (after.stampedAt ?? NaN) - (before.stampedAt ?? serverTimeOfLastRenewal(before.state) ?? NaN);
@@ -154,7 +176,10 @@ function stampedEntry(before: LockState | null, after: LockState): ManagedFields
   );
 }
 
-/** Who made a write, by its field manager. That tells programs apart, but not the pods of one program. */
+/**
+ * Tells from the field manager in managedFields whether the holder, lockwarden, kubectl or another program made a write. Field managers
+ * tell programs apart, but not the pods of one program.
+ */
 function writerOf(before: LockState, after: LockState): LockReleaserKind {
   const { manager } = stampedEntry(before, after) ?? {};
   const renewers = before.stamps.entries.filter(({ ownsRenewTime }) => ownsRenewTime);

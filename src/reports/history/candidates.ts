@@ -1,30 +1,48 @@
-/** The candidates of a lock are the pods that want it. They are kept beside its terms, so that a renewal costs nothing more. Pure. */
+/**
+ * Keeps the list of the pods that compete for a lock. The list is kept apart from the lock's leadership terms, so that it adds no cost to
+ * processing a renewal. Pure.
+ */
 
 export interface ElectionCandidatePod {
-  /** `NAMESPACE/NAME`. A holder that is no known pod has its identity here. */
+  /** The candidate's pod as `NAMESPACE/NAME`. For a holder that is no known pod, this is the holder's identity. */
   readonly pod: string;
-  /** `KIND/NAMESPACE/NAME`: by the pod's owner if the pod was read, and else by its name. */
+  /**
+   * The candidate's workload as `KIND/NAMESPACE/NAME`. It comes from the pod's ownerReferences if the pod was read, and is otherwise
+   * guessed from the pod's name.
+   */
   readonly workload: string;
-  /** What the pod was last seen to do with the lock. `none`: it is only a replica of a candidate, in any revision. */
+  /**
+   * The last thing that the pod was seen to do with the lock. `none` means that the pod was never seen at the lock, and only belongs to the
+   * workload of another candidate, in any revision.
+   */
   readonly did: 'held' | 'failed' | 'waited' | 'none';
-  /** When the pod did that, in Unix milliseconds; 0 for `none`. */
+  /**
+   * When the pod was last seen to hold the lock, wait for it or fail to get it, in Unix milliseconds; 0 if the pod was never seen at the
+   * lock.
+   */
   readonly atMs: number;
-  /** `unknown`: the pods of its namespace were not listed, so it or another replica may run. */
+  /**
+   * Whether the candidate's pod still runs. `unknown` means that the pods of its namespace were not listed, so this pod or another pod of
+   * its workload may be running.
+   */
   readonly state: 'runs' | 'gone' | 'unknown';
-  /** The holder that the pod waits for, if its log names one. */
+  /** The identity of the holder that the pod is waiting for, if the pod's log names it. */
   readonly waitsFor: string | null;
-  /** Whether the pod holds the lock at the end of the evidence. */
+  /** Whether the pod holds the lock at the end of the diagnosed period. */
   readonly isHolder?: boolean;
-  /** Whether the pod uses the lock as a mutex, or as the lock of its node. Several workloads may do so on purpose. */
+  /**
+   * Whether the pod uses the lock as a mutex, or as a lock that is named after its node. Several workloads may share such a lock on
+   * purpose.
+   */
   readonly mayShare?: boolean;
 }
 
-/** LIMIT: more pods than a few rollouts of a few workloads have. */
+/** LIMIT: at most this many candidate pods are kept per lock, which is more than a few rollouts of a few workloads create. */
 const candidatesMax = 32;
 
 /**
- * Adds a candidate, and keeps only the latest entry of each pod, oldest first. Beyond the limit, the oldest pod is dropped that is not the
- * last of its workload.
+ * Returns the list of a lock's candidates with a new sighting added. The list keeps only the latest sighting of each pod, oldest first. If
+ * the list is full, the oldest pod is dropped whose workload has another pod in the list.
  */
 export function withCandidateAddedOrUpdated(
   known: readonly ElectionCandidatePod[],

@@ -1,4 +1,4 @@
-/** The ways in which a term ends or is interrupted, and how to tell them apart. Pure. */
+/** Defines the ways in which a leadership term ends or is interrupted, and tells them apart. Pure. */
 import { releasedLeaseDurationMs } from '../../core/lock.ts';
 import { isSameClient, type LockWriteEvent } from './event.ts';
 import {
@@ -10,35 +10,40 @@ import {
 } from './term.ts';
 
 export type LeadershipTermEndKind =
-  /** The holder gave the lock up. */
+  /** The term ended because the holder released the lock itself. */
   | 'released'
-  /** Somebody else emptied or deleted the lock. */
+  /** The term ended because somebody other than the holder cleared or deleted the lock. */
   | 'freed'
-  /** The next holder came while the lease was live. */
+  /** The term ended in a theft: the next holder took the lock before the lease had expired. */
   | 'taken'
-  /** The lease was over before the next write. */
+  /** The holder's lease expired before the next write to the lock. */
   | 'expired'
-  /** A renewal was late, but the lease was not over. */
+  /** The holder renewed late, but its lease is not known to have expired. */
   | 'paused'
-  /** Another term has begun, and the watch or log has missed the end of this one. */
+  /** Another holder's term has begun, and the watch or audit log missed how the previous term ended. */
   | 'replaced'
-  /** The holder's writes stopped, and the source lacks their content. */
+  /**
+   * The holder's writes stopped. The audit log lacks their content, so it is unknown whether the holder released the lock or let it expire.
+   */
   | 'silent'
-  /** The term ended, and no leader was lost. */
+  /** The term ended without the lock losing its leader, as when the same holder takes the lock back. */
   | 'passed'
-  /** Two clients take turns in renewing, so both lead. */
+  /** Two clients take turns in renewing the lock, so both of them act as the leader. */
   | 'shared';
 
 export interface LeadershipTermChange {
   readonly how: LeadershipTermEndKind;
-  /** The term before the change. Its `endedMs` is Infinity if it goes on. */
+  /** The leadership term that ended or was interrupted. Its `endedMs` is Infinity if the term continues. */
   readonly from: LeadershipTerm;
   readonly to: LeadershipTerm;
-  /** When `to` began, or went on. */
+  /** When the following leadership term began, or when the interrupted term was renewed again. */
   readonly atMs: number;
 }
 
-/** A renewal that is on time changes nothing. Replicas see one for each lock every few seconds, so all share this list. */
+/**
+ * The empty list of term changes, which every punctual renewal produces. A replica sees a renewal for each lock every few seconds, so all
+ * renewals share this list instead of allocating their own.
+ */
 export const noLeadershipTermChanges: readonly LeadershipTermChange[] = [];
 
 export function changeEndingLeadershipTerm(
@@ -50,7 +55,7 @@ export function changeEndingLeadershipTerm(
   return { how, from: { ...term, endedMs: Math.min(term.endedMs, atMs) }, to, atMs };
 }
 
-/** The changes that a renewal reveals: none, unless it was late. */
+/** Returns the interruption of a holder's term that a late renewal reveals; an empty list if the renewal was on time. */
 export function termChangesFromLateRenewal(
   from: LeadershipTerm,
   to: LeadershipTerm,
@@ -60,22 +65,27 @@ export function termChangesFromLateRenewal(
   return how === null ? noLeadershipTermChanges : [{ how, from, to, atMs }];
 }
 
-/** How a late write at `atMs` has interrupted a term; null if the write is on time. */
+/**
+ * Classifies a holder's late write at `atMs`: the lease was merely renewed late, had expired, or is of unknown duration and has probably
+ * expired. Null if the write is on time.
+ */
 export function classifyLateRenewal(
   term: LeadershipTerm,
   atMs: number,
   isNext: boolean,
 ): LeadershipTermEndKind | null {
   const gapMs = atMs - term.renewedMs;
-  // The cheap comparison comes first, because it settles nearly all renewals, and `lateAfterMs` sorts.
+  // The interval is first compared with a third of the lease, because that cheap test settles nearly all renewals, whereas `lateAfterMs`
+  // has to sort the recent intervals.
   if (gapMs <= term.leaseMs / 3 || gapMs <= lateRenewalThresholdMs(term)) return null;
-  // Without request bodies, only the holder's usual interval tells a late renewal from a long lease.
+  // In an audit log without request bodies, the lease duration is unknown, so a renewal can be called late only once the holder's usual
+  // renewal interval is known.
   if (term.record === null && steadyRenewalIntervalMs(term) === null) return null;
   if (!isNext || !hasLeaseOfTermExpiredAt(term, atMs)) return 'paused';
   return term.record === null ? 'silent' : 'expired';
 }
 
-/** How a term has ended, given the write that begins the next one. */
+/** Classifies how a holder's term ended, such as by release, expiry or theft, given the write that begins the next term. */
 export function classifyLeadershipTermEnd(
   term: LeadershipTerm,
   event: LockWriteEvent,
@@ -89,17 +99,23 @@ export function classifyLeadershipTermEnd(
   return (watched?.wasLive ?? isLiveAt(term, atMs)) ? 'taken' : 'expired';
 }
 
-/** Whether the first record that was seen may be a released lock: some holders release by shortening their lease. */
+/**
+ * Whether the first version of a lock that was seen may already have been released, although it names a holder. Some clients release a lock
+ * by shortening its lease to one second.
+ */
 function mayBeReleased({ fromMs, writes, leaseMs }: LeadershipTerm): boolean {
   return fromMs === -Infinity && writes === 1 && leaseMs === releasedLeaseDurationMs;
 }
 
-/** To empty or delete another's live lock and then take it is a takeover in two steps. */
+/**
+ * Classifies the end of a term whose lock was released or deleted before the next holder took it. If another client cleared or deleted the
+ * lock and the lock was taken before the lease would have expired, that is a theft in two steps.
+ */
 function endingAfterRelease(term: LeadershipTerm, event: LockWriteEvent): LeadershipTermEndKind {
   const by = term.release?.by;
   const isForced = by === 'deleter' || (by === 'stranger' && event.isNext);
   if (!isForced || !isLiveAt(term, event.atMs)) return classifyReleaseByAuthor(term);
-  // A holder that takes its lock back has lost nothing.
+  // If the same holder takes its lock back after another client cleared or deleted it, no leader was lost.
   return isSameHolder(term, event) ? 'passed' : 'taken';
 }
 

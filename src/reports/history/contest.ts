@@ -1,6 +1,6 @@
 /**
- * Follows a lock that several clients write while no record says that one has replaced another: they use one identity, or the audit log has
- * no request bodies. Each client keeps a term of its own, until the writes of another show that it is over. Pure.
+ * Tracks a lock that several clients write without any visible change of holder, because the clients use one identity or the audit log has
+ * no request bodies. Each client gets a leadership term of its own, until another client's writes show that this term is over. Pure.
  */
 import { hasAllElectionFields } from '../../core/lock.ts';
 import {
@@ -29,18 +29,25 @@ interface Outcome {
 
 interface Return {
   readonly own: LeadershipTerm;
-  /** The term of the other client, if the two have taken turns in renewing. */
+  /**
+   * The leadership term of the other client with which the writing client has taken turns in renewing the lock; absent if there is no such
+   * client.
+   */
   readonly partner?: LeadershipTerm;
   readonly changes: readonly LeadershipTermChange[];
 }
 
 /**
- * LIMIT: three writes show a leader, which takes its lock and keeps renewing it. To set a label takes one write, and to use a mutex two.
+ * LIMIT: a client counts as a leader only after three writes to a lock, because a leader takes the lock and keeps renewing it. Setting a
+ * label takes one write, and using a mutex takes two.
  */
 export const minWritesToCountAsLeader = 3;
-/** LIMIT: if more pods than this take turns, some of them write again before they are forgotten. */
+/**
+ * LIMIT: besides the holder, seven clients that write the same lock are tracked. If even more pods take turns, some of them still write
+ * again before they are forgotten, so the sharing is detected.
+ */
 const rivalsMax = 7;
-/** LIMIT: a holder has missed a renewal after 1.5 times its usual gap. */
+/** LIMIT: a holder counts as having missed a renewal after 1.5 times its usual renewal interval. */
 const missedGaps = 1.5;
 
 export function applyWriteToCompetingTerms(
@@ -57,12 +64,16 @@ export function applyWriteToCompetingTerms(
   const { own, partner, changes } = returned(known, between, event);
   const updated = (term: LeadershipTerm): LeadershipTerm =>
     term === known ? own : term === partner ? asShared(term) : term;
-  // Only the holder can be late. Sharing shows in the write of either pod.
+  // A late renewal is reported only for the holder, and not for other clients that write the lock. Two pods that renew in turn are reported
+  // on the write of either pod.
   const shown = known === holder || partner !== undefined ? changes : [];
   return withoutEnded({ holder: updated(holder), rivals: rivals.map(updated), changes: shown }, own);
 }
 
-/** A client that has a term writes again. `between` has the terms of those that have written since its last write. */
+/**
+ * Processes another write by a client that already has a term on the lock, and detects whether that client takes turns with another.
+ * `between` has the terms of the clients that wrote the lock since this client's last write.
+ */
 function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], event: LockWriteEvent): Return {
   const renewed = leadershipTermAfterRenewal(event, known);
   const partner = between.findLast((each) => takesTurn(known, each, event));
@@ -73,7 +84,8 @@ function returned(known: LeadershipTerm, between: readonly LeadershipTerm[], eve
   const candidates = between.filter((each) => isSameUser(each.client, known.client));
   if (candidates.length === 0)
     return { own: renewed, changes: termChangesFromLateRenewal(known, renewed, event) };
-  // A candidate that has written twice may have taken and released the lock. The gap was then no renewal, and the rhythm starts anew.
+  // If another candidate wrote twice in between, that candidate may have taken and released the lock. The time since this client's last
+  // write is then no renewal interval, so its intervals are measured anew.
   const mayHaveLost =
     !known.isShared && candidates.some((each) => holderWriteTimesSince(each, known.renewedMs).length > 1);
   return { own: mayHaveLost ? { ...renewed, renewals: 0, gapsMs: [] } : renewed, changes: [] };
@@ -83,15 +95,19 @@ function asShared(term: LeadershipTerm): LeadershipTerm {
   return { ...term, isShared: true };
 }
 
-/** Whether another client that writes the lock may be a leader, and does not just set a label. */
+/**
+ * Whether a client that writes the lock alongside the holder may be acting as a leader too, rather than just editing the lock, as by
+ * setting a label.
+ */
 export function mayOtherWriterBeLeader(rival: LeadershipTerm, holder: LeadershipTerm): boolean {
   if (rival.record !== null) return true;
   return rival.writes >= minWritesToCountAsLeader && isSameUser(rival.client, holder.client);
 }
 
 /**
- * The rule for a shared identity: a pod renews again within its lease, after another pod has renewed the same election. Without request
- * bodies, both must be known to renew, and the other must have written just once since, because the use of a mutex takes two writes.
+ * Detects two pods that share a holder identity: a pod renews again within its lease, after another pod has renewed the same lock. In an
+ * audit log without request bodies, both pods must be known to renew, and the other pod must have written exactly once in between, because
+ * two writes may be the use of a mutex.
  */
 function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }: LockWriteEvent): boolean {
   if (atMs - own.renewedMs >= own.leaseMs) return false;
@@ -103,7 +119,10 @@ function takesTurn(own: LeadershipTerm, other: LeadershipTerm, { record, atMs }:
   );
 }
 
-/** Ends the terms that the latest write of `writer` shows to be over, and forgets the clients that have only set a label. */
+/**
+ * Ends the other clients' terms that the latest write by `writer` shows to be over, and forgets the clients that seem to have only edited
+ * the lock, as by setting a label.
+ */
 function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTerm): Outcome {
   const leaders = [holder, ...rivals.filter((each) => mayOtherWriterBeLeader(each, writer))];
   const others = maySucceed(writer, holder, rivals) ? leaders.filter((each) => each !== writer) : [];
@@ -119,8 +138,9 @@ function withoutEnded({ holder, rivals, changes }: Outcome, writer: LeadershipTe
 }
 
 /**
- * Whether a writer may be the next holder. Without request bodies, another user is that only if it is a program, and no candidate with the
- * holder's own user has written since.
+ * Whether a client that writes the lock may be its next holder. In an audit log without request bodies, a client with a different user than
+ * the holder qualifies only if it is neither kubectl nor lockwarden, and no candidate with the holder's user has written since the last
+ * renewal.
  */
 function maySucceed(
   { record, client }: LeadershipTerm,
@@ -133,19 +153,26 @@ function maySucceed(
   return !isKubectlOrLockwarden(client?.agent ?? '') && !rivals.some(hasCome);
 }
 
-/** A term is over if its lease is, or if another client has kept writing while the holder missed a renewal. */
+/**
+ * Whether the writes of another client (`by`) show that a holder's term is over: the lock was released or has expired, or the other client
+ * kept writing while the holder missed a renewal.
+ */
 function isOusted(term: LeadershipTerm, by: LeadershipTerm): boolean {
   const keepsWriting =
     steadyRenewalIntervalMs(by) !== null &&
     holderWriteTimesSince(by, term.renewedMs).length >= minWritesToCountAsLeader;
   if (term.release !== null || hasLeaseOfTermExpiredAt(term, by.renewedMs))
     return keepsWriting || by.record !== null || isSameUser(term.client, by.client);
-  // If the holder's writes have content, the next one will show whether its term has ended.
+  // If the audit log has the content of the holder's writes, another client's write without content does not end the holder's term. The
+  // holder's next write will show whether the term has ended.
   if (term.record !== null && by.record === null) return false;
   return keepsWriting && by.renewedMs - term.renewedMs > missedGaps * (steadyRenewalIntervalMs(term) ?? 0);
 }
 
-/** The end of a term that another client has replaced. It is dated at the first write of `by` after the term's last write. */
+/**
+ * Returns the end of a holder's term after another client (`by`) replaced the holder. The end is dated at that client's first write after
+ * the holder's last write.
+ */
 function oustingOf(
   term: LeadershipTerm,
   by: LeadershipTerm,
@@ -153,7 +180,7 @@ function oustingOf(
 ): LeadershipTermChange {
   const atMs =
     by.seenMs > term.renewedMs ? by.seenMs : (holderWriteTimesSince(by, term.renewedMs)[0] ?? by.renewedMs);
-  // The lock has not lost its leader if another pod with the same identity has gone on.
+  // If the term belongs to one of two pods that share an identity and the other pod keeps renewing, the lock has not lost its leader.
   const isSurvived =
     term.isShared && leaders.some((each) => each.isShared && each.renewedMs > term.renewedMs);
   return changeEndingLeadershipTerm(term, isSurvived ? 'passed' : oustedAs(term, by, atMs), by, atMs);
@@ -161,7 +188,8 @@ function oustingOf(
 
 function oustedAs(term: LeadershipTerm, by: LeadershipTerm, atMs: number): LeadershipTermEndKind {
   if (term.release !== null) return classifyReleaseByAuthor(term);
-  // A candidate that was writing before the holder's last renewal has not taken the lock from it.
+  // No leader was lost if the succeeding candidate was already writing before the holder's last renewal, because that candidate did not
+  // take the lock from the holder.
   const wasBeside = by.seenMs < term.renewedMs && by.renewals > 0 && isSameUser(term.client, by.client);
   if (wasBeside) return 'passed';
   return term.record === null || by.record === null

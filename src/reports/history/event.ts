@@ -1,14 +1,17 @@
-/** What a source has seen of one write to a lock. The source says what is known, and `next` decides what that means. */
+/**
+ * Describes one write to a lock as a watch or a log shows it. The description has only what the source knows; history.ts decides whether
+ * the write is a renewal, a release or a takeover.
+ */
 import type { LockRecord } from '../../core/lock.ts';
 
 export interface PodBoundToToken {
   readonly namespace: string;
   readonly name: string;
-  /** Identifies the pod. It includes the uid, because the pods of a StatefulSet reuse their names. */
+  /** A unique key of the pod. The key includes the pod's uid, because the pods of a StatefulSet reuse their names. */
   readonly id: string;
 }
 
-/** The client that sent a request. The user is empty if its token was not accepted. */
+/** The client that sent a request, as an audit log shows it. `user` is empty if the API server did not accept the client's token. */
 export interface ClientInAuditLog {
   readonly user: string;
   readonly pod: PodBoundToToken | null;
@@ -16,33 +19,47 @@ export interface ClientInAuditLog {
   readonly agent: string;
 }
 
-/** Who has freed a lock. `person`: kubectl. `stranger`: another program or pod than the holder's. `deleter`: one that deleted the lock. */
+/**
+ * The kind of client that released or deleted a lock. `person` is kubectl, `stranger` is a program or pod other than the holder, and
+ * `deleter` is a client other than the holder that deleted the lock.
+ */
 export type LockReleaserKind = 'holder' | 'lockwarden' | 'person' | 'stranger' | 'deleter';
 
 export interface LockWriteEvent {
-  /** `wrote` is a write whose content the source lacks. Only `stored` has a record. */
+  /**
+   * The kind of write: `stored` if the new lock record is known, `wrote` if the audit log lacks the request body, or `deleted`. Only
+   * `stored` comes with a `record`.
+   */
   readonly did: 'stored' | 'wrote' | 'deleted';
   readonly record: LockRecord | null;
-  /** The time of the write by the API server's clock, in Unix milliseconds. */
+  /** The time of the write to the lock by the API server's clock, in Unix milliseconds. */
   readonly atMs: number;
-  /** False if other writes may have been missed since the last event. */
+  /**
+   * Whether this write directly follows the previous known write to the lock. False if the watch or log may have missed writes in between.
+   */
   readonly isNext: boolean;
-  /** The client that made the write. Null for a watch, which shows only results. */
+  /** The client that made the write. Null if the write was seen through a watch, which shows only the resulting object. */
   readonly client: ClientInAuditLog | null;
-  /** `NAMESPACE/NAME` of the pod that the holder's identity belongs to, if that is known. */
+  /** The pod that the holder identity in the written lock belongs to, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   readonly isCreation?: boolean;
   readonly isPatch?: boolean;
-  /** What a watch concludes from managedFields and from its replica's admission reviews, because it has no client and no exact times. */
+  /**
+   * Set for a write that was seen through a watch, which shows neither the client nor exact times. It holds what the replica inferred
+   * instead from managedFields and from the admission requests that it handled.
+   */
   readonly watched?: {
     readonly by: LockReleaserKind;
     readonly isClockOff: boolean;
-    /** For a takeover: whether the lease before it was live. */
+    /** If the write is a takeover, whether the previous holder's lease was still unexpired; null otherwise, or if that is unknown. */
     readonly wasLive: boolean | null;
   };
 }
 
-/** Whether two requests come from one client. Tokens tell pods apart. Without them, the address and the user agent must do. */
+/**
+ * Whether two audited requests come from the same client. If their tokens name pods, the pods are compared; otherwise the source address
+ * and the user agent are compared.
+ */
 export function isSameClient(known: ClientInAuditLog | null, client: ClientInAuditLog | null): boolean {
   if (known === null || client === null) return false;
   if (client.pod !== null || (known.pod !== null && client.user !== ''))
@@ -54,12 +71,18 @@ export function isSameClient(known: ClientInAuditLog | null, client: ClientInAud
   );
 }
 
-/** The candidates of a lock usually share a ServiceAccount, and the tools that set labels have their own. */
+/**
+ * Whether two clients authenticate as the same Kubernetes user. That tells candidates from other writers: the candidates of a lock usually
+ * share a ServiceAccount, and tools that set labels have their own.
+ */
 export function isSameUser(a: ClientInAuditLog | null, b: ClientInAuditLog | null): boolean {
   return a?.user === b?.user;
 }
 
-/** SOURCE: the field managers of failover/release.ts, `lockwarden release` and kubectl, which are also their user agents. */
+/**
+ * Classifies a field manager or user agent other than the holder's as lockwarden, kubectl (`person`) or another program (`stranger`).
+ * SOURCE: the field managers of failover/release.ts, `lockwarden release` and kubectl, which are also their user agents.
+ */
 export function classifyNonHolderFieldManager(manager: string): 'lockwarden' | 'person' | 'stranger' {
   return /^lockwarden\b/.test(manager) ? 'lockwarden' : /^kubectl\b/.test(manager) ? 'person' : 'stranger';
 }

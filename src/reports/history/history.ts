@@ -1,8 +1,9 @@
 /**
- * Works out who held a lock when, from the writes that any source shows. They must come in time order. Pure.
+ * Works out who held a lock when, from the writes that a watch or a log shows. The writes must come in time order. Pure.
  *
- * INVARIANT: a history only reports. The webhook decides by core/lock-memory.ts, and failover by its own proof.
- * INVARIANT: less evidence gives a vaguer answer, never another one.
+ * INVARIANT: this history is used only for reports. The webhook decides by core/lock-memory.ts, and the early release of a dead holder's
+ * lock relies on its own proof.
+ * INVARIANT: less evidence gives a vaguer answer, never a different answer.
  */
 import { releasedLeaseDurationMs, type LockRecord } from '../../core/lock.ts';
 import {
@@ -27,13 +28,19 @@ import {
   type LeadershipTerm,
 } from './term.ts';
 
-/** Who holds one lock. Its size does not grow with the number of writes, so a reader that needs earlier terms keeps them from `changes`. */
+/**
+ * The state of one lock's leadership after the writes seen so far. The state does not grow with the number of writes, so a caller that
+ * needs earlier terms must collect them from `changes` after each write.
+ */
 export interface LockLeadershipHistory {
-  /** The term of the last holder. It stays after a release, until the next holder comes. */
+  /** The term of the lock's most recent holder. The term is kept after a release, until the next holder takes the lock. */
   readonly term: LeadershipTerm | null;
-  /** Other clients that write during that term, under the same identity or with unknown content. Nearly always null. */
+  /**
+   * The terms of other clients that write the lock during the holder's term, under the same identity or with content that the audit log
+   * lacks. Nearly always null.
+   */
   readonly contest: { readonly rivals: readonly LeadershipTerm[] } | null;
-  /** What the last event has revealed. Empty after a renewal that was on time. */
+  /** The ends and interruptions of leadership terms that the latest write revealed. Empty after a renewal that was on time. */
   readonly changes: readonly LeadershipTermChange[];
 }
 
@@ -43,7 +50,10 @@ export const emptyLeadershipHistory: LockLeadershipHistory = {
   changes: noLeadershipTermChanges,
 };
 
-/** LIMIT: a client reads its clock just before it sends a renewal. */
+/**
+ * LIMIT: a write whose renewTime is more than half a second old is not taken for a renewal, because a client reads its clock just before it
+ * sends a renewal.
+ */
 const sendingMs = 500;
 
 export function applyWriteToLeadershipHistory(
@@ -64,20 +74,26 @@ export function applyWriteToLeadershipHistory(
   return { term: holder, contest: rivals.length === 0 ? null : { rivals }, changes };
 }
 
-/** The holder's term, and those of the rivals that may lead too. */
+/** Returns the holder's term, and the terms of other clients that write the lock and may be leading at the same time. */
 export function termsOfPossibleLeaders({ term, contest }: LockLeadershipHistory): readonly LeadershipTerm[] {
   return term === null
     ? []
     : [term, ...(contest?.rivals.filter((each) => mayOtherWriterBeLeader(each, term)) ?? [])];
 }
 
-/** The open term with the latest write. */
+/**
+ * Returns the most recently renewed term among the holder and any other clients that may be leading at the same time; null if no holder has
+ * been seen.
+ */
 export function mostRecentlyRenewedTerm(history: LockLeadershipHistory): LeadershipTerm | null {
   if (history.contest === null) return history.term;
   return termsOfPossibleLeaders(history).reduce((a, b) => (b.renewedMs > a.renewedMs ? b : a));
 }
 
-/** The first writer in a log counts as the holder, but it may only have set a label. The history starts anew if another client follows. */
+/**
+ * Whether the first writer in an audit log, which was taken for the holder, probably only edited the lock, as by setting a label. If so,
+ * the lock's history starts anew with the other client that writes next.
+ */
 function beganWithLabel(
   { fromMs, seenMs, writes, record, client }: LeadershipTerm,
   event: LockWriteEvent,
@@ -92,7 +108,10 @@ function leavesNoHolder({ did, record }: LockWriteEvent): boolean {
   return did === 'deleted' || record?.holder === null;
 }
 
-/** Some clients release a lock by shortening its lease, and leave their identity in it. */
+/**
+ * Whether a write releases the lock: it clears the holder, deletes the lock, or shortens the lease to one second. Some clients release in
+ * the last way, and leave their identity in the lock.
+ */
 function isRelease(term: LeadershipTerm, event: LockWriteEvent): boolean {
   const { record } = event;
   if (record?.leaseDurationMs !== releasedLeaseDurationMs || leavesNoHolder(event))
@@ -102,23 +121,29 @@ function isRelease(term: LeadershipTerm, event: LockWriteEvent): boolean {
 
 function beginsTerm(term: LeadershipTerm, event: LockWriteEvent): boolean {
   const { record, client, isCreation = false } = event;
-  // Without its request body, the write of another user to a free lock may only have set a label.
+  // If the audit log lacks the request body, a write to a released lock begins a term only if it is a creation or comes from the last
+  // holder's user. A write by another user may only have set a label.
   if (term.release !== null) return record !== null || isCreation || isSameUser(term.client, client);
   if (record === null) return false;
   if (term.record === null) return !isSameClient(term.client, client);
   if (record.holder !== term.record.holder) return true;
-  // Programs that pass a Lease on under one identity count a transition each time.
+  // A changed leaseTransitions from another pod begins a new term even under the same identity, because programs that pass a Lease on under
+  // one identity increment that counter each time.
   return record.transitions !== term.record.transitions && !isOfHolder(term, event);
 }
 
-/** Whether a write leaves renewTime and the lease duration as they were, as a label or `preferredHolder` does. That is no renewal. */
+/**
+ * Whether a write is a mere edit of the lock rather than a renewal: it leaves renewTime and the lease duration unchanged, as when a label
+ * or `preferredHolder` is set.
+ */
 function isEdit(
   history: LockLeadershipHistory,
   term: LeadershipTerm,
   { record, client }: LockWriteEvent,
 ): boolean {
   if (record === null || !hasSamePromise(record, term.record)) return false;
-  // Pods that share an identity may both write the same time, if they write whole seconds.
+  // An unchanged renewTime still counts as a renewal for pods that share an identity, because two such pods may write the same time if they
+  // write whole seconds.
   return !termsOfPossibleLeaders(history).some((each) => each.isShared && isSameClient(each.client, client));
 }
 
@@ -127,7 +152,10 @@ function hasSamePromise({ renewTime, leaseDurationMs }: LockRecord, before: Lock
   return renewTime.raw === before.renewTime?.raw && leaseDurationMs === before.leaseDurationMs;
 }
 
-/** An identity counts as one holder unless tokens show two pods. Several pods may renew a heartbeat, which has no acquire time. */
+/**
+ * Whether a write comes from the current holder. Writes under one identity count as one holder's, unless their tokens show two different
+ * pods. A Lease without acquireTime is exempt, because it only signals liveness, and several pods may renew it on purpose.
+ */
 function isOfHolder(term: LeadershipTerm, { record, client }: LockWriteEvent): boolean {
   if (record === null || term.record === null) return isSameClient(term.client, client);
   const [known, pod] = [term.client?.pod?.id, client?.pod?.id];
@@ -147,7 +175,10 @@ function renewed(term: LeadershipTerm, event: LockWriteEvent): LockLeadershipHis
   return alone(to, termChangesFromLateRenewal(term, to, event));
 }
 
-/** A holder that was late before it was asked to step down has not stopped because of the request. */
+/**
+ * Processes an edit of the lock that is no renewal, and records if its preferredHolder asks the holder to step down. The request is ignored
+ * if the holder's renewal was already late, because the holder then did not stop because of the request.
+ */
 function edited(
   history: LockLeadershipHistory,
   term: LeadershipTerm,
@@ -159,14 +190,18 @@ function edited(
   return alone({ ...term, wasAskedToLeave: true });
 }
 
-/** Notes a release. It is not reported as a change yet, because only the next holder shows whether it was part of a takeover. */
+/**
+ * Records that the lock was released or deleted. The end of the term is not reported yet, because only the next holder's write shows
+ * whether the release was the first step of a theft.
+ */
 function released(
   history: LockLeadershipHistory,
   last: LeadershipTerm,
   event: LockWriteEvent,
 ): LockLeadershipHistory {
   if (last.release !== null) return alone(last);
-  // A candidate whose write was logged without its body may have taken the lock with it.
+  // The releasing client is also searched for among the other candidates, because a candidate may have taken the lock with a write that was
+  // audited without its request body.
   const candidates = history.contest?.rivals.filter((each) => isSameUser(each.client, last.client)) ?? [];
   const terms = [...termsOfPossibleLeaders(history), ...candidates];
   const term = terms.find((each) => isSameClient(each.client, event.client)) ?? last;
@@ -194,8 +229,8 @@ function taken(
 }
 
 /**
- * When the lock was taken. The first write that a watch shows may be a later one, and acquireTime then tells, if the holder's clock is
- * right.
+ * Returns when the new holder took the lock. If the watch missed the takeover and shows only a later renewal, the lock's acquireTime is
+ * used, provided that the holder's clock is right.
  */
 function takenAtMs(before: LeadershipTerm, { record, atMs, isNext, watched }: LockWriteEvent): number {
   const acquiredMs = watched?.isClockOff === false ? (record?.acquireTime?.at ?? 0) : 0;
@@ -203,7 +238,10 @@ function takenAtMs(before: LeadershipTerm, { record, atMs, isNext, watched }: Lo
   return wasMissed ? Math.min(acquiredMs, atMs) : atMs;
 }
 
-/** Whatever ends the term `last` ends those of its rivals too, but the lock has lost its leader only once. */
+/**
+ * Ends the terms of the other clients that were writing the lock alongside the term `last`. Those terms are marked as ended without a loss,
+ * because the lock has lost its leader only once.
+ */
 function othersEnded(
   history: LockLeadershipHistory,
   last: LeadershipTerm,

@@ -1,50 +1,69 @@
-/** A term is the time in which one client holds one lock. Times are Unix milliseconds. Pure. */
+/** Tracks a leadership term: the period in which one client holds one lock. Times are Unix milliseconds. Pure. */
 import type { LockRecord } from '../../core/lock.ts';
 import type { ClientInAuditLog, LockReleaserKind, LockWriteEvent } from './event.ts';
 
 export interface LeadershipTerm {
   /**
-   * The lock record as of the last renewal. Null if the audit log has no request bodies: the client then identifies the holder, and the
-   * lease is a guess.
+   * The lock record as of the holder's last renewal. Null if the audit log has no request bodies; the holder is then identified by the
+   * client that writes, and the lease duration is a guess.
    */
   readonly record: LockRecord | null;
   readonly client: ClientInAuditLog | null;
-  /** The pod that the identity belongs to, if that is known. */
+  /** The pod that the holder's identity belongs to, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
-  /** When the term began. Minus infinity if that may have been before the watch or log began. */
+  /** When the holder's term began. Minus infinity if the term may have begun before the watch or log did. */
   readonly fromMs: number;
-  /** The times of the term's first and last write that were seen. */
+  /** `seenMs` and `renewedMs` are the times of the first and the last write that were observed in the holder's term. */
   readonly seenMs: number;
   readonly renewedMs: number;
-  /** When the lock was released or taken. Infinity until then. */
+  /** When the holder's term ended, because the lock was released or taken over. Infinity while the term lasts. */
   readonly endedMs: number;
-  /** The lease duration. Infinity for a record without one, which never expires. */
+  /** The holder's lease duration. Infinity if the lock record has no duration, so that the lock never expires. */
   readonly leaseMs: number;
   readonly writes: number;
-  /** The number of renewals that came in time, since the lease last expired. A Lease without any is a mutex or a timer. */
+  /**
+   * The number of the holder's renewals that came before expiry, counted since its lease last expired. A Lease that is never renewed is a
+   * mutex or a timer rather than a leader election.
+   */
   readonly renewals: number;
-  /** The latest intervals between the holder's writes, oldest first. */
+  /** The most recent intervals between the holder's writes to the lock, oldest first. */
   readonly gapsMs: readonly number[];
   readonly isClockOff: boolean;
-  /** Whether the last write was a patch. Without request bodies, pods that patch in turn may share a heartbeat on purpose. */
+  /**
+   * Whether the holder's last write was a PATCH request. In an audit log without request bodies, pods that patch a Lease in turn may be
+   * keeping one liveness Lease alive together on purpose.
+   */
   readonly isPatched: boolean;
-  /** A coordinated election has asked the holder to step down, and the holder has not renewed since. */
+  /** Whether coordinated leader election has asked the holder to step down, and the holder has not renewed since. */
   readonly wasAskedToLeave: boolean;
   /**
-   * The holder has renewed after it was asked to step down. Its program does not heed such requests, so none explains the end of this term.
+   * Whether the holder has renewed after coordinated leader election asked it to step down. Such a program ignores these requests, so no
+   * request can explain the end of its term.
    */
   readonly hasIgnoredRequest: boolean;
-  /** Whether the holder has taken turns with another client in renewing the lock. */
+  /** Whether the holder has taken turns with another client in renewing the lock, so that both acted as the leader. */
   readonly isShared: boolean;
-  /** Who released the lock; null until then. `isNext`: no renewal was missed before the release. */
+  /**
+   * Set once the lock was released or deleted. `by` says which kind of client did that, and `isNext` is false if the watch or log may have
+   * missed renewals just before.
+   */
   readonly release: { readonly by: LockReleaserKind; readonly isNext: boolean } | null;
 }
 
-/** LIMIT: managedFields have whole seconds, and lockwarden lets a candidate come a little early. */
+/**
+ * LIMIT: reports treat a lease as certainly unexpired or certainly expired only beyond 1.5 s from its expiry. managedFields timestamps have
+ * whole seconds, and lockwarden lets a candidate take over slightly early.
+ */
 export const leaseExpiryToleranceMs = 1_500;
-/** LIMIT: three slow or extra writes do not move the median of seven gaps. A replica keeps them for each lock. */
+/**
+ * LIMIT: a term keeps the last seven intervals between renewals. Three slow or extra writes do not move the median of seven, and a replica
+ * must store these intervals for every lock.
+ */
 const gapsMax = 7;
-/** LIMIT: usual clients renew five times in a lease. client-go's default lease is 15 s, and the longest usual one is OpenShift's 137 s. */
+/**
+ * LIMIT: an unknown lease duration is guessed as five renewal intervals, between 15 s and 150 s. Typical clients renew five times per
+ * lease, client-go's default lease is 15 s, and the longest common lease is OpenShift's 137 s.
+ */
 const [renewalsPerLease, guessMinMs, guessMaxMs] = [5, 15_000, 150_000];
 
 export function isLeaseLiveAtAge(ageMs: number, leaseMs: number): boolean {
@@ -55,23 +74,31 @@ export function hasLeaseOfTermExpiredAt({ renewedMs, leaseMs }: LeadershipTerm, 
   return atMs - renewedMs > leaseMs + leaseExpiryToleranceMs;
 }
 
-/** How often the holder writes. It is the median, because client-go renews at once after it has taken a lock, and one renewal may be slow. */
+/**
+ * Returns the median interval between the holder's recent writes; null before the second write. The median is used because client-go renews
+ * at once after it has taken a lock, and a single renewal may be slow.
+ */
 export function medianRenewalIntervalMs({ gapsMs }: Pick<LeadershipTerm, 'gapsMs'>): number | null {
   return gapsMs.toSorted((a, b) => a - b)[gapsMs.length >> 1] ?? null;
 }
 
-/** The interval between renewals, once the holder has kept it well enough to predict its next renewal. */
+/**
+ * Returns the holder's median renewal interval; null until the holder has renewed in time twice, so that its next renewal can be predicted.
+ */
 export function steadyRenewalIntervalMs(term: LeadershipTerm): number | null {
   return term.renewals < 2 ? null : medianRenewalIntervalMs(term);
 }
 
-/** How long a holder must be silent for its renewal to be late. */
+/** Returns how long after the holder's last renewal its next renewal counts as late. */
 export function lateRenewalThresholdMs(term: LeadershipTerm): number {
   const [gapMs, thirdMs] = [steadyRenewalIntervalMs(term) ?? Infinity, term.leaseMs / 3];
   return Math.min(term.leaseMs, gapMs + thirdMs, Math.max(thirdMs, 3 * gapMs));
 }
 
-/** The times at which the holder has written since `sinceMs`, oldest first. A term remembers only its latest writes. */
+/**
+ * Returns the times at which the holder has written the lock since `sinceMs`, oldest first. The list may be incomplete, because a term
+ * remembers only its most recent writes.
+ */
 export function holderWriteTimesSince(
   { renewedMs, gapsMs }: LeadershipTerm,
   sinceMs: number,
@@ -81,17 +108,23 @@ export function holderWriteTimesSince(
   return timesMs.filter((ms) => ms > sinceMs);
 }
 
-/** Without its request body, a patch may be the renewal of a heartbeat, which several pods share on purpose. */
+/**
+ * Whether the term may belong to a liveness Lease that several pods renew on purpose, rather than to an election. That is possible if the
+ * last write was a patch whose request body the audit log lacks.
+ */
 export function mayBeSharedLivenessLease({ record, isPatched }: LeadershipTerm): boolean {
   return record === null && isPatched;
 }
 
-/** Whether two clients held one lock together. */
+/** Whether two leadership terms overlap in time, so that two clients held the lock together. */
 export function doLeadershipTermsOverlap(a: LeadershipTerm, b: LeadershipTerm): boolean {
   return Math.max(a.fromMs, b.fromMs) < Math.min(a.endedMs, b.endedMs);
 }
 
-/** The term that a write begins. The candidates of a lock share their settings, so the term `before` gives the best guess of a lease. */
+/**
+ * Returns the new leadership term that a write begins. If the write's content is unknown, the lease duration is guessed from the previous
+ * term `before`, because the candidates of a lock share their settings.
+ */
 export function leadershipTermBegunByWrite(
   event: LockWriteEvent,
   before: LeadershipTerm | null,
@@ -119,13 +152,17 @@ export function leadershipTermBegunByWrite(
   };
 }
 
-/** The term after a renewal. Replicas call this for each renewal of each lock, so it sorts nothing if the record is known. */
+/**
+ * Returns the leadership term updated with a renewal. Replicas call this function for every renewal of every lock, so it avoids sorting
+ * when the lock record is known.
+ */
 export function leadershipTermAfterRenewal(event: LockWriteEvent, term: LeadershipTerm): LeadershipTerm {
   const { record, atMs, isNext } = event;
   const gapMs = atMs - term.renewedMs;
   const isGap = isNext && gapMs >= 0;
   const gapsMs = isGap ? withGap(term.gapsMs, gapMs) : term.gapsMs;
-  // One write after the lease has expired may be a stalled request of a process that has ended since.
+  // The count of renewals restarts when a write comes after the lease has expired, because such a write may be a stalled request of a
+  // process that has ended since.
   const earlier = isNext && hasLeaseOfTermExpiredAt(term, atMs) ? 0 : term.renewals;
   const isInTime = isGap && gapMs <= term.leaseMs && term.leaseMs !== Infinity;
   return {
@@ -145,14 +182,17 @@ export function leadershipTermAfterRenewal(event: LockWriteEvent, term: Leadersh
   };
 }
 
-/** Adds a gap to the latest ones. A replica keeps the array for each lock, and `push` would reserve room for twenty more gaps. */
+/**
+ * Returns the recent renewal intervals with a new interval appended. The array is copied because a replica keeps one for every lock, and
+ * `push` would reserve memory for twenty more elements.
+ */
 function withGap(gapsMs: readonly number[], gapMs: number): readonly number[] {
   return gapsMs.slice(1 - gapsMax).concat(gapMs);
 }
 
 /**
- * Guesses the lease from the gaps between writes. A single gap may be the immediate renewal after a takeover, so it can only lengthen the
- * guess.
+ * Guesses the lease duration from the intervals between the holder's writes, for an audit log without request bodies. A single interval can
+ * only lengthen the guess, because it may be the immediate renewal that follows a takeover.
  */
 function guessedLeaseMs(term: LeadershipTerm, gapsMs: readonly number[]): number {
   const leastMs = gapsMs.length < 2 ? term.leaseMs : guessMinMs;

@@ -1,12 +1,18 @@
-/** A bypass: a write that ended a live lease and was stored, although no replica is known to have allowed it. Pure. */
+/**
+ * Describes a write that bypassed the webhook: the write ended an unexpired lease and was stored, although no lockwarden replica is known
+ * to have allowed it. Pure.
+ */
 import { z } from 'zod';
 import { printable } from '../../text/print/text.ts';
 import type { TimePeriod } from './coverage.ts';
 
-/** The message of the log line, and the reason of the Event on the lock. */
+/**
+ * The log message, and below it the Event reason, with which a replica reports that a write ended a lease without having been allowed by
+ * lockwarden.
+ */
 export const webhookBypassLogMessage = 'lock write bypassed lockwarden';
 export const webhookBypassEventReason = 'LockwardenBypassed';
-/** The Event's annotation that has the bypass as JSON. */
+/** The annotation in which an Event carries, as JSON, the details of a write that bypassed the webhook. */
 export const webhookBypassEventAnnotation = 'lockwarden.dev/bypass';
 
 const changes = {
@@ -20,31 +26,40 @@ const changes = {
 
 export type LeaseEndingWriteKind = keyof typeof changes;
 
-/** LIMIT: room for a namespace and a name. A tenant chooses the identities. */
+/**
+ * LIMIT: text fields are truncated to 400 characters, enough for a namespace and a name. Holder identities need a limit because any tenant
+ * can choose them.
+ */
 const text = z.string().transform((each) => printable(each, 400));
 
 export const webhookBypassSchema = z.object({
-  /** `lease/NAMESPACE/NAME` */
+  /** The lock whose lease the write ended, as `lease/NAMESPACE/NAME`. */
   lock: text,
   change: z.enum(Object.keys(changes) as LeaseEndingWriteKind[]),
   holder: text,
   newHolder: text.nullable(),
-  /** When the write was made, in the API server's time. LIMIT: up to the year 9999, so that it can be printed. */
+  /**
+   * When the write that bypassed the webhook was made, in Unix milliseconds by the API server's clock. LIMIT: times are accepted up to the
+   * year 9999, so that they can be printed as dates.
+   */
   atMs: z.number().min(0).max(253_402_300_799_000),
-  /** The replicas that might have allowed it, and have not said whether they did. */
+  /** The lockwarden replicas that might have allowed the write, but have not answered whether they did. */
   unconfirmedBy: text.optional(),
 });
 
 export type WriteThatBypassedWebhook = Readonly<z.infer<typeof webhookBypassSchema>>;
 
-/** Reads a bypass from a log line or an Event, which are untrusted. Null if it is not valid. */
+/**
+ * Parses the description of a write that bypassed the webhook from a log line or an Event, both of which are untrusted input. Null if the
+ * value is not valid.
+ */
 export function parseWebhookBypass(value: unknown): WriteThatBypassedWebhook | null {
   return webhookBypassSchema.safeParse(value).data ?? null;
 }
 
 /**
- * The period before a bypass that reports count as not seen. LIMIT: other writes may have bypassed lockwarden since the canary last proved
- * that it is called.
+ * Returns the period before a write that bypassed the webhook, which reports must mark as not observed. LIMIT: the period is ten seconds,
+ * because other writes may have gone unchecked since a replica's dry run last proved that the API server calls the webhook.
  */
 export function unverifiedPeriodBeforeBypass(atMs: number): TimePeriod {
   return { fromMs: Math.max(0, atMs - 10_000), toMs: atMs };

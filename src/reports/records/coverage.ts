@@ -1,8 +1,11 @@
-/** Which part of a period a report has seen. Every report about a period carries this value, so that silence never passes for health. Pure. */
+/**
+ * Computes which parts of a report's period lockwarden has records for. Every report about a period includes this coverage, so that missing
+ * records are never mistaken for a period without problems. Pure.
+ */
 import { formatTimeSpan } from '../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../text/print/words.ts';
 
-/** Unix milliseconds. */
+/** A period of time, with its start and end in Unix milliseconds. */
 export interface TimePeriod {
   readonly fromMs: number;
   readonly toMs: number;
@@ -22,15 +25,19 @@ export interface PeriodMissingFromReport extends TimePeriod {
   readonly cause: keyof typeof causes;
 }
 
-/** INVARIANT: `seen` and `gaps` are sorted, do not overlap, and together make up the period. */
+/**
+ * A report's period, split into the parts that records cover (`seen`) and the parts that they do not cover (`gaps`).
+ * INVARIANT: both lists are sorted, do not overlap, and together make up the period.
+ */
 export interface ReportTimeCoverage extends TimePeriod {
   readonly seen: readonly TimePeriod[];
   readonly gaps: readonly PeriodMissingFromReport[];
 }
 
 /**
- * Splits the period `asked` into the parts that were seen and the gaps. `seen` may overlap, in any order. `lost` counts as not seen even
- * where `seen` covers it: each replica knows only its own calls.
+ * Splits the period `asked` into the parts that records cover and the parts that they do not. The periods in `seen` may overlap and come in
+ * any order. A period in `lost` counts as uncovered even where `seen` includes it, because each replica records only the admission requests
+ * that it handled itself.
  */
 export function computeReportTimeCoverage(
   asked: TimePeriod,
@@ -42,7 +49,8 @@ export function computeReportTimeCoverage(
     cause: 'NoRecord',
   }));
   const gaps: PeriodMissingFromReport[] = [];
-  // A check in CI tolerates a short time without records, so unreadable lines and bypasses must not be hidden in such a gap.
+  // Unreadable log lines and writes that bypassed the webhook take precedence as the cause of an uncovered period. A check in CI tolerates
+  // a short time without records, so those two causes must not be labelled as merely missing records.
   const lostBy = (cause: PeriodMissingFromReport['cause']) => lost.filter((gap) => gap.cause === cause);
   const inOrder = [...lostBy('Unreadable'), ...lostBy('Bypassed'), ...unseen, ...lost];
   for (const [cause, periods] of Map.groupBy(inOrder, (gap) => gap.cause))
@@ -52,14 +60,17 @@ export function computeReportTimeCoverage(
   return { fromMs: asked.fromMs, toMs: asked.toMs, seen: subtractPeriods([asked], gaps), gaps };
 }
 
-/** From the first start to the last end; null if there are no periods. A report without `--since` is about this period. */
+/**
+ * Returns the period from the earliest start to the latest end of the given periods; null if there are no periods. A report without
+ * `--since` covers this span of its records.
+ */
 export function periodSpanningAll(periods: readonly TimePeriod[]): TimePeriod | null {
   const all = mergeOverlappingPeriods(periods);
   const [first, last] = [all[0], all.at(-1)];
   return first === undefined || last === undefined ? null : { fromMs: first.fromMs, toMs: last.toMs };
 }
 
-/** Sorts periods, and joins those that overlap or touch. */
+/** Sorts periods of time, and merges the periods that overlap or touch. */
 export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonly TimePeriod[] {
   const result: { fromMs: number; toMs: number }[] = [];
   for (const { fromMs, toMs } of periods.toSorted((a, b) => a.fromMs - b.fromMs)) {
@@ -70,7 +81,7 @@ export function mergeOverlappingPeriods(periods: readonly TimePeriod[]): readonl
   return result;
 }
 
-/** The parts of `periods` that are inside `bounds`. */
+/** Returns the parts of the time periods `periods` that lie inside the period `bounds`. */
 export function clipPeriodsToBounds(
   bounds: TimePeriod,
   periods: readonly TimePeriod[],
@@ -83,7 +94,7 @@ export function clipPeriodsToBounds(
     .filter(({ fromMs, toMs }) => fromMs < toMs);
 }
 
-/** The parts of `periods` that none of `holes` covers. */
+/** Returns the parts of the time periods `periods` that lie outside all the periods in `holes`. */
 export function subtractPeriods(
   periods: readonly TimePeriod[],
   holes: readonly TimePeriod[],
@@ -103,14 +114,17 @@ export function totalLengthOfPeriodsMs(periods: readonly TimePeriod[]): number {
   return periods.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
-/** Whether the whole period was seen. A check in CI may pass only then. */
+/** Whether records cover the whole period of a report. A check in CI may pass only if they do. */
 export function isWholePeriodCovered({ seen, gaps }: ReportTimeCoverage): boolean {
   return gaps.length === 0 && seen.length > 0;
 }
 
 type Times = Readonly<Record<'from' | 'to', string>>;
 
-/** The key `coverage` of JSON reports. Times are RFC 3339. */
+/**
+ * The parts of a report's period that records cover and do not cover, as they appear under the key `coverage` in JSON output. Times are RFC
+ * 3339.
+ */
 export interface ReportTimeCoverageJson extends Times {
   readonly complete: boolean;
   readonly seenMs: number;
@@ -132,10 +146,13 @@ export function reportTimeCoverageAsJson(coverage: ReportTimeCoverage): ReportTi
   };
 }
 
-/** LIMIT: the longest gaps tell the story. JSON has all of them. */
+/** LIMIT: text output lists only the three longest periods without records, which matter most. The JSON output lists all such periods. */
 const gapsShown = 3;
 
-/** One sentence, and an indented line for each of the longest gaps. */
+/**
+ * Returns the lines that tell the user how much of a report's period the records cover: one sentence, and an indented line for each of the
+ * longest uncovered periods.
+ */
 export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readonly string[] {
   const { fromMs, toMs, seen, gaps } = coverage;
   const period = `the ${duration([coverage])} from ${formatRfc3339Seconds(fromMs)} to ${formatRfc3339Seconds(toMs)}`;
@@ -155,7 +172,7 @@ export function describeReportTimeCoverage(coverage: ReportTimeCoverage): readon
   ];
 }
 
-/** A fraction of a second is rounded up, because `0s` would read as nothing. */
+/** Formats the total length of some periods. Less than a second is shown as one second, because `0s` would read as no time at all. */
 function duration(periods: readonly TimePeriod[]): string {
   return formatTimeSpan(Math.max(1_000, totalLengthOfPeriodsMs(periods)));
 }

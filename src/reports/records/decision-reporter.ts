@@ -1,6 +1,6 @@
 /**
- * Reports the decisions of a replica: each violation as a line in the log, as an Event on the lock and in the read API, and each change of
- * holder as a line in the log.
+ * Reports a replica's admission decisions. Each rule violation goes to the log, to an Event on the lock and to lockwarden's HTTP read API.
+ * Each change of holder goes to the log.
  */
 import type { Counter } from 'prom-client';
 import type { EventRecorder } from '../../api-server/event-recorder.ts';
@@ -26,12 +26,15 @@ export interface DecisionReporterOptions {
   readonly instance: string;
   readonly clock: MonotonicClock;
   readonly sleep: Sleep;
-  /** Unix milliseconds; the API server's time if it is known. */
+  /** Returns the current time in Unix milliseconds, by the API server's clock if that is known. */
   readonly nowMs: () => number;
   readonly log: Pick<Logger, 'info' | 'warn'>;
   readonly events: Pick<EventRecorder, 'record'>;
   readonly recent: Pick<RecentRejectionsStore, 'add'>;
-  /** Gets every record before any limit of the log applies, because those limits are not fair between tenants. */
+  /**
+   * The component that keeps totals of violations and changes of holder. It receives every record before the log's rate limits apply,
+   * because under those limits a noisy tenant can crowd out other tenants.
+   */
   readonly summary?: {
     violated(record: RejectionRecord): void;
     changed(namespace: string, atMs: number): void;
@@ -40,22 +43,29 @@ export interface DecisionReporterOptions {
     shown(lock: LockRef, at: MonotonicMs): { readonly state: { readonly uid: string } } | null;
     exists(lock: LockRef, at: MonotonicMs): boolean;
   };
-  /** Counts the rejections in the status of each policy. */
+  /** Counts each rejected write for the policy that rejected it, so that the count can be shown in the policy's status. */
   readonly policies: { countRejection(policy: string): void };
-  /** Counts the violations and changes of holder that are not reported, since there are too many. */
+  /** The metric that counts the violations and changes of holder that were not reported because there were too many. */
   readonly dropped: Pick<Counter<'record'>, 'inc'>;
 }
 
-/** LIMIT: repeated violations are reported ten seconds late or more anyway. */
+/**
+ * LIMIT: pending reports are checked once a second, which is often enough, because repeated violations are reported with a delay of at
+ * least ten seconds anyway.
+ */
 const tickMs = 1_000;
 /**
- * LIMIT: an election takes seconds, so a lock that changes holders more often than every ten seconds is unhealthy, and twenty lines are
- * enough to show that. The loss of a zone may change the holders of ten thousand locks in a minute, and all of these must be logged.
+ * LIMIT: changes of holder are logged at a limited rate. An election takes seconds, so a lock that changes holders more often than every
+ * ten seconds is unhealthy, and twenty lines are enough to show that. The total rate is high, because the loss of a zone may change the
+ * holders of ten thousand locks in a minute, and all of those changes must be logged.
  */
 const changesPerLock: RateLimit = { burst: 20, perSecond: 0.1 };
 const changesInTotal: RateLimit = { burst: 20_000, perSecond: 50 };
 const changingLocksMax = 10_000;
-/** LIMIT: a lock that is still needed exists again within minutes; at 6 KiB each, these records take 6 MiB at most. */
+/**
+ * LIMIT: up to 1,000 rejected creations are remembered for ten minutes, to attach their Events to the lock once it exists. A lock that is
+ * still needed exists again within minutes, and at 6 KiB each the records take 6 MiB at most.
+ */
 const creationsKeptMs = 600_000;
 const creationsMax = 1_000;
 
@@ -64,7 +74,10 @@ export class DecisionReporter {
   readonly #violations = new ViolationDeduplicator();
   readonly #changes = new TokenBucket(changesInTotal);
   readonly #changesByLock = new Map<string, TokenBucket>();
-  /** Rejected creations of locks that do not exist, by the number of their group. */
+  /**
+   * The records of rejected attempts to create locks that do not exist yet, by the number of their group of repeated violations. Their
+   * Events are recorded again once the lock exists.
+   */
   readonly #creations = new Map<number, RejectionRecord>();
   readonly #stopping = new AbortController();
 
@@ -76,19 +89,22 @@ export class DecisionReporter {
     void repeatUntilAborted(() => this.tick(), tickMs, this.#options.sleep, this.#stopping.signal);
   }
 
-  /** Stops, and reports all pending violations. */
+  /** Stops the periodic reporting, and reports all violations that are still pending. */
   stop(): void {
     this.#stopping.abort();
     this.#write(this.#violations.flush());
   }
 
-  /** Reports repeated violations that are due. */
+  /**
+   * Reports the repeated violations whose next report is due, and records Events again for locks that have been created since their
+   * creation was rejected.
+   */
   tick(): void {
     this.#write(this.#violations.due(this.#options.clock.monotonicMs()));
     this.#repeatEvents();
   }
 
-  /** Reports the decision about one review. */
+  /** Reports the decision about one admission request, if the write violated a rule or changed the lock's holder. */
   report(write: LockWrite, decision: Decision, reviewUid: string): void {
     const { instance, nowMs, clock, log, policies, dropped, summary, memories } = this.#options;
     const now = clock.monotonicMs();
@@ -101,11 +117,12 @@ export class DecisionReporter {
       if (this.#violations.isLatestDue(now)) this.#write(this.#violations.due(now));
     }
     const change = buildHolderChangeRecord(write, decision, judged);
-    // A creation is reviewed before the API server finds that the name is taken, so it is no change of holder while the watch shows the
-    // lock.
+    // A CREATE is not logged as a change of holder while the watch shows that the lock exists, because admission runs before the API server
+    // finds that the name is taken.
     if (change === null || (write.operation === 'CREATE' && memories.exists(write.lock, now))) return;
     summary?.changed(change.namespace, judged.atMs);
-    // The key uses the record's truncated names, because a review may hold names of any length.
+    // The key of the per-lock rate limit uses the truncated names from the log record, because an AdmissionReview may contain names of any
+    // length.
     const lock = JSON.stringify([change.lockKind, change.namespace, change.name]);
     const bucket = this.#changesByLock.get(lock) ?? new TokenBucket(changesPerLock);
     setInLruMap(this.#changesByLock, lock, bucket, changingLocksMax);
@@ -121,7 +138,7 @@ export class DecisionReporter {
         record,
         violationLogMessageByEnforcement[record.enforcement],
       );
-      // A dry run must leave nothing behind in the cluster.
+      // No Event is recorded for a dry run, because a dry run must have no side effects in the cluster.
       if (!record.dryRun) this.#recordEvent(report);
       recent.add(report);
     }
@@ -136,7 +153,10 @@ export class DecisionReporter {
     else if (this.#creations.size < creationsMax) this.#creations.set(group, record);
   }
 
-  /** `kubectl describe` shows only Events with the uid of the lock, so they are recorded again once there is one. */
+  /**
+   * Records the Events about rejected creations again once the lock exists, because `kubectl describe` shows only the Events that carry the
+   * lock's uid.
+   */
   #repeatEvents(): void {
     for (const [group, record] of this.#creations) {
       const lockUid = this.#uidOf(record);
@@ -147,7 +167,7 @@ export class DecisionReporter {
     }
   }
 
-  /** The uid of a lock; empty if it does not exist. */
+  /** Returns the uid of a lock as the replica's watch shows it; empty if the lock does not exist. */
   #uidOf({ lockKind: kind, namespace, name }: RejectionRecord): string {
     const { memories, clock } = this.#options;
     return memories.shown({ kind, namespace, name }, clock.monotonicMs())?.state.uid ?? '';

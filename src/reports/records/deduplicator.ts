@@ -1,6 +1,7 @@
 /**
- * Groups repeated violations before they are reported anywhere. The first write of a group is reported at once; those that follow are
- * counted, and reported less and less often. So a client in a loop fills neither a log nor etcd. Time is passed in.
+ * Groups repeated rule violations before they are logged or recorded as Events. The first write of a group is reported at once; later
+ * writes are counted, and reported at growing intervals. So a client that retries in a loop fills neither the log nor etcd. The caller
+ * passes in the current time.
  */
 import type { MonotonicMs } from '../../core/time.ts';
 import { setInLruMap } from './lru.ts';
@@ -8,24 +9,42 @@ import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 import { TokenBucket } from '../../runtime/token-bucket.ts';
 
-/** LIMIT: a record has at most 6 KiB, so these take 6 MiB. */
+/** LIMIT: at most 1,000 groups of repeated violations are kept. A group's record has at most 6 KiB, so all groups take 6 MiB. */
 const groupsMaxDefault = 1_000;
-/** LIMIT: a writer uses few identities for one lock. Its further writes are counted together in one overflow group. */
+/**
+ * LIMIT: one client gets at most 16 groups of violations per lock, since a normal client uses few identities. Its further violations are
+ * counted together in one overflow group.
+ */
 const groupsPerWriterMax = 16;
-/** LIMIT: ten lines a second are 36 MB an hour at the very worst, and half of the Events that an API server handles easily. */
+/**
+ * LIMIT: at most ten violations a second are reported. That is 36 MB of log an hour at the very worst, and half the rate of Events that an
+ * API server handles easily.
+ */
 const reportRate = { burst: 500, perSecond: 10 };
-/** LIMIT: the second report comes after ten seconds, so that a loop is noticed while it lasts; each further one after twice as long. */
+/**
+ * LIMIT: a repeated violation is reported for the second time after ten seconds, so that a retry loop is noticed while it lasts. The
+ * interval then doubles with each report.
+ */
 const firstIntervalMs = 10_000;
-/** LIMIT: below the six minutes within which a repetition is counted in the existing Event. */
+/**
+ * LIMIT: a repeated violation is reported at least every five minutes, because a repetition is added to the count of the existing Event
+ * only within six minutes.
+ */
 const intervalMaxMs = 300_000;
-/** LIMIT: after ten minutes without a repeat, a client starts a new group, and the count starts again. */
+/**
+ * LIMIT: a group of violations is forgotten after ten minutes without a repetition. The client's next violation starts a new group, with a
+ * new count.
+ */
 const forgetMs = 2 * intervalMaxMs;
 
-/** One entry for the log, Events and the read API. */
+/** One report about a group of identical violations, to be sent to the log, to an Event and to lockwarden's HTTP read API. */
 export interface GroupedViolationReport {
-  /** Number of the group; a later group has a higher one. */
+  /** The sequence number of the group of identical violations. A group that began later has a higher number. */
   readonly group: number;
-  /** The first write of the group, with the count and the times of those writes that were not reported yet. */
+  /**
+   * The record of the group's first violation, with the count and the first and last time of the violations that have not been reported
+   * yet.
+   */
   readonly record: RejectionRecord;
 }
 
@@ -46,7 +65,10 @@ class Group {
 export class ViolationDeduplicator {
   readonly #groupsMax: number;
   readonly #reports = new TokenBucket(reportRate);
-  /** The least recently seen group comes first. The key of an overflow group is its writer. */
+  /**
+   * The groups of identical violations, with the least recently seen group first. An overflow group, which collects a client's violations
+   * beyond its quota of groups, is keyed by the client and lock alone.
+   */
   readonly #groups = new Map<string, Group>();
   readonly #groupsOfWriter = new Map<string, number>();
   #lastNumber = 0;
@@ -56,7 +78,10 @@ export class ViolationDeduplicator {
     this.#groupsMax = groupsMax;
   }
 
-  /** Counts a write that was judged `now`. False: there is no room for one more group, so it will not be reported. */
+  /**
+   * Counts a violating write that was checked at `now`. Returns false if the write needs a new group and there is no room for one, in which
+   * case the write is never reported.
+   */
   add(record: RejectionRecord, now: MonotonicMs): boolean {
     const { writer, attempt } = keysOf(record);
     const isOverflow = !this.#groups.has(attempt) && this.#countOf(writer) >= groupsPerWriterMax;
@@ -78,12 +103,15 @@ export class ViolationDeduplicator {
     return true;
   }
 
-  /** Whether the write that was added last is due. `due` looks at all groups, which is too slow for each write of a client in a loop. */
+  /**
+   * Whether the group of the most recently added violation is due to be reported. This cheap check spares the scan of all groups in `due`,
+   * which would be too slow for every write of a client that retries in a loop.
+   */
   isLatestDue(now: MonotonicMs): boolean {
     return this.#latest !== null && now >= this.#latest.dueAt;
   }
 
-  /** Takes the reports that are due at `now`. */
+  /** Returns the reports of the violation groups that are due at `now`, and marks their violations as reported. */
   due(now: MonotonicMs): readonly GroupedViolationReport[] {
     const reports: GroupedViolationReport[] = [];
     for (const [key, group] of this.#groups) {
@@ -93,7 +121,8 @@ export class ViolationDeduplicator {
         if (!this.#reports.take(now)) break;
         reports.push({ group: group.number, record: group.unreported });
         group.unreported = null;
-        // The writes of an overflow group differ, so each report uses a new first record.
+        // An overflow group collects violations that differ from each other, so each of its reports describes a fresh violation instead of
+        // repeating the group's first.
         if (key === group.writer) group.first = null;
         group.dueAt = now + group.intervalMs;
         group.intervalMs = Math.min(intervalMaxMs, group.intervalMs * 2);
@@ -102,7 +131,7 @@ export class ViolationDeduplicator {
     return reports;
   }
 
-  /** Everything that was not reported yet, for the end of the process. */
+  /** Returns all violations that have not been reported yet, whether due or not. It is called when the process shuts down. */
   flush(): readonly GroupedViolationReport[] {
     const reports: GroupedViolationReport[] = [];
     for (const group of this.#groups.values()) {
@@ -112,7 +141,10 @@ export class ViolationDeduplicator {
     return reports;
   }
 
-  /** If there is no room, evicts the least recently seen group that has no pending report. Dry runs also give way to real writes. */
+  /**
+   * Creates a group for a new kind of violation; null if there is no room. To make room, it evicts the least recently seen group that has
+   * no pending report. A real write may also evict a pending group of dry runs.
+   */
   #createGroup(writer: string, { dryRun }: RejectionRecord): Group | null {
     for (const [key, group] of this.#groups) {
       if (this.#groups.size < this.#groupsMax) break;
@@ -134,10 +166,14 @@ export class ViolationDeduplicator {
   }
 }
 
-/** Who wrote to which lock, and what they tried. The time, the review and what was left of the lease differ with every attempt. */
+/**
+ * Returns the keys by which violations are grouped: `writer` identifies the client and the lock, and `attempt` adds what the client tried.
+ * The time, the admission request's uid and the remaining lease are left out, because they differ with every attempt.
+ */
 function keysOf(record: RejectionRecord): Record<'writer' | 'attempt', string> {
   const { lockKind, namespace, name, requester, podUid } = record;
-  // An overflow group has one outcome, or a write that passed would be reported as rejected, and a real write as a dry run.
+  // The enforcement and the dry-run flag are part of even the coarsest grouping key. Otherwise an allowed write could be reported as
+  // rejected, or a real write as a dry run.
   const outcome = [record.enforcement, record.dryRun];
   const writer = JSON.stringify([lockKind, namespace, name, requester, podUid, outcome]);
   const write = [record.lockUid, record.operation, record.holder, record.wouldBeHolder];

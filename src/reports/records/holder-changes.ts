@@ -1,7 +1,10 @@
-/** The Events that replicas record about changes of holder. The commands read them, because one look at a lock shows only its present holder. */
+/**
+ * The reasons and annotations of the Events that replicas record when a lock changes holder too often, or passes between two workloads. The
+ * CLI reads these Events, because the lock object shows only its current holder.
+ */
 
 export const lockFlappingEventReason = 'LockFlapping';
 
 export const twoWorkloadsOneLockEventReason = 'TwoWorkloads';
-/** Names the pod that held the lock before the other workload took it, as `NAMESPACE/NAME`. */
+/** The Event annotation that names, as `NAMESPACE/NAME`, the pod that held a lock before a pod of another workload took the lock. */
 export const formerHolderPodAnnotation = 'lockwarden.dev/former-pod';

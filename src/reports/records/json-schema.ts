@@ -1,8 +1,11 @@
-/** The JSON Schema of a rejection record, for tools that read the log. */
+/** The JSON Schema of the record that lockwarden logs for a violating write, for tools that read the log. */
 import { z } from 'zod';
 import { rejectionRecordSchema } from './record-schema.ts';
 
-/** Allows no additional properties. A log line also has `level`, `time` and `msg`, which are not part of the record. */
+/**
+ * The JSON Schema of a violation's log record. The schema allows no additional properties, so `level`, `time` and `msg` must be removed
+ * from a log line before it is validated.
+ */
 export const rejectionRecordJsonSchema: object = {
   ...z.toJSONSchema(rejectionRecordSchema, { target: 'draft-7', reused: 'inline' }),
   title: 'RejectionRecord',

@@ -1,6 +1,7 @@
 /**
- * The log: one JSON line each, or readable lines on a terminal. Neither a closed pipe nor a full disk ends or stalls the process (sink.ts).
- * No worker thread (pino's usual way to be pretty) is used, because its buffered lines are lost at exit.
+ * Creates lockwarden's logger, which writes one JSON object per line, or readable lines on a terminal. Neither a closed pipe nor a full
+ * disk ends or stalls the process (see sink.ts). Readable lines are formatted without pino's usual worker thread, because that thread's
+ * buffered lines are lost at exit.
  */
 import { pino, stdTimeFunctions, type Logger } from 'pino';
 import { prettyFactory } from 'pino-pretty';
@@ -8,21 +9,21 @@ import type { LogLevel } from './log-level.ts';
 import { holderChangedLogMessage } from './record.ts';
 import { NonBlockingLogLineWriter } from './sink.ts';
 
-/** Log calls take fields first, then a constant message. */
+/** The logger, with one method per log level. Each method takes the structured fields first, and then a constant message. */
 export type Log = Pick<Logger, LogLevel>;
 
 export interface LoggerWithFlushAndClose {
   readonly log: Log;
-  /** Flushes and stops. Lines that cannot be written are dropped. May be called more than once. */
+  /** Writes the buffered log lines and stops logging. Lines that cannot be written are dropped. May be called more than once. */
   close(): Promise<void>;
-  /** Flushes synchronously, just before the process exits. Never throws. */
+  /** Writes the buffered log lines synchronously, for use just before the process exits. Never throws. */
   flush(): void;
 }
 
 export interface LoggerOptions {
   readonly level: LogLevel;
   readonly fd: number;
-  /** Readable lines instead of JSON: only for a terminal. */
+  /** Whether to write human-readable log lines instead of JSON. Meant only for a terminal. */
   readonly pretty: boolean;
   readonly onDrop?: () => void;
 }
@@ -37,7 +38,7 @@ export function createLoggerWithFlushAndClose({
   const render = pretty ? prettyLine() : (line: string) => line;
   const options: pino.LoggerOptions = {
     level,
-    // No pid and no hostname: the container runtime knows the pod, and each line would repeat it.
+    // Log lines omit pino's default pid and hostname fields: the container runtime already knows the pod, and every line would repeat them.
     base: null,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
@@ -50,8 +51,8 @@ export function createLoggerWithFlushAndClose({
 const secretKeys = ['token', 'authorization', 'Authorization', 'password', 'keyPem', 'clientKey', 'bearer'];
 
 /**
- * Redacts anything that looks like a credential, wherever it came from: an error's message may quote a header.
- * INVARIANT: no pattern matches the end of a string or half of an escape, so a JSON line stays valid.
+ * Redacts everything in a log line that looks like a credential, in any field, because an error message may quote an HTTP header.
+ * INVARIANT: no pattern matches the closing quote of a JSON string or half of an escape sequence, so a JSON line stays valid.
  */
 function withoutSecrets(line: string): string {
   return line
@@ -63,23 +64,35 @@ function withoutSecrets(line: string): string {
     );
 }
 
-/** LIMIT: the header and the claims of a JSON Web Token are each longer than this. */
+/**
+ * LIMIT: a word is redacted as a JSON Web Token only if two adjacent dot-separated parts have at least ten characters each. The header and
+ * the claims of a real token are both longer.
+ */
 const tokenPartMin = 10;
 
-/** One pattern for a whole token would read a holder that repeats `eyJ` again from each repetition. */
+/**
+ * Whether a word in a log line contains a JSON Web Token. The word is split at its dots, because a single regular expression would take
+ * quadratic time on a holder identity that repeats the token prefix `eyJ`.
+ */
 function containsToken(word: string): boolean {
   const parts = word.split('.');
   const isLong = (part = ''): boolean => part.length >= tokenPartMin;
   return parts.some((part, index) => part.includes('eyJ') && isLong(part) && isLong(parts[index + 1]));
 }
 
-/** Keys that pretty output hides, because `detail` already covers them or only programs need them. */
+/**
+ * The log fields that the human-readable terminal format hides, because the `detail` sentence already covers them or only programs need
+ * them.
+ */
 const hiddenKeys =
   'recordVersion,namespace,name,lockUid,operation,transition,holder,podUid,rule,policy,alsoViolated,' +
   'evidence,elapsedMinMs,elapsedMaxMs,leaseDurationMs,newHolder,remainingMinMs,remainingMaxMs,' +
   'dryRun,enforcement,firstSeen,lastSeen,instance,count,leaseTransitions,observed,neverRefusedFor';
 
-/** The message in pretty output. A change of holder has no `detail`, so its sentence is built here. */
+/**
+ * Returns the message of a log line for the human-readable terminal format. A line about a change of holder has no `detail` sentence, so
+ * the lock and both holders are appended to its message.
+ */
 function sentenceOf(line: Readonly<Record<string, unknown>>, messageKey: string): string {
   const message = String(line[messageKey]);
   if (message !== holderChangedLogMessage) return message;

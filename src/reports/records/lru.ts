@@ -1,4 +1,7 @@
-/** Sets `key` as the newest entry of a map that is ordered by last use. Evicts and returns the oldest value beyond `sizeMax`. */
+/**
+ * Sets `key` as the most recently used entry of a Map that serves as an LRU cache. If the Map then has more than `sizeMax` entries, evicts
+ * the least recently used entry and returns its value.
+ */
 export function setInLruMap<K, V>(map: Map<K, V>, key: K, value: V, sizeMax = Infinity): V | undefined {
   map.delete(key);
   map.set(key, value);

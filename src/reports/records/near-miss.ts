@@ -1,28 +1,39 @@
-/** A near miss: a leader kept its lock, but one gap between its renewals took most of its lease. Replicas and commands share this. Pure. */
+/**
+ * Detects a near miss: a leader kept its lock, but one interval between its renewals took more than half of its lease. Both the replicas
+ * and the CLI use this file. Pure.
+ */
 import type { LockState } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
 import { serverTimeOfLastRenewal, lockRecordOf } from '../../core/stamps.ts';
 import { serverTimestampResolutionMs } from '../../core/time.ts';
 
-/** The reason of the Event that a replica records on the lock. */
+/** The reason of the Event that a replica records on a lock whose holder renewed so late that it nearly lost the lock. */
 export const lockNearlyLostEventReason = 'LockNearlyLost';
 
-/** The time between two renewals of one holder, and the lease that the first one promised. */
+/** The interval between two renewals by one holder, and the lease duration that the first of the two renewals set. */
 export interface IntervalBetweenRenewals {
   readonly gapMs: number;
   readonly leaseMs: number;
 }
 
-/** LIMIT: one missed renewal doubles a gap. With client-go's jitter of 120 %, the longest gap is 1.4 times the usual one. */
+/**
+ * LIMIT: a renewal interval counts as unusually long from 1.75 times the holder's usual interval. One missed renewal doubles the interval,
+ * whereas client-go's jitter of 120 % makes it at most 1.4 times the usual interval.
+ */
 const unusualFactor = 1.75;
-/** LIMIT: one or two short gaps may come from an extra write. Three show the holder's rhythm. */
+/**
+ * LIMIT: a holder's usual renewal interval counts as known only after three intervals, because one or two short intervals may come from an
+ * extra write.
+ */
 export const minSamplesForUsualRenewalInterval = 3;
 
 /**
- * The gap between two successive states. Null if the second is no renewal, or if the gap cannot be measured.
+ * Measures the interval between the renewals in two successive versions of a lock. Null if the second version is no renewal, or if the
+ * interval cannot be measured.
  *
- * The arrival of events says nothing, because a watch may lag. The holder's own times are exact, but count only as far as the API server's
- * stamps confirm them. `observedMs` replaces the stamps of a lock that has none.
+ * The arrival times of watch events are unreliable, because a watch may lag. The holder's renewTime values are exact, but are trusted only
+ * as far as the API server's managedFields timestamps confirm them. For a lock without such timestamps, `observedMs` is used in their
+ * place.
  */
 export function measureIntervalBetweenRenewals(
   before: LockState,
@@ -31,7 +42,7 @@ export function measureIntervalBetweenRenewals(
 ): IntervalBetweenRenewals | null {
   const [first, second] = [lockRecordOf(before), lockRecordOf(after)];
   if (first?.holder == null || first.leaseDurationMs === null || second?.holder !== first.holder) return null;
-  // A shorter lease is how some clients release.
+  // A write that shortens the lease is not counted as a renewal, because some clients release a lock that way.
   if (before.uid !== after.uid || (second.leaseDurationMs ?? 0) < first.leaseDurationMs) return null;
   if (first.renewTime?.at == null || second.renewTime?.at == null) return null;
   const writtenMs = second.renewTime.at - first.renewTime.at;
@@ -45,17 +56,26 @@ export function measureIntervalBetweenRenewals(
   return { gapMs, leaseMs: first.leaseDurationMs };
 }
 
-/** Whether a time has a fraction of a second. The times of locks in annotations have none. */
+/**
+ * Whether a timestamp has a fraction of a second. Timestamps in the leader annotation of a ConfigMap or Endpoints lock have only whole
+ * seconds.
+ */
 export function hasSubsecondPrecision(ms: number): boolean {
   return ms % 1_000 !== 0;
 }
 
-/** A gap that outlasts the lease is no near miss: the lock has expired, and is reported as such. */
+/**
+ * Whether the interval between two renewals took more than half of the lease, but less than the whole lease. After a longer interval the
+ * lock has expired, which is reported separately.
+ */
 export function didRenewalTakeMostOfLease({ gapMs, leaseMs }: IntervalBetweenRenewals): boolean {
   return gapMs > leaseMs / 2 && gapMs < leaseMs;
 }
 
-/** Whether a gap is much longer than the holder's usual one. Some clients always renew late in their lease, which is no sign of trouble. */
+/**
+ * Whether the interval between two renewals is much longer than the holder's usual interval. The comparison is needed because some clients
+ * always renew late in their lease, which is no sign of trouble.
+ */
 export function isUnusuallyLongRenewalInterval({ gapMs }: IntervalBetweenRenewals, usualMs: number): boolean {
   return gapMs >= unusualFactor * usualMs;
 }

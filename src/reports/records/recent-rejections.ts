@@ -1,6 +1,6 @@
 /**
- * The newest violations that this replica has reported, for the read API. Each entry is one group of the Deduplicator. Entries are evicted
- * from the namespace that has the most, so a noisy namespace cannot displace a quiet one.
+ * Stores the newest violations that this replica has reported, so that lockwarden's HTTP read API can list them. Each element is one group
+ * of identical violations. Groups are evicted from the namespace that has the most, so a noisy namespace cannot displace a quiet namespace.
  */
 import type { GroupedViolationReport } from './deduplicator.ts';
 import { setInLruMap } from './lru.ts';
@@ -8,38 +8,47 @@ import { mergeRecordCountsAndTimes } from './record.ts';
 import type { RejectionRecord } from './record-schema.ts';
 
 export interface RecentRejection {
-  /** Number of the group. INVARIANT: it never changes, so pages do not move while they are read. */
+  /**
+   * The sequence number of this group of identical violations. INVARIANT: the number never changes, so the pages of a listing do not shift
+   * while a client reads them.
+   */
   readonly sequence: number;
-  /** The first write of the group, with the count of all that were reported. */
+  /** The record of the first violation in this group of identical violations, with the total count of the group's reported violations. */
   readonly record: RejectionRecord;
 }
 
-/** A null field does not filter. */
+/** The filter and the page size for listing recent violations. A field that is null does not filter. */
 export interface RecentRejectionsFilter {
   readonly namespace: string | null;
-  /** Unix milliseconds; groups that were last seen before are left out. */
+  /** Leaves out the groups of violations that last occurred before this time, in Unix milliseconds. */
   readonly sinceMs: number | null;
-  /** Only groups older than this sequence number. */
+  /** The cursor for paging: only groups of violations with a lower sequence number are listed. */
   readonly before: number | null;
   readonly limit: number;
 }
 
-/** One page of violations, the newest first. */
+/** One page of the recent violations that lockwarden's HTTP read API lists, newest first. */
 export interface RecentRejectionsPage {
   readonly rejections: readonly RecentRejection[];
-  /** `before` of the next page; null: this is the last. */
+  /** The value to pass as the filter's `before` to get the next page of violations; null on the last page. */
   readonly next: number | null;
 }
 
-/** Called for each group that is new or has grown. Must be quick, and must not throw: it runs between two reviews. */
+/**
+ * A callback for each group of identical violations that is new or has grown. The callback must be quick and must not throw, because it
+ * runs between two admission requests.
+ */
 type RecentListener = (rejection: RecentRejection, kind: 'added' | 'modified') => void;
 
-/** LIMIT: some 2 KiB each, so 2 MiB; as many as a person could look through, and ten times a bad night. */
+/**
+ * LIMIT: 1,000 groups of violations are kept, at about 2 KiB each, so 2 MiB in all. That is as many as a person could look through, and ten
+ * times as many as a night with many failures produces.
+ */
 const groupsMaxDefault = 1_000;
 
 export class RecentRejectionsStore {
   readonly #groupsMax: number;
-  /** By number of the group; the one that was reported longest ago comes first. */
+  /** The stored groups of identical violations, by sequence number. The group that was reported longest ago comes first. */
   readonly #groups = new Map<number, RecentRejection>();
   readonly #listeners = new Set<RecentListener>();
 
@@ -69,7 +78,7 @@ export class RecentRejectionsStore {
     return { rejections, next: found.length > limit && last !== undefined ? last.sequence : null };
   }
 
-  /** Returns a function that unsubscribes. */
+  /** Calls `listener` for each group of violations that is new or has grown. Returns a function that unsubscribes the listener. */
   subscribe(listener: RecentListener): () => void {
     this.#listeners.add(listener);
     return () => {

@@ -1,17 +1,23 @@
 /**
- * The schema of a rejection record, as used by the log, Events, the read API and `lockwarden replay`. Keys are stable across versions;
- * docs/review.md is for people, docs/review-record.schema.json is generated from this file.
+ * The schema of the record that describes a violating write in the log, in Events, in lockwarden's HTTP read API and in `lockwarden
+ * replay`. Its keys are stable across versions. docs/review.md explains the keys, and docs/review-record.schema.json is generated from this
+ * file.
  */
 import { lockKinds } from '../../core/lock.ts';
 import { z } from 'zod';
 import { enforcementActions, violationReasonDescriptions, type ViolationReason } from '../../core/reasons.ts';
 
-/** Version of the record's schema; incremented when a key is removed or changes its meaning, not when one is added. */
+/**
+ * The schema version of a violation's record. It is incremented when a key is removed or changes its meaning, but not when a key is added.
+ */
 export const rejectionRecordSchemaVersion = 1;
 
-/** LIMIT: names of objects have at most 253 characters; identities are made of them. */
+/**
+ * LIMIT: text fields of a violation's record have at most 256 characters. Names of Kubernetes objects have at most 253, and holder
+ * identities are built from such names.
+ */
 export const recordTextFieldMaxLength = 256;
-/** LIMIT: as long as the sentence that the client sees. */
+/** LIMIT: the `detail` field of a violation's record may be as long as the rejection message that the client receives. */
 export const rejectionDetailMaxLength = 1024;
 
 const text = z.string().max(recordTextFieldMaxLength);
@@ -21,8 +27,8 @@ const reason = z.enum(Object.keys(violationReasonDescriptions) as ViolationReaso
 const instant = z.iso.datetime({ precision: 3 });
 
 /**
- * The schema of a violation's record. It is flat, because log stores index fields. Untrusted text is made printable. Durations are whole
- * milliseconds.
+ * The schema of a violation's record. The record has no nested objects, so that log stores can index its fields. Untrusted text is made
+ * printable, and durations are whole milliseconds.
  */
 export const rejectionRecordSchema = z.strictObject({
   recordVersion: z.literal(rejectionRecordSchemaVersion).describe('Version of this schema.'),

@@ -1,6 +1,7 @@
 /**
- * Builds the records of violations and changes of holder for the log, Events and reports. They are flat and have stable keys, because log
- * stores index fields. Names and identities are untrusted, so they are truncated and made printable.
+ * Builds the records that describe rule violations and changes of holder in the log, in Events and in reports. The records have stable keys
+ * and no nested objects, so that log stores can index their fields. Names and identities are untrusted, so they are truncated and made
+ * printable.
  */
 import type { Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
@@ -15,39 +16,45 @@ import {
 import { printable } from '../../text/print/text.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
 
-/** The log message for each enforcement. Messages are constant; the details are in the fields. */
+/**
+ * The log message for a violating write under each enforcement mode: Deny, Warn or Audit. The messages are constant, and the details are in
+ * the log line's fields.
+ */
 export const violationLogMessageByEnforcement: Readonly<Record<Enforcement, string>> = {
   Deny: 'lock write rejected',
   Warn: 'lock write warned about',
   Audit: 'lock write audited',
 };
 
-/** The message of the log line of a write that was rejected. */
+/** The message that a replica logs when it rejects a write to a lock. */
 export const writeRejectedLogMessage = violationLogMessageByEnforcement.Deny;
 
-/** The message of the log line of a change of holder that was allowed. */
+/** The message that a replica logs when it allows a write that changes a lock's holder. */
 export const holderChangedLogMessage = 'lock changed hands';
 
-/** The message of the first log line of a process. */
+/** The message of the first line that a lockwarden replica logs, which marks the start of its process in a log. */
 export const processStartLogMessage = 'health port listening';
 
 export interface AdmissionRequestMetadata {
   readonly reviewUid: string;
   readonly instance: string;
-  /** Unix milliseconds. */
+  /** When the replica checked the admission request, in Unix milliseconds. */
   readonly atMs: number;
 }
 
-/** A change of holder that was allowed. Durations in milliseconds; null if unknown. */
+/** The log record of an allowed write that changed a lock's holder. Its durations are in milliseconds, and null if unknown. */
 export type HolderChangeRecord = ReturnType<typeof commonFields> & {
-  /** Null: the lock was released or deleted. */
+  /** The lock's holder after the write; null if the write released or deleted the lock. */
   readonly newHolder: string | null;
   readonly leaseTransitions: number | null;
-  /** The reason given to `lockwarden release`, if that command freed the lock. */
+  /** The reason that the user passed to `lockwarden release`, if that command released the lock. */
   readonly releaseReason?: string;
 };
 
-/** The record of the violations that `decision` found in `write`, made from the severest; null if it found none. */
+/**
+ * Builds the log record for a write that violates the rules; null if `decision` found no violation. The record describes the most severe
+ * violation, and lists only the reasons of the other violations.
+ */
 export function buildRejectionRecord(
   write: LockWrite,
   decision: Decision,
@@ -59,7 +66,7 @@ export function buildRejectionRecord(
   return {
     recordVersion: rejectionRecordSchemaVersion,
     ...commonFields(write, decision, judged),
-    // Empty for a creation, because the API server generates a new uid for each attempt.
+    // The lock's uid is left empty for a creation, because the API server generates a new uid for each attempt.
     lockUid: short(write.before?.uid ?? ''),
     enforcement: first.enforcement,
     wouldBeHolder: shortOrNull(lockRecordOf(write.after)?.holder),
@@ -78,7 +85,10 @@ export function buildRejectionRecord(
   };
 }
 
-/** The record of a change of holder; null if the holder stays, or the write was rejected or a dry run. */
+/**
+ * Builds the log record for a write that changes a lock's holder; null if the holder stays the same, or if the write was rejected or is a
+ * dry run.
+ */
 export function buildHolderChangeRecord(
   write: LockWrite,
   decision: Decision,
@@ -103,8 +113,9 @@ export function buildHolderChangeRecord(
 type Repeats = Pick<RejectionRecord, 'count' | 'firstSeen' | 'lastSeen'>;
 
 /**
- * Merges the counts and times of two similar records. Other fields come from `known`. Either may be older, as in the logs of several API
- * servers. Timestamps have a fixed format, so they can be compared as text.
+ * Merges two records of the same repeated violation: it adds their counts, and keeps the earliest and the latest time. All other fields
+ * come from `known`. Either record may be the older, as in the logs of several API servers. The timestamps have a fixed format, so they are
+ * compared as text.
  */
 export function mergeRecordCountsAndTimes<R extends Repeats>(known: R, more: Repeats): R {
   return {
@@ -137,7 +148,10 @@ function commonFields(
   };
 }
 
-/** The violated rules that would not reject this write even under `Deny`. An audited record does not show that by itself. */
+/**
+ * Lists the reasons of the violations that would not reject this write even if their rule were set to `Deny`, such as a suspicion without
+ * proof. Without the list, a record in audit mode would suggest that enforcing the rule rejects the write.
+ */
 function neverRefusedFor({ violations }: Decision): Pick<RejectionRecord, 'neverRefusedFor'> {
   const proven = violations.filter(({ isCapped }) => isCapped !== true).map(({ reason }) => reason);
   const others = new Set(violations.map(({ reason }) => reason).filter((reason) => !proven.includes(reason)));

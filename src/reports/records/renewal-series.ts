@@ -1,40 +1,68 @@
 /**
- * Finds several processes in the gaps between the renewals of one holder. Each process renews once in a period. So two of them leave gaps
- * such as 0.6 s, 1.4 s, 0.6 s, 1.4 s, of which every two add up to that period.
+ * Detects from the intervals between renewals that several processes renew a lock under one holder identity. Each process renews once per
+ * period, so two processes produce intervals such as 0.6 s, 1.4 s, 0.6 s, 1.4 s, in which every two add up to that period.
  *
- * A leader that is late only makes gaps longer. So nothing is kept or computed until a gap is shorter than the holder's usual one.
+ * A single leader that is late only makes intervals longer. So nothing is stored or computed until an interval is shorter than the holder's
+ * usual interval.
  *
- * LIMIT: renew times need fractions of a second, which client-go does not write into ConfigMaps and Endpoints. A kubert process that loses
- * a conflict adopts the other's renewal, so two leave the rhythm of one.
+ * LIMIT: the detection needs renew times with fractions of a second, which client-go does not write into ConfigMaps and Endpoints. It also
+ * misses two processes that use the Rust library kubert, because the process that loses a conflict adopts the other's renewal.
  */
 
-/** Several processes, each of which renews once in a period. */
+/** The finding that `count` processes renew one lock under the same identity, each of them once every `periodMs`. */
 export interface InterleavedRenewingProcesses {
   readonly count: number;
   readonly periodMs: number;
 }
 
-/** LIMIT: eight periods of two processes, which is 40 s for the sidecars of CSI drivers. */
+/**
+ * LIMIT: sixteen renewal intervals are examined at a time for a pattern of several processes. That is eight periods of two processes, or 40
+ * s for the sidecars of CSI drivers.
+ */
 export const renewalIntervalsPerAnalysis = 16;
-/** LIMIT: noise fakes a faint pattern more easily than a clear one, so a faint one must last twice as long. */
+/**
+ * LIMIT: 32 renewal intervals are kept, twice the normal window. Noise fakes a faint pattern of several processes more easily than a clear
+ * pattern, so a faint pattern must last twice as long.
+ */
 const gapsMax = 2 * renewalIntervalsPerAnalysis;
-/** LIMIT: the kept gaps show four periods of eight processes. More processes are not found. */
+/**
+ * LIMIT: two to eight processes with one identity can be detected, because the 32 stored renewal intervals hold four periods of at most
+ * eight processes.
+ */
 const processCounts = [2, 3, 4, 5, 6, 7, 8];
-/** LIMIT: a loop keeps its period to within a tenth, unless the API server is in trouble. */
+/**
+ * LIMIT: two renewal periods count as equal if they differ by less than a tenth. A renewal loop keeps its period that well, unless the API
+ * server is in trouble.
+ */
 const steadyShare = 0.1;
-/** LIMIT: 40 ms at a period of 2 s. Smaller differences are the usual noise of requests. */
+/**
+ * LIMIT: differences between renewal intervals below 2 % of the period, which is 40 ms at a period of 2 s, are ignored as the normal
+ * variation of request latency.
+ */
 const noiseShare = 0.02;
-/** LIMIT: fewer equal gaps in a row may be chance, or several processes. */
+/**
+ * LIMIT: a holder's usual renewal interval is learned only from four equal intervals in a row. Fewer equal intervals may be chance, or may
+ * come from several processes.
+ */
 const usualGapsMin = 4;
-/** LIMIT: processes that start together write in quick succession. That is no rhythm. */
+/**
+ * LIMIT: intervals under 100 ms are never learned as a holder's usual renewal interval, because processes that start together write in
+ * quick succession.
+ */
 const usualMsMin = 100;
 
 export class InterleavedRenewalDetector {
-  /** The shortest steady gap that the holder has had. */
+  /** The holder's usual renewal interval: the shortest interval that it has kept for several renewals in a row. */
   #usualMs = Infinity;
-  /** The latest gaps, oldest first. Null while none of them is shorter than usual. */
+  /**
+   * The most recent intervals between the lock's renewals, oldest first. Null as long as no interval is shorter than the holder's usual
+   * interval.
+   */
   #gapsMs: number[] | null = null;
-  /** Whether the short gaps began in the middle of the usual rhythm, as they do when a second process joins. */
+  /**
+   * Whether the unusually short renewal intervals began while the holder was renewing at its usual pace, as happens when a second process
+   * with the same identity starts to renew.
+   */
   #mayHaveJoined = false;
   #series: InterleavedRenewingProcesses | null = null;
   #misses = 0;
@@ -44,14 +72,17 @@ export class InterleavedRenewalDetector {
   }
 
   /**
-   * Returns the series that the gap belongs to, if there are several.
+   * Records the interval between two renewals. Returns the number and period of the processes that seem to renew the lock, or null if the
+   * intervals do not show several processes.
    *
-   * @param gapMs between the renew times. It is negative if the clocks of two processes differ enough, and the period is exact even then
-   * @param observedMs between the arrivals of the two renewals
+   * @param gapMs the difference between the two renewTime values. It is negative if the clocks of two processes differ enough, and the
+   * period is exact even then
+   * @param observedMs the time between the arrivals of the two renewals
    */
   add(gapMs: number, observedMs: number): InterleavedRenewingProcesses | null {
     if (this.#gapsMs === null && !isShorter(gapMs, this.#usualMs)) {
-      // Gaps also halve when requests that took a whole period become fast. The first fast one then arrives early.
+      // Renewal intervals also halve without a second process, when requests that took a whole period become fast again. That case is
+      // recognised because the first fast renewal arrives earlier than its renewTime suggests.
       this.#mayHaveJoined = isNear(gapMs, this.#usualMs) && observedMs > 0.75 * gapMs;
       return null;
     }
@@ -87,7 +118,10 @@ export class InterleavedRenewalDetector {
       this.#series;
   }
 
-  /** Drops the gaps once the last ones look like those of one process. */
+  /**
+   * Learns the holder's usual renewal interval and discards the stored intervals, once the latest intervals look like the renewals of a
+   * single process.
+   */
   #learnUsualGap(gapsMs: readonly number[]): void {
     if (gapsMs.length < usualGapsMin) return;
     const last = gapsMs.slice(-usualGapsMin);
@@ -101,13 +135,13 @@ export class InterleavedRenewalDetector {
 }
 
 /**
- * Finds processes that alternate: the gaps are uneven, but every second (or third, and so on) renewal is punctual. Mere jitter makes both
- * uneven.
+ * Detects processes that renew in turn: the intervals between renewals are uneven, but every second (or third, and so on) renewal is
+ * punctual. With mere jitter of one process, every second renewal would be irregular too.
  */
 function interleaved(gapsMs: readonly number[], unevenShare: number): InterleavedRenewingProcesses | null {
   const unevenMs = spread(gapsMs);
   for (const count of processCounts) {
-    // A pattern needs four periods.
+    // A number of processes is considered only if the stored intervals cover four renewals by each process.
     if (4 * count > gapsMs.length) break;
     const periodMs = (count * sum(gapsMs)) / gapsMs.length;
     if (unevenMs <= unevenShare * periodMs) break;
@@ -117,7 +151,10 @@ function interleaved(gapsMs: readonly number[], unevenShare: number): Interleave
   return null;
 }
 
-/** Two processes that renew at nearly the same moment leave no strict pattern, because one of them often loses a renewal in a conflict. */
+/**
+ * Detects two processes that renew at nearly the same moment, from a mix of very short intervals and intervals of a whole period. Such
+ * processes do not alternate strictly, because one of them often loses its renewal in a conflict.
+ */
 function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null {
   const periodMs = Math.max(...gapsMs);
   const pairs = gapsMs.filter((gapMs) => isNear(periodMs + gapMs, periodMs)).length;
@@ -126,13 +163,16 @@ function paired(gapsMs: readonly number[]): InterleavedRenewingProcesses | null 
   return isEachCommon && pairs + periods === gapsMs.length ? { count: 2, periodMs } : null;
 }
 
-/** A second process that renews halfway between the first one's renewals leaves even gaps. It shows only by dividing the usual one. */
+/**
+ * Detects processes whose renewals are evenly spaced, as when a second process renews halfway between the renewals of the first. The only
+ * sign is that the holder's usual interval has been divided by the number of processes.
+ */
 function dividing(gapsMs: readonly number[], periodMs: number): InterleavedRenewingProcesses | null {
   const count = processCounts.find((each) => periodsOf(gapsMs, each).every((ms) => isNear(ms, periodMs)));
   return count === undefined ? null : { count, periodMs };
 }
 
-/** The time from each renewal to the one that comes `count` later. */
+/** Returns, for each renewal, the time until the renewal that comes `count` renewals later. */
 function periodsOf(gapsMs: readonly number[], count: number): readonly number[] {
   return gapsMs.slice(count - 1).map((_, start) => sum(gapsMs.slice(start, start + count)));
 }

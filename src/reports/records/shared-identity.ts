@@ -1,4 +1,7 @@
-/** A shared identity: several processes renew one election under the same name, so all of them lead. Replicas and commands share this. Pure. */
+/**
+ * Detects a shared identity: several processes renew one lock under the same holder identity, so all of them act as the leader. Both the
+ * replicas and the CLI use this file. Pure.
+ */
 import { hasAllElectionFields, type LockRecord, type LockState } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
 import { lockRecordOf } from '../../core/stamps.ts';
@@ -6,17 +9,26 @@ import { printableTruncatedName } from '../../enforcement/judge/lock-view.ts';
 import { hasSubsecondPrecision } from './near-miss.ts';
 import { InterleavedRenewalDetector } from './renewal-series.ts';
 
-/** The reason of the Event that replicas keep on the lock, and the annotation that has its evidence without the advice. */
+/**
+ * The reason of the Event with which replicas report that several processes share a holder identity. The annotation below carries that
+ * Event's evidence without the advice.
+ */
 export const sharedIdentityEventReason = 'SharedIdentity';
 export const sharedIdentityEvidenceAnnotation = 'lockwarden.dev/evidence';
 
-/** LIMIT: processes that share an identity show it anew within a minute, even after a hiccup. Their Event is updated every 30 s. */
+/**
+ * LIMIT: a report that processes share a holder identity counts as current for a minute. Such processes produce new evidence within a
+ * minute, even after a brief disturbance, and the Event about them is updated every 30 s.
+ */
 export const sharedIdentityEvidenceMaxAgeMs = 60_000;
 
 export const sharedIdentityRemedy =
   'Give each process its own identity, such as the pod’s name and a UUID. With hostNetwork, the host name is the node’s.';
 
-/** Whether a violation is the rejection of a second pod (P5). A policy asks for that, and an exception would bring two leaders back. */
+/**
+ * Whether a violation is by a second pod that uses the holder's identity, under a policy that allows one pod per identity (rule P5). Such a
+ * rejection is intended, and an exception for it would bring back two leaders.
+ */
 export function isSecondPodWithIdentityViolation({
   rule,
   reason,
@@ -29,11 +41,14 @@ export function isSecondPodWithIdentityViolation({
 
 export interface SharedIdentityEvidence {
   readonly message: string;
-  /** Whether the tokens of pods prove the shared identity. The timing of renewals alone proves nothing. */
+  /**
+   * Whether the pods' ServiceAccount tokens prove that two pods share the holder identity. False if the only evidence is the timing of
+   * renewals, which gives just a suspicion.
+   */
   readonly isProven: boolean;
 }
 
-/** The evidence that two pods take turns in renewing a lock under one identity. */
+/** Builds the evidence, with a sentence for the user, that two named pods take turns in renewing a lock under one identity. */
 export function evidenceOfPodsRenewingInTurn(
   holder: string,
   podA: string,
@@ -44,12 +59,18 @@ export function evidenceOfPodsRenewingInTurn(
   return { message, isProven: true };
 }
 
-/** Suspects a shared identity from the rhythm of one lock, where no token names the pods. Its size does not grow with the number of renewals. */
+/**
+ * Suspects from the timing of one lock's renewals that several processes share the holder identity, for cases in which no token names the
+ * pods. The detector's memory does not grow with the number of renewals.
+ */
 export class SharedIdentityDetector {
   #series: InterleavedRenewalDetector | null = null;
   #lastAtMs = 0;
 
-  /** Takes a stored write, which arrived at `atMs`. */
+  /**
+   * Examines a stored write to the lock, whose watch event arrived at `atMs`. Returns the evidence if the timing of renewals suggests that
+   * several processes share the identity; otherwise null.
+   */
   stored(before: LockState, after: LockState, atMs: number): SharedIdentityEvidence | null {
     const record = lockRecordIfRenewal(before, after);
     const [from, to] = [lockRecordOf(before)?.renewTime?.at ?? null, record?.renewTime?.at ?? null];
@@ -60,9 +81,11 @@ export class SharedIdentityDetector {
     if (from === to) return null;
     const series = (this.#series ??= new InterleavedRenewalDetector()).add(to - from, atMs - this.#lastAtMs);
     this.#lastAtMs = atMs;
-    // Whole seconds make a steady rhythm look uneven.
+    // A pattern is ignored if renewTime has only whole seconds, because the rounding makes the steady renewals of a single process look
+    // uneven.
     if (series === null || !hasSubsecondPrecision(to)) return null;
-    // Each leader renews within its lease. A longer period is that of a process that restarts again and again.
+    // A pattern counts only if each process renews within the lease, as every leader does. A longer period comes from a single process that
+    // restarts again and again.
     if (series.periodMs >= (record.leaseDurationMs ?? 0)) return null;
     const last = this.#series.gapsMs.slice(-2 * series.count).map(formatDurationInSeconds);
     const claim = `${series.count} processes seem to renew it as ${identityOf(record.holder ?? '')}, so ${series.count === 2 ? 'both' : 'all'} lead`;
@@ -72,8 +95,9 @@ export class SharedIdentityDetector {
 }
 
 /**
- * The new record, if the write continues the term of an election. Pods that hold a lock one after another under the same name, as those of
- * Longhorn do, count a transition each time.
+ * Returns the new lock record if the write continues the same holder's term in a leader election; otherwise null. A change of
+ * leaseTransitions starts a new term, because pods that hold a lock one after another under the same identity, as Longhorn's do, increment
+ * that counter.
  */
 export function lockRecordIfRenewal(before: LockState, after: LockState): LockRecord | null {
   const [then, now] = [lockRecordOf(before), lockRecordOf(after)];

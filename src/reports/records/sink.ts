@@ -1,18 +1,24 @@
 /**
- * Writes log lines to a file descriptor that may be slow, full or closed. Lines wait in a bounded buffer. Those that do not fit or cannot
- * be written are dropped and counted. Logging never throws or waits.
+ * Writes log lines to a file descriptor that may be slow, full or closed. Lines wait in a bounded buffer. Lines that do not fit or cannot
+ * be written are dropped and counted, so logging never throws or waits.
  *
- * Writes are synchronous, and pipes are made non-blocking. The usual write in libuv's thread pool keeps the process from exiting if the
- * reader stalls. So does sonic-boom (pino's destination), whose final flush retries for ever on a full disk.
+ * Writes are synchronous, and pipes are made non-blocking. Node's usual write in libuv's thread pool would keep the process from exiting if
+ * the reader stalls. So would sonic-boom (pino's default destination), whose final flush retries for ever on a full disk.
  */
 import { fstatSync, writeSync } from 'node:fs';
 import { systemErrorCodeOf } from '../../runtime/errors.ts';
 
-/** LIMIT: a rejection's line is about 1 KiB, so a reader may stall for four thousand of them. */
+/**
+ * LIMIT: up to 4 MiB of log lines are buffered. The line about a rejection takes about 1 KiB, so the log's reader may stall for four
+ * thousand such lines before any are dropped.
+ */
 const waitingLengthMax = 4 * 1024 * 1024;
-/** LIMIT: a pipe takes nothing (EAGAIN) while its reader is busy, which is a matter of milliseconds. */
+/** LIMIT: a write to a full pipe (EAGAIN) is retried after 10 ms, because the pipe's reader is normally busy only for milliseconds. */
 const retryMs = 10;
-/** LIMIT: the remaining lines take milliseconds to write, unless the reader is gone. */
+/**
+ * LIMIT: at shutdown, the logger waits at most half a second for buffered lines to be written. Writing them takes milliseconds, unless the
+ * log's reader is gone.
+ */
 const closeTimeoutMs = 500;
 
 type WriteBytes = (fd: number, bytes: Buffer) => number;
@@ -21,17 +27,23 @@ export class NonBlockingLogLineWriter {
   readonly #fd: number;
   readonly #onDrop: () => void;
   readonly #write: WriteBytes;
-  /** The bytes that the descriptor has not taken yet, and the lines that were queued after them. */
+  /**
+   * `#writing` holds the log bytes that the file descriptor has not accepted yet, and `#waiting` holds the log lines that were queued after
+   * those bytes.
+   */
   #writing = Buffer.alloc(0);
   #waiting = '';
-  /** Whether the output ends within a line. After a failed write, the next line then needs a line break first. */
+  /**
+   * Whether the log output written so far ends in the middle of a line. If the rest of that line is dropped after a failed write, the next
+   * line must be preceded by a line break.
+   */
   #isMidLine = false;
   #isClosed = false;
   #isScheduled = false;
 
   /**
-   * @param onDrop called for each line that is dropped
-   * @param write returns how many bytes it wrote, or throws a system error
+   * @param onDrop called for each log line that is dropped
+   * @param write writes bytes to the file descriptor, and returns how many bytes it wrote or throws a system error
    */
   constructor(fd: number, onDrop: () => void, write: WriteBytes = writeSync) {
     this.#fd = fd;
@@ -40,7 +52,7 @@ export class NonBlockingLogLineWriter {
     unblock(fd);
   }
 
-  /** Queues a line, including its line break. Lines are written together after the current turn of the event loop. */
+  /** Queues a log line, which must include its line break. Queued lines are written together after the current turn of the event loop. */
   write(line: string): void {
     if (this.#isClosed || this.#writing.length + this.#waiting.length + line.length > waitingLengthMax) {
       this.#onDrop();
@@ -51,7 +63,9 @@ export class NonBlockingLogLineWriter {
     this.#isScheduled = true;
   }
 
-  /** Accepts no more lines. Resolves when all are written, or after `closeTimeoutMs`. */
+  /**
+   * Stops accepting log lines. Resolves when all queued lines are written, or after `closeTimeoutMs`, when the remaining lines are dropped.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
@@ -60,7 +74,7 @@ export class NonBlockingLogLineWriter {
     this.#dropQueue();
   }
 
-  /** Writes the queue synchronously, just before the process exits. Waits briefly for a busy reader. */
+  /** Writes the queued log lines synchronously, for use just before the process exits. Waits briefly if the log's reader is busy. */
   flush(): void {
     const sleeper = new Int32Array(new SharedArrayBuffer(4));
     for (let waitedMs = 0; !this.#writeOut() && waitedMs < closeTimeoutMs; waitedMs += retryMs) {
@@ -74,7 +88,7 @@ export class NonBlockingLogLineWriter {
     if (this.#isScheduled) setTimeout(() => this.#run(), retryMs).unref();
   }
 
-  /** Writes until the queue is empty (true) or the descriptor would block (false). */
+  /** Writes queued log lines until the queue is empty, and then returns true. Returns false if the file descriptor would block. */
   #writeOut(): boolean {
     try {
       while (this.#writing.length > 0 || this.#waiting !== '') {
@@ -102,12 +116,13 @@ export class NonBlockingLogLineWriter {
   }
 }
 
-/** Makes writes to standard output or error fail with EAGAIN instead of blocking, if it is a pipe or a socket. */
+/** Makes writes to standard output or standard error fail with EAGAIN instead of blocking, if that stream is a pipe or a socket. */
 function unblock(fd: number): void {
   const stream = fd === 1 ? 'stdout' : fd === 2 ? 'stderr' : null;
   if (stream === null || !isPipe(fd)) return;
-  // Node makes the descriptor non-blocking when it creates the stream. The sink does not use that stream, but other writes to it (such as
-  // Node's warnings) must not crash the process when the reader is gone.
+  // Accessing `process.stdout` or `process.stderr` makes Node create the stream, which sets the descriptor to non-blocking. The logger does
+  // not write through that stream, but the error handler keeps other writes, such as Node's warnings, from crashing the process when the
+  // reader is gone.
   process[stream].on('error', () => undefined);
 }
 

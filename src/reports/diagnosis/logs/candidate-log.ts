@@ -1,4 +1,7 @@
-/** Reads one log of candidates, whose lines may be in any order and from several pods. Never throws, because a log may contain anything. */
+/**
+ * Reads evidence about leader elections from one log, whose lines may be in any order and from several candidate pods. Never throws,
+ * because a log may contain anything.
+ */
 import { stripVTControlCharacters } from 'node:util';
 import { csvCellsOf } from '../../../text/input/csv.ts';
 import type { TimePeriod } from '../../records/coverage.ts';
@@ -22,24 +25,30 @@ import {
 import type { ControlPlaneFaultKind } from './wordings.ts';
 
 export interface LogFileOrPodOrigin {
-  /** The name of a file that the user gave; null for a log from the cluster, which may be of any program. */
+  /**
+   * The name of the log file that the user supplied. Null for a pod's log that was read from the cluster, which may belong to a program
+   * without any election.
+   */
   readonly file: string | null;
-  /** `NAMESPACE/NAME`, if it is known. */
+  /** The pod that wrote the log, as `NAMESPACE/NAME`; null if it is not known. */
   readonly pod: string | null;
   readonly container?: string;
-  /** The present time, which supplies the year that klog's timestamps lack. */
+  /** The current time, which supplies the year that klog's timestamps lack. */
   readonly nowMs: number;
-  /** Whether the container still runs, so that its log goes on until now. */
+  /** Whether the container that wrote the log still runs, so that the log covers the time up to the present. */
   readonly isLive?: boolean;
 }
 
 export interface CandidateLogStatistics {
-  /** The number of lines about an election, and of those about faults of etcd, webhooks and the API server. */
+  /**
+   * `election` counts the log's lines about a leader election, and `signs` counts its lines about faults of etcd, webhooks and the API
+   * server.
+   */
   readonly election: number;
   readonly signs: number;
-  /** Lines about an election that were not used, because there were too many. */
+  /** The number of relevant log lines that were ignored, because the log had more of them than are kept in memory. */
   readonly dropped: number;
-  /** The period from the first line to the last. Null if no line has a time. */
+  /** The period from the log's first line to its last line. Null if no line has a timestamp. */
   readonly period: TimePeriod | null;
 }
 
@@ -49,13 +58,21 @@ interface Kept extends Omit<LogEntry, 'text'> {
   readonly sign: { readonly about: ControlPlaneFaultKind; readonly message: string } | null;
 }
 
-/** LIMIT: about 300 MiB. A candidate that fails every two seconds logs this much in three weeks. */
+/**
+ * LIMIT: at most this many relevant lines of one log are kept, which takes about 300 MiB. A candidate that fails every two seconds logs
+ * that many in three weeks.
+ */
 const keptMax = 1_000_000;
-/** LIMIT: a line without a time takes that of a line this close before it. */
+/** LIMIT: a log line without a timestamp borrows the timestamp of an earlier line that is at most this many lines away. */
 const nearLines = 8;
-/** LIMIT: the cause of a Java exception comes after its stack. */
+/**
+ * LIMIT: the error of a failed request is searched for in this many following lines, because Java logs the cause of an exception only after
+ * the stack trace.
+ */
 const detailLines = 120;
-/** LIMIT: in a log without any time, lines count as this far apart: client-go's retry period. */
+/**
+ * LIMIT: in a log without any timestamps, relevant lines are assumed to be two seconds apart, which is client-go's default retry period.
+ */
 const undatedStepMs = 2_000;
 const lineMax = 4_096;
 
@@ -68,7 +85,9 @@ export class CandidateLogReader {
   #lines = 0;
   #dropped = 0;
   #columns: { readonly names: readonly string[]; readonly separator: string } | null = null;
-  /** A failed request whose error may follow in later lines, up to `untilLine`. */
+  /**
+   * The log line of a failed request whose error is still unknown. The error may follow in later lines, up to the line number `untilLine`.
+   */
   #awaited: { readonly kept: Kept; readonly untilLine: number } | null = null;
 
   constructor(evidence: DiagnosisEvidence, origin: LogFileOrPodOrigin) {
@@ -89,7 +108,7 @@ export class CandidateLogReader {
     this.skip(line);
   }
 
-  /** Skips a line, and notes only its time. */
+  /** Advances past a log line without looking for election messages in it. The line is used only as a source of timestamps. */
   skip(line: string): void {
     this.#lines += 1;
     if (this.#lines <= nearLines) this.#firstTime ??= timestampOfLogLine(line, this.#origin.nowMs);
@@ -97,14 +116,16 @@ export class CandidateLogReader {
   }
 
   /**
-   * Ends the log, and adds its evidence. `isOwn` marks lockwarden's own log, whose lines about Leases could be mistaken for a candidate's.
+   * Finishes reading the log, and adds its findings to the evidence. `isOwn` marks lockwarden's own log, whose lines about Leases could be
+   * mistaken for a candidate's.
    */
   end(isOwn = false): CandidateLogStatistics {
     const { file, pod, container, nowMs, isLive = false } = this.#origin;
     const isGiven = file !== null && !isOwn;
     const { times, period } = this.#times();
     const dated = this.#kept.map((kept, index) => ({ ...kept, atMs: times[index] ?? 0 }));
-    // Lines of the same second keep their order, so a log that has the newest line first is turned round before.
+    // A log that has the newest line first is reversed before sorting, because the sort keeps the order of lines that have the same
+    // timestamp.
     const rises = times.reduce((sum, ms, index) => sum + Math.sign(ms - (times[index - 1] ?? ms)), 0);
     const sorted = (rises < 0 ? dated.toReversed() : dated).sort((a, b) => a.atMs - b.atMs);
     const fromMs = period?.fromMs ?? 0;
@@ -145,7 +166,10 @@ export class CandidateLogReader {
     this.#awaited = remark?.error === 'other' ? { kept, untilLine: this.#lines + detailLines } : null;
   }
 
-  /** Whether a line continues the error of the one before, which is then read again. A terminal breaks a long line anywhere. */
+  /**
+   * Whether a log line is the rest of the previous line's error message; if so, the two lines are joined and parsed again. A log that was
+   * copied from a terminal can have line breaks anywhere.
+   */
   #completes(line: string): boolean {
     const kept = this.#kept.at(-1);
     if (kept?.remark?.error == null || kept.line !== this.#lines - 1 || !/^[a-z ]/.test(line)) return false;
@@ -178,7 +202,7 @@ export class CandidateLogReader {
     if (this.#columns === null) return line;
     const { names, separator } = this.#columns;
     const cells = csvCellsOf(line, separator);
-    // A line with the wrong number of cells is part of a message of several lines, and not a whole CSV row.
+    // In a log exported as CSV, a line with the wrong number of cells is part of a multi-line message, so it is read as plain text.
     if (cells.length !== names.length) return line.replaceAll('""', '"');
     return JSON.stringify(Object.fromEntries(names.map((name, index) => [name, cells[index]])));
   }
@@ -189,7 +213,10 @@ export class CandidateLogReader {
     return time;
   }
 
-  /** The time of each line that was kept. One without a time takes that of the one before it. */
+  /**
+   * Returns the time of each relevant log line, and the period of the whole log. A line without a timestamp gets the time of the line
+   * before it.
+   */
   #times(): { readonly times: readonly number[]; readonly period: TimePeriod | null } {
     let last = this.#kept.find(({ time }) => time !== null)?.time ?? this.#firstTime ?? this.#recentTime();
     if (last === null)
@@ -205,10 +232,16 @@ export class CandidateLogReader {
   }
 }
 
-/** Matches the lines of a Java or Python stack trace. They begin in lower case too, but are not the rest of a broken line. */
+/**
+ * Matches the lines of a Java or Python stack trace. They begin with a lower-case letter or a space, so they could otherwise be mistaken
+ * for the rest of a wrapped line.
+ */
 const stackTrace = /^(?:[\w.$]{1,200}(?:Exception|Error)\b| +at )/;
 
-/** The columns of a log that was exported as CSV or TSV. Null unless the line is a header with a column for messages. */
+/**
+ * Returns the column names and the separator of a log that was exported as CSV or TSV. Null unless the line is a header with a column for
+ * messages.
+ */
 function columnsOf(header: string): { names: readonly string[]; separator: string } | null {
   const tables = [',', ';', '\t'].map((separator) => ({
     names: csvCellsOf(header.slice(0, lineMax), separator),

@@ -1,24 +1,36 @@
-/** Takes a line of a log out of its wrapping: the prefixes of kubectl, stern and journald, and the JSON of loggers and consoles. Pure. */
+/**
+ * Extracts the message, time and pod from a log line, by removing the prefixes of kubectl, stern and journald, and by unpacking the JSON of
+ * loggers and log consoles. Pure.
+ */
 import { workloadOf } from '../../../core/pod-names.ts';
 import { findJsonRecordsInText } from '../../../text/input/log-records.ts';
 import { parseJson, type JsonObject } from '../../../core/locks/json.ts';
 import { parseTimestampValue, findTimestampInText, type LogLineTimestamp } from './line-time.ts';
 
 export interface LogEntry {
-  /** The message, followed by its fields as `key="value"`. */
+  /** The message of the log entry, followed by its structured fields as `key="value"`. */
   readonly text: string;
   readonly time: LogLineTimestamp | null;
-  /** The pod or unit that wrote the line, which tells the processes in one file apart. Empty if the line does not say. */
+  /**
+   * The pod or systemd unit that wrote the log line, which tells apart the processes in one file. Empty if the line does not name its
+   * source.
+   */
   readonly source: string;
   readonly pod: string | null;
 }
 
-/** LIMIT: the lines of election clients are short. Anything longer is cut, which bounds the time for the patterns. */
+/**
+ * LIMIT: log entries are truncated to this many characters, which bounds the time for matching patterns. The lines of election libraries
+ * are much shorter.
+ */
 const textMax = 4_096;
-/** LIMIT: room for the prefixes of kubectl and of a container runtime. */
+/**
+ * LIMIT: only this many characters at the start of a log line are searched for its time and pod, enough for the prefixes of kubectl and of
+ * a container runtime.
+ */
 const prefixMax = 400;
 
-/** The entries of a line that match `wanted`. */
+/** Returns the log entries in one line whose text matches `wanted`. A line of JSON may contain several entries. */
 export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: number): readonly LogEntry[] {
   const list = line.startsWith('[{') ? parseJson(line) : undefined;
   if (Array.isArray(list))
@@ -50,7 +62,10 @@ export function matchingLogEntriesInLine(line: string, wanted: RegExp, nowMs: nu
 const messageKey = /^@?(?:msg|message|log|line|textPayload|content|body|LogMessage|LogEntry)$/i;
 const timeKey =
   /^(?:@?t|ts|@?time(?:stamp)?|date(?:time)?|asctime|_time|TimeGenerated.*|__REALTIME_TIMESTAMP)$/i;
-/** The keys of a JSON line that name functions and files, whose names may look like a message. */
+/**
+ * Matches the keys of a JSON log line whose values name functions and source files. These keys are ignored, because such names may look
+ * like an election message.
+ */
 const codeKey = /^(?:stacktrace|caller|source|errorVerbose)$/;
 
 export function isLogMessageFieldName(key: string): boolean {
@@ -76,12 +91,15 @@ function timeOfRecord(record: JsonObject): LogLineTimestamp | null {
   return times.find((each) => each !== null) ?? null;
 }
 
-/** Some loggers sort their fields, so that the time follows the message. */
+/**
+ * Finds the timestamp in a `time=`, `ts=` or `timestamp=` field anywhere in a log line. Some loggers sort their fields, so that the time
+ * comes after the message.
+ */
 function timeOfField(text: string): LogLineTimestamp | null {
   return parseTimestampValue(/\b(?:time|ts|timestamp)="?(\d[^"\s]{9,35})/.exec(text)?.[1]);
 }
 
-/** Matches a log level. The first line of an entry has one, unlike the lines that continue it. */
+/** Matches a log level such as INFO. The first line of a log entry has a level, unlike the lines that continue the entry. */
 export const logLevelPattern = /\b(?:DEBUG|INFO|WARN(?:ING)?|ERROR|[IWEF]\d{4})\b|\blevel"?[=:]/;
 
 const name = '[a-z0-9][-.a-z0-9]{0,252}';
@@ -90,8 +108,8 @@ const ofField = new RegExp(String.raw`"(?:[\w.]{0,30}\.)?pod(?:[_.]?name)?": ?"(
 const ofJournal = /(?:^|\s)(\S{1,253} [\w.-]{1,64})\[\d{1,9}\]: /;
 const ofHostField = /"_HOSTNAME" ?: ?"([^"]{1,253})"/;
 /**
- * Matches the names before a line. stern writes the namespace if there are several, the pod and the container. Other tools write the pod
- * alone.
+ * Matches the names that log tools put before a line. stern writes the namespace (if it reads several), the pod and the container. Other
+ * tools write only the pod.
  */
 const ofNames = new RegExp(
   String.raw`^(?:\[?${name}\]?:? {1,40}(?:\| )?){1,3}?(?=$|\d{4}[-/]|\d\d:|[IWEF]\d{4} |time=|level=)`,
@@ -105,13 +123,13 @@ function originOf(prefix: string, json: string): Pick<LogEntry, 'source' | 'pod'
   const leading = /^\[?[a-z]/.test(prefix) ? (ofNames.exec(prefix)?.[0].match(/[-.a-z0-9]+/g) ?? []) : [];
   if (leading.some((each) => each.includes('-')))
     return { source: leading.join(' '), pod: leading.at(-2) ?? leading.at(0) ?? null };
-  // A pod's name that follows the log level is part of the message, and not the line's source.
+  // The pod that wrote a line is searched for only before the log level. A pod name after the level is part of the message.
   const [header = ''] = prefix.split(logLevelPattern);
   const pod = header.split(/[\s,|[\]]/).find(isOfDeployment) ?? null;
   return { source: pod ?? '', pod };
 }
 
-/** No other word looks like the name of a Deployment's pod by chance. */
+/** Whether a word in a log line is the name of a Deployment's pod. Such names are so distinctive that no other word matches by chance. */
 function isOfDeployment(word: string): boolean {
   return word.length > 13 && /^[-a-z0-9]+$/.test(word) && workloadOf(word)?.kind === 'Deployment';
 }

@@ -1,8 +1,10 @@
-/** Finds the time in a line of a log, and completes times that lack their zone, year or date from the other lines. Pure. */
+/**
+ * Finds the timestamp in a log line. A timestamp that lacks its time zone, year or date is completed from the other lines of the log. Pure.
+ */
 import { parseTimestampInAnyFormat } from '../../../text/input/spellings.ts';
 
 export interface LogLineTimestamp {
-  /** Unix milliseconds. A time without a zone counts as UTC, which containers use by default. */
+  /** The time of the log line in Unix milliseconds. A timestamp without a zone is read as UTC, which containers use by default. */
   readonly ms: number;
   readonly lacks: 'nothing' | 'zone' | 'year' | 'date';
 }
@@ -20,7 +22,7 @@ const syslog = new RegExp(
 const clockOnly = new RegExp(String.raw`(?<![\d:T])${clock}`);
 const dayMs = 86_400_000;
 
-/** The most complete time in the text. `nowMs` stands in for a missing year or date. */
+/** Returns the most complete timestamp in the text; null if the text has none. A missing year or date is taken from `nowMs`. */
 export function findTimestampInText(text: string, nowMs: number): LogLineTimestamp | null {
   const time = parseTimestampValue(full.exec(text)?.[0]) ?? parseTimestampValue(unix.exec(text)?.[1]);
   if (time !== null) return time;
@@ -39,21 +41,27 @@ export function findTimestampInText(text: string, nowMs: number): LogLineTimesta
   return { ms: nowMs - ((nowMs - msOfDay(alone)) % dayMs), lacks: 'date' };
 }
 
-/** The time of a line whose wording is not known. The header of klog or journald comes before one that its message quotes. */
+/**
+ * Returns the timestamp of a log line of unknown format. A klog or journald header at the start of the line takes precedence over a
+ * timestamp that the message quotes.
+ */
 export function timestampOfLogLine(line: string, nowMs: number): LogLineTimestamp | null {
   const start = /^(?:[A-Z]|\d\d:)/.test(line) ? findTimestampInText(line.slice(0, startMax), nowMs) : null;
   const any = findTimestampInText(line.slice(0, lineMax), nowMs);
-  // The quoted time may still give the date.
+  // If the line's own timestamp has only the time of day, a full timestamp that the message quotes can supply the date.
   const hasDate = start?.lacks === 'date' && any?.lacks === 'nothing';
   return hasDate ? { ms: nearest(start, any.ms), lacks: 'zone' } : (start ?? any);
 }
 
-/** LIMIT: room for the longest time, and for the fields of a JSON line before its time. */
+/**
+ * LIMIT: a header's timestamp is searched for in the first 40 characters of a line, enough for the longest format. Other timestamps are
+ * searched for in the first 1,000, because a JSON line may have other fields first.
+ */
 const [startMax, lineMax] = [40, 1_000];
 
-/** Parses a value that is a time and nothing else, such as the field of a JSON record. */
+/** Parses a value that consists only of a timestamp, such as the time field of a JSON log line. */
 export function parseTimestampValue(value: unknown): LogLineTimestamp | null {
-  // zap's console format writes seconds with an exponent.
+  // The console format of the zap logger writes Unix seconds in exponent notation, such as 1.7e+09.
   const time = parseTimestampInAnyFormat(
     typeof value === 'string' && value.includes('e+') ? Number(value) : value,
   );
@@ -65,10 +73,16 @@ function msOfDay(text: string): number {
   return Math.floor(1_000 * (3_600 * hours + 60 * minutes + seconds) + 1e-6);
 }
 
-/** LIMIT: zones differ by multiples of half an hour, and neighbouring lines of an incident by seconds. */
+/**
+ * LIMIT: two neighbouring log lines are taken to be in different time zones if their times differ by a multiple of half an hour (at most 14
+ * hours), give or take 30 s. The lines about one failure are only seconds apart.
+ */
 const [zoneStepMs, zoneMaxMs, neighbourMs] = [1_800_000, 14 * 3_600_000, 30_000];
 
-/** Converts the times of one file to one time zone. A program may write klog's local time without a year, and its own lines in UTC. */
+/**
+ * Converts the timestamps of one log file to one time zone. The same program may write klog lines in local time without a year, and its own
+ * lines in UTC.
+ */
 export function convertTimestampsToOneZone(times: readonly LogLineTimestamp[]): readonly number[] {
   const anchorMs = times.find(({ lacks }) => lacks === 'nothing' || lacks === 'zone')?.ms;
   const dated = times.map((time) => (anchorMs === undefined ? time.ms : nearest(time, anchorMs)));

@@ -1,7 +1,7 @@
 /**
- * Finds lockouts (lockwarden rejects candidates while nobody leads) in one log. A replica logs them as such. A candidate only logs its
- * rejections, which look like those of a thief, except that the expiry in them does not move, because no holder renews. Never throws,
- * because a log may contain anything.
+ * Finds in one log the periods in which lockwarden rejected a lock's candidates while nobody led (lockouts). A lockwarden replica logs such
+ * periods explicitly. A candidate logs only its rejections, which differ from a thief's in that the lease expiry that they quote never
+ * moves, because no holder renews. Never throws, because a log may contain anything.
  */
 import { z } from 'zod';
 import { canaryLeaseName } from '../../../core/canary.ts';
@@ -25,9 +25,12 @@ interface Rejection {
   readonly lock: string;
   readonly reason: string;
   readonly atMs: number;
-  /** When the lease expires, according to this rejection. */
+  /** When the holder's lease expires, according to the message of this rejection; null if the message does not say. */
   readonly freeAtMs: number | null;
-  /** Whether the log is an API server's, which quotes the rejections of all its clients. */
+  /**
+   * Whether the rejection was found in an API server's log, which quotes the rejections of all clients, rather than in the rejected
+   * candidate's own log.
+   */
   readonly isQuoted: boolean;
 }
 
@@ -35,7 +38,10 @@ const lockName = String.raw`(?:${lockKindPatterns.singular})/[a-z0-9-]{1,63}/[\w
 const rejectionPattern = new RegExp(
   String.raw`denied the request: (${lockName})(.{0,1024}?)\[lockwarden \w+ (\w+)`,
 );
-/** SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/admission/plugin/webhook/validating/dispatcher.go */
+/**
+ * Matches the words with which the API server logs that an admission webhook rejected a request.
+ * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/admission/plugin/webhook/validating/dispatcher.go
+ */
 const quotedPattern = /rejected by webhook/i;
 const timeMs = z.number().min(0).max(253_402_300_799_000);
 const statementSchema = lockoutSchema.extend({
@@ -45,11 +51,19 @@ const statementSchema = lockoutSchema.extend({
   endedAtMs: timeMs.optional(),
 });
 
-/** LIMIT: a candidate that is rejected every two seconds logs this much in five days. */
+/**
+ * LIMIT: at most this many rejections are kept from one log. A candidate that is rejected every two seconds logs that many in five days.
+ */
 const keptMax = 200_000;
-/** LIMIT: a rejection rounds the wait up to seconds, and replicas differ by a second or two. */
+/**
+ * LIMIT: two rejections refer to the same lease expiry if the expiries that they quote are at most three seconds apart. The message rounds
+ * the wait up to seconds, and replicas differ by a second or two.
+ */
 const sameEndMs = 3_000;
-/** LIMIT: a holder tries as often as a candidate, so it would have created its lock again between three attempts. */
+/**
+ * LIMIT: rejected attempts to recreate a deleted lock show that nobody leads only after three attempts over four seconds. A living holder
+ * tries as often as a candidate, so it would have recreated its lock by then.
+ */
 const recreation = { attempts: 3, ms: 4_000 };
 
 export class CandidateLockoutLogReader {
@@ -72,13 +86,17 @@ export class CandidateLockoutLogReader {
     else if (line.includes('[lockwarden ')) this.#rejections.push(...rejectionsIn(line, this.#origin.nowMs));
   }
 
-  /** Returns the lockouts of a log that ends at `endMs`. A lockout is over if it has no rejection shortly before that. */
+  /**
+   * Returns the periods in which lockwarden rejected candidates while nobody led, for a log that ends at `endMs`. Such a period counts as
+   * over if it has no rejection shortly before the log's end.
+   */
   end(endMs: number): readonly ObservedCandidateLockout[] {
     const sorted = this.#rejections.sort((a, b) => a.atMs - b.atMs);
     const inferred = [...Map.groupBy(sorted, ({ lock }) => lock).values()].flatMap((ofLock) =>
       lockoutsIn(ofLock, this.#origin.pod),
     );
-    // A replica logs a lasting lockout again every third of `lockoutMs`, so its lines join into one lockout.
+    // While candidates stay locked out, a replica logs that again every third of `lockoutTimeoutMs`. So a report that is older than that
+    // timeout at the log's end means that the rejections have stopped.
     return [...this.#stated, ...inferred].map((each) =>
       each.endedAtMs === null && endMs - each.refusedAtMs > lockoutReportExpiryMs
         ? { ...each, endedAtMs: each.refusedAtMs }
@@ -98,16 +116,21 @@ function statementsIn(line: string): readonly ObservedCandidateLockout[] {
 function rejectionsIn(line: string, nowMs: number): readonly Rejection[] {
   const [, lock, text = '', reason = ''] = rejectionPattern.exec(line) ?? [];
   const atMs = lock === undefined ? undefined : timestampOfLogLine(line, nowMs)?.ms;
-  // Any other rule shows by itself that the lock could have been taken, so process-log.ts finds the candidate blocked.
+  // Only rejections that protect the last holder's lease are kept here. A rejection by any other rule shows by itself that the lock was
+  // available, so process-log.ts reports that candidate as blocked.
   if (lock === undefined || atMs === undefined || !ruleProtectsOnlyLastHolder(reason)) return [];
-  // Nobody leads with the canary, and its rejection is the proof that lockwarden works.
+  // Rejections for the canary Lease are ignored. Replicas try to steal that Lease in dry runs to prove that the webhook is called, and
+  // nobody leads with it.
   if (lock.endsWith(`/${canaryLeaseName}`)) return [];
   const [, seconds] = /\b(?:free|expires) in (?:at most )?(\d{1,9}) s\b/.exec(text) ?? [];
   const freeAtMs = seconds === undefined ? null : atMs + 1_000 * Number(seconds);
   return [{ lock, reason, atMs, freeAtMs, isQuoted: quotedPattern.test(line) }];
 }
 
-/** The runs of rejections in which the holder of one lock has missed a renewal. */
+/**
+ * Finds, among the rejections for one lock, the runs during which the holder missed a renewal, so that candidates were rejected while
+ * nobody led.
+ */
 function lockoutsIn(
   rejections: readonly Rejection[],
   pod: string | null,
@@ -142,13 +165,14 @@ interface Run {
   attempts: number;
 }
 
-/** Groups the rejections that name the same expiry, so that no renewal came between them. */
+/** Groups consecutive rejections that quote the same lease expiry, which shows that the holder did not renew between them. */
 function runsOf(rejections: readonly Rejection[]): readonly Run[] {
   const runs: Run[] = [];
   for (const each of rejections) {
     const run = runs.at(-1);
     if (run !== undefined && continues(run, each)) {
-      // klog writes an error once for each level that it reaches.
+      // Rejections with the same timestamp count as one attempt, because klog writes an error line once for each severity level up to its
+      // own.
       run.attempts += Number(each.atMs > run.last.atMs);
       run.last = each;
     } else runs.push({ first: each, last: each, attempts: 1 });

@@ -1,7 +1,4 @@
-/**
- * Follows one process through the lines of its log, and finds its terms and the times in which its requests for the lock kept failing.
- * Pure.
- */
+/** Follows one process through the lines of its log, and finds when it led and when its requests for the lock kept failing. Pure. */
 import { hostInIdentity } from '../../../core/pod-names.ts';
 import { looksLikePodName } from '../known-pods.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -25,20 +22,26 @@ export interface TimestampedElectionLogLine extends ElectionLogLine {
   readonly atMs: number;
 }
 
-/** The process that wrote a log. The period is that of the whole log. */
+/** The process that wrote a log. `fromMs` and `toMs` are the start and end of the whole log. */
 export interface ProcessThatWroteLog extends TimePeriod {
   readonly id: string;
-  /** The process's pod. If it has no namespace, the lock's is assumed. */
+  /** The pod in which the process ran. If the name has no namespace, the lock's namespace is assumed. */
   readonly pod: string | null;
   readonly container: string | undefined;
-  /** Whether the user passed this log as that of a candidate. */
+  /**
+   * Whether the user supplied the log as a file and so declared it to be a candidate's log, as opposed to a log that was read from the
+   * cluster.
+   */
   readonly isGiven: boolean;
 }
 
 type Failure = DiagnosisFactOfKind<'failed'>;
 type KnownProcess = ProcessThatWroteLog & { readonly client: string | undefined };
 
-/** Adds the evidence in the log of one process. `remarks` must be in the order of time. */
+/**
+ * Adds the evidence in one process's log: acquisitions, lost locks and failed requests. `remarks` are the parsed election lines, and must
+ * be in time order.
+ */
 export function addEvidenceFromProcessLog(
   evidence: DiagnosisEvidence,
   remarks: readonly TimestampedElectionLogLine[],
@@ -47,7 +50,8 @@ export function addEvidenceFromProcessLog(
   const identity = remarks.find((each) => each.identity !== null)?.identity ?? '';
   const runs = new Map<string, Candidacy>();
   const locks = locksOf(remarks);
-  // With hostNetwork, the host name in the identity is that of a node.
+  // The host name in the holder identity is used as the pod's name only if it looks like a pod's name, because with hostNetwork it is the
+  // node's name.
   const host = hostInIdentity(identity) ?? '';
   const pod =
     process.pod ??
@@ -86,18 +90,22 @@ export function addEvidenceFromProcessLog(
 }
 
 /**
- * The election library that most likely wrote the log. Other libraries copy the words of client-go, and a program adds its own to those of
- * its library.
+ * Returns the election library that most likely wrote the log. The most specific match wins, because other libraries copy client-go's
+ * messages, and a program adds its own messages to those of its library.
  */
 function clientOf(remarks: readonly TimestampedElectionLogLine[]): string | undefined {
   const exact = remarks.filter(({ isVague }) => !isVague);
-  // Any program may word an error, or the news of another leader, as one of these clients does.
+  // Lines about errors, shutdown or another leader identify the election library only as a last resort, because any program may happen to
+  // word them as one of the known libraries does.
   const own = exact.filter(({ step }) => !['failed', 'following', 'stopping'].includes(step));
   const names = new Set((own.length > 0 ? own : exact).map(({ client }) => client));
   return logPatternsOfElectionLibraries.findLast(({ name }) => names.has(name))?.name;
 }
 
-/** The lock of each remark. Lines complete each other, and one that names no lock is about that of the nearest one that does. */
+/**
+ * Returns the lock that each election log line is about. Lines that name only part of a lock complete each other, and a line that names no
+ * lock gets the lock of the nearest line that names one.
+ */
 function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly PartialLockName[] {
   const byName = new Map<string, PartialLockName>();
   const namespaces = new Map(
@@ -109,7 +117,7 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     `${namespace === unknownLockName.namespace ? (namespaces.get(name) ?? namespace) : namespace}/${name}`;
   for (const { lock } of remarks) {
     const known = byName.get(keyOf(lock));
-    // A lock that is both a ConfigMap and a Lease counts as the Lease.
+    // If a client keeps one election in both a ConfigMap and a Lease of the same name, the lock is reported as the Lease.
     const kind =
       known === undefined || lock.kind === 'lease' || known.kind === unknownLockName.kind
         ? lock.kind
@@ -132,7 +140,8 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
     const nearest = isBefore ? before : after;
     return (nearest && byName.get(keyOf(nearest.lock))) ?? nameless;
   });
-  // The error about a rejected creation has the lock's kind, but not its name.
+  // A lock's kind is also taken from lines that do not name the lock, because the error about a rejected creation has the kind but not the
+  // name.
   const kinds = new Map(
     remarks.flatMap(({ lock: { kind } }, index) =>
       kind === unknownLockName.kind ? [] : [[locks[index], kind]],
@@ -147,48 +156,77 @@ function locksOf(remarks: readonly TimestampedElectionLogLine[]): readonly Parti
   return locks.map((lock) => typed.get(lock) ?? lock);
 }
 
-/** LIMIT: the slowest usual candidates try once a minute. After a longer silence, a request has succeeded. */
+/**
+ * LIMIT: if a candidate logs no failure for 75 s, a request is assumed to have succeeded, because the slowest common candidates retry once
+ * a minute.
+ */
 const retryMaxMs = 75_000;
-/** LIMIT: a leader retries more often than a candidate, because it has a renew deadline. */
+/**
+ * LIMIT: a leader's failed renewals belong to one run only if they are at most 30 s apart. A leader retries more often than a candidate,
+ * because it has a renew deadline.
+ */
 const renewRetryMaxMs = 30_000;
-/** LIMIT: requests that fail for a shorter time and then succeed are normal while a cluster or a pod starts. */
+/**
+ * LIMIT: a candidate whose requests succeed in the end counts as blocked only if they failed for a minute. Shorter failures are normal
+ * while a cluster or a pod starts.
+ */
 const blockedMinMs = 60_000;
-/** LIMIT: a program logs that it has lost the lock, or stops on a signal, within twice the usual grace period. */
+/**
+ * LIMIT: log lines up to a minute after a shutdown signal, or after the leader gave up, belong to that same exit. A minute is twice the
+ * default termination grace period.
+ */
 const exitMs = 60_000;
-/** LIMIT: old versions of client-go log the request that hung after they have given up. */
+/**
+ * LIMIT: an error logged up to a second after the leader gave up still counts as a failed renewal, because old versions of client-go log
+ * the request that hung only afterwards.
+ */
 const lateErrorMs = 1_000;
-/** LIMIT: a process that loops rejoins the election within milliseconds, and no container restarts this fast. */
+/**
+ * LIMIT: if a log shows the election starting again within 250 ms of a lost lock, the same process has rejoined it. A process that loops
+ * takes milliseconds, and no container restarts that fast.
+ */
 const sameProcessMs = 250;
 
-/** One process's part in the election for one lock. */
+/** Tracks from log lines whether one process leads, waits or fails in the election for one lock, and adds the findings to the evidence. */
 class Candidacy {
   readonly #evidence: DiagnosisEvidence;
   readonly #lock: string;
   readonly #process: KnownProcess;
   readonly #isHeartbeat: boolean;
-  /** When the process last took the lock; null while it does not lead. */
+  /** When the process last acquired the lock; null while the process does not lead. */
   #heldMs: number | null = null;
   #gaveUp: TimestampedElectionLogLine | null = null;
-  /** The failed requests since the last sign of success. */
+  /** The log lines of the requests that have failed since the process last showed any successful request. */
   #streak: TimestampedElectionLogLine[] = [];
-  /** Some request of this process seems to have succeeded. */
+  /** Whether any request of this process for the lock seems to have succeeded so far. */
   #wasWell = false;
-  /** The first line in which the process saw the present renew time of another holder. */
+  /**
+   * The first log line in which the process saw the other holder's current renewTime. Its time tells for how long that holder has not
+   * renewed.
+   */
   #waiting: TimestampedElectionLogLine | null = null;
-  /** Whether the process has begun to try for the lock since it last led. */
+  /** Whether the process has logged an attempt to acquire the lock since it last led. */
   #isStanding = false;
-  /** Whether the process has given up, and tries to get the same term back. */
+  /** Whether the process has missed its renew deadline, and is trying to recover the lease that it held. */
   #isRecovering = false;
-  /** The holder that the process found in its own place. */
+  /** The new holder that the process found in the lock while it still believed that it led. */
   #next: LockLoss['next'] = null;
-  /** The index in `evidence.losses` of the term that the process gave up last. */
+  /** The index in `evidence.losses` of the record of this process's most recently lost lock; -1 if there is no such record. */
   #lossIndex = -1;
-  /** Whether the program has logged that loss in its own words too, as programs do before they exit. */
+  /**
+   * Whether the program itself, and not only its election library, has logged that it lost the lock, as programs do just before they exit.
+   */
   #hasLastWords = false;
   #owner: string | null = null;
-  /** The period in which the process has waited for a lock that another pod owns for life. */
+  /**
+   * The period in which the process has waited for a lock that another pod owns for as long as that pod exists, as with operator-lib's
+   * leader-for-life.
+   */
   #queuing: TimePeriod | null = null;
-  /** The last sign that the process waits for the lock, with the holder that it has heard of. Null once it has won or given up. */
+  /**
+   * The time of the last log line that shows the process waiting for the lock, and the holder that the process has heard of. Null once the
+   * process has acquired the lock or given up.
+   */
   #standby: { readonly atMs: number; readonly waitsFor: string | null } | null = null;
 
   constructor(evidence: DiagnosisEvidence, lock: string, process: KnownProcess, isHeartbeat: boolean) {
@@ -204,7 +242,8 @@ class Candidacy {
     if (last !== undefined && atMs - last.atMs > retryMaxMs) this.#endStreak('silence');
     this.#followLoss(remark);
     const wasTold = atMs - stoppingMs <= exitMs;
-    // A release that fails during a shutdown is recorded, but is no failed renewal.
+    // A request that fails during shutdown, such as the release of the lock, is recorded as evidence, but does not count as a failed
+    // renewal.
     if (wasTold && step === 'failed' && this.#streak.length === 0) this.#record([remark], false);
     else if (error !== null) this.#failed(remark);
     if (step === 'gaveUp' || step === 'lastWords' || (step === 'vacant' && this.#heldMs !== null))
@@ -222,12 +261,16 @@ class Candidacy {
   #followStandby({ step, atMs, other, isVague }: TimestampedElectionLogLine): void {
     const isWaiting = step === 'standing' || step === 'following' || step === 'queuing';
     if (this.#heldMs !== null || step === 'gaveUp' || step === 'lastWords') this.#standby = null;
-    // A leader that has given up still announces its successor, and so do programs without a Kubernetes lock.
+    // A generic line such as "new leader elected" does not by itself show a waiting candidate: a leader that has given up logs it too, and
+    // so do programs without a Kubernetes lock.
     else if (isWaiting && (!isVague || this.#standby !== null))
       this.#standby = { atMs, waitsFor: other ?? this.#standby?.waitsFor ?? null };
   }
 
-  /** Notes whether the process outlives its last term. A log from a cluster is of one run of a container, but a file may span restarts. */
+  /**
+   * Records whether the same process rejoined the election after it lost the lock. A log from the cluster covers one run of a container,
+   * but a log file may span restarts, so a file needs stronger evidence.
+   */
   #followLoss({ step, atMs }: TimestampedElectionLogLine): void {
     if (step === 'gaveUp' || step === 'lastWords') this.#hasLastWords = step === 'lastWords';
     const loss = this.#evidence.losses[this.#lossIndex];
@@ -238,7 +281,8 @@ class Candidacy {
   }
 
   #stands(): void {
-    // A restart ends a term, but not the time in which a candidate is blocked.
+    // A new attempt to acquire the lock, as after a restart, ends a leader's run of failed renewals. A candidate's run of failed requests
+    // continues across restarts.
     if (this.#heldMs !== null) this.#endStreak('silence');
     [this.#heldMs, this.#isStanding, this.#isRecovering] = [null, true, false];
   }
@@ -251,7 +295,8 @@ class Candidacy {
   }
 
   end(): void {
-    // A healthy standby waits in the same words. In a cluster, the owner's pod tells the two apart.
+    // Waiting for a leader-for-life lock is reported only for a log file that the user supplied, because a healthy standby logs the same
+    // lines. In a cluster, the state of the owning pod shows whether the lock is stuck.
     if (
       this.#queuing !== null &&
       this.#process.isGiven &&
@@ -268,8 +313,8 @@ class Candidacy {
   }
 
   /**
-   * Records that the process still waits for the lock. A standby logs nothing more, so a container waits until its log ends, but a file may
-   * go on with the lines of other pods.
+   * Records that the process still waits for the lock. A standby logs nothing further, so a container's log shows waiting until the log
+   * ends. In a log file only the last such line counts, because the file may go on with the lines of other pods.
    */
   #recordStandby(): void {
     if (this.#standby === null || this.#isHeartbeat) return;
@@ -280,12 +325,13 @@ class Candidacy {
 
   #failed(remark: TimestampedElectionLogLine): void {
     const last = this.#streak.at(-1);
-    // klog writes an error once for each level that it reaches.
+    // An exact repetition of the previous error is skipped, because klog writes an error line once for each severity level up to its own.
     if (last?.atMs === remark.atMs && last.message === remark.message && last.step === remark.step) return;
     const gaveUpMs = this.#gaveUp?.atMs ?? -Infinity;
     if (this.#isRecovering) this.#record([remark], false);
     else if (remark.atMs - gaveUpMs <= lateErrorMs) this.#record([remark], true);
-    // Lines without times may be in any order, and a process that has not rejoined the election makes no new request.
+    // An error without a timestamp that follows the line about giving up still counts as a failed renewal. Such lines may be in any order,
+    // and a process that has not rejoined the election makes no new request.
     else if (isPlaceholderLogTimestamp(remark.atMs) && this.#gaveUp !== null && !this.#isStanding)
       this.#record([{ ...remark, atMs: gaveUpMs }], true);
     else this.#streak.push(remark);
@@ -293,7 +339,8 @@ class Candidacy {
 
   #succeeded(remark: TimestampedElectionLogLine): void {
     const { step, atMs, isVague, renewedMs } = remark;
-    // A leader that hears of another one gives up only afterwards.
+    // A line about another leader does not end this process's term, because a leader logs that it gives up only after it has heard of its
+    // successor.
     if (step === 'following' && (this.#heldMs !== null || isVague)) return;
     this.#endStreak('success');
     this.#wasWell = true;
@@ -305,7 +352,8 @@ class Candidacy {
         this.#lost({ ending: 'waiting', atMs: sinceMs, isElection: true });
       return;
     }
-    // A program repeats in its own words what its client has logged.
+    // A second message about acquiring the lock starts no new term, because a program often repeats in its own words what its election
+    // library has logged.
     const isKnown =
       this.#heldMs !== null && (step === 'holding' || isVague || atMs - this.#heldMs < usualDeadlineMs);
     if (isKnown) return;
@@ -339,13 +387,17 @@ class Candidacy {
     [this.#isStanding, this.#next] = [false, null];
   }
 
-  /** Ends a run of failed requests. `by` says why: a request succeeded, the failures just stopped, or the log ends while they go on. */
+  /**
+   * Ends a run of failed requests, and records the run as evidence. `by` says why the run ends: a request succeeded (`success`), the
+   * failures just stopped (`silence`), or the log ends while they go on (`end`).
+   */
   #endStreak(by: 'success' | 'silence' | 'end'): void {
     const [all, heldMs] = [this.#streak, this.#heldMs];
     if (all.length === 0) return;
     this.#streak = [];
     this.#record(all, heldMs !== null);
-    // Neither a delay nor a conflict that the client resolves at once keeps it from its lock.
+    // Rate limiter delays, and conflicts of client-go's optimistic update, are not counted, because neither keeps the client from its lock:
+    // the client resolves such a conflict at once.
     const streak = all.filter(
       ({ step, error }) => step !== 'waited' && (step !== 'fastPathFailed' || error !== 'conflict'),
     );
@@ -363,7 +415,8 @@ class Candidacy {
 
   #isBlocked(streak: readonly TimestampedElectionLogLine[], by: 'success' | 'silence' | 'end'): boolean {
     const lasting = streak.filter(({ error }) => isPermanentError(error)).length;
-    // Lines that match only generic patterns may be about a Lease that is no election.
+    // A candidate is not reported as blocked if its transient errors match only generic patterns, because such lines may be about a Lease
+    // that is not used for leader election.
     if (lasting === 0 && streak.every(({ isVague }) => isVague)) return false;
     if (streak.length >= 4 && lengthMs(streak) >= blockedMinMs) return true;
     if (by !== 'end') return by === 'silence' && lasting >= 2 && lengthMs(streak) >= usualDeadlineMs;
@@ -375,7 +428,8 @@ class Candidacy {
   #record(failures: readonly TimestampedElectionLogLine[], isHolder: boolean): void {
     const { id: process, pod } = this.#process;
     for (const { atMs, step, error, message } of failures) {
-      // A read that the rate limiter did not send says nothing about reads.
+      // A GET that the client's rate limiter never sent does not count as a failed read, because it does not show whether the API server
+      // answers reads.
       const isGet = step === 'readFailed' || (step === 'failed' && /\b(?:Get "?|GET at: )http/.test(message));
       const isRead = (isGet && !message.includes('rate limiter')) || step === 'gaveUp';
       const how = { isHolder, isRead, isAfterRead: step === 'writeFailed', isAudited: false };
@@ -393,7 +447,10 @@ class Candidacy {
     }
   }
 
-  /** Returns the index of the loss in the evidence, or -1. */
+  /**
+   * Adds a lost lock to the evidence, and returns its index in `evidence.losses`. Adds nothing and returns -1 for the Lease of a node or an
+   * API server.
+   */
   #lost(known: Pick<LockLoss, 'ending' | 'atMs'> & Partial<LockLoss>): number {
     if (this.#isHeartbeat) return -1;
     const { id: process, pod, client, container } = this.#process;

@@ -1,4 +1,4 @@
-/** Reads what one entry of a log says about an election. Pure. */
+/** Parses what one log entry says about a leader election: what happened, to which lock, and with which error. Pure. */
 import { lockKindPatterns } from '../../../core/kind-names.ts';
 import { kindOfResource, lockKindApiInfo, lockKinds, annotationLockKinds } from '../../../core/lock.ts';
 import { printable } from '../../../text/print/text.ts';
@@ -16,18 +16,18 @@ import {
 
 export interface ElectionLogLine {
   readonly step: ElectionLogLineKind;
-  /** The election library whose wording the line has: the name of an entry in `electionClients`. */
+  /** The name of the election library whose message the log line matches, as listed in logs/wordings.ts. */
   readonly client: string;
   readonly isVague: boolean;
   readonly lock: PartialLockName;
-  /** The kind of error; null unless a request failed. */
+  /** The kind of error that the log line reports; null unless the line is about a failed request. */
   readonly error: LockRequestErrorKind | null;
   readonly message: string;
-  /** The identity of the process, if the line has it. */
+  /** The holder identity of the process that wrote the log line, if the line contains it. */
   readonly identity: string | null;
-  /** The other holder, where only this line names it. */
+  /** The identity of another process that holds the lock, if the log line names it. */
   readonly other: string | null;
-  /** The renew time of the other holder, as a follower has printed it. */
+  /** The renewTime of the current holder, if a waiting candidate printed it in this log line. */
   readonly renewedMs: number | null;
 }
 
@@ -49,7 +49,10 @@ const subjects = controlPlaneFaultLogPatterns.map(([subject, pattern]) => ({
   pattern: anyOf([pattern]),
 }));
 
-/** Matches every line that `electionLineIn` or `faultKindOf` can use. */
+/**
+ * Matches every log line that may be about a leader election or a control-plane fault, so that all other lines can be skipped without
+ * parsing.
+ */
 export const electionOrFaultLinePattern = anyOf([...wordings, ...subjects].map(({ pattern }) => pattern));
 
 const failingSteps: readonly ElectionLogLineKind[] = [
@@ -67,7 +70,8 @@ export function parseElectionLogLine(text: string): ElectionLogLine | null {
   if (wording === undefined) return null;
   const { isVague, client, pattern } = wording;
   const said = text.slice(text.search(pattern));
-  // A leader that is told to stop during a request logs the same words as one that has failed.
+  // "context canceled" marks a shutdown rather than a failure: a leader that is told to stop during a request otherwise logs the same
+  // message as a leader whose renewal failed.
   const isCancelled = /context cancell?ed/.test(said) && !/timeout(?!=)/i.test(said);
   if (isCancelled && isVague) return null;
   const step = isCancelled ? 'stopping' : wording.step;
@@ -99,7 +103,7 @@ export function controlPlaneFaultInLogLine(text: string): ControlPlaneFaultKind 
 }
 
 function errorOf(step: ElectionLogLineKind, text: string, isVague: boolean): LockRequestErrorKind | null {
-  // Old versions of client-go log a request that hangs only in these words.
+  // In old versions of client-go, this text in the "failed to renew lease" line is the only sign that a request hung.
   if (step === 'gaveUp') return text.includes('tryAcquireOrRenew context deadline') ? 'noAnswer' : null;
   if (!failingSteps.includes(step)) return null;
   const kind = classifyLockRequestError(text);
@@ -111,7 +115,10 @@ function renewedMsIn(said: string): number | null {
   return time?.lacks === 'nothing' ? time.ms : null;
 }
 
-/** Java and Python log the error of a request in the lines after it. Returns the remark with what such a line adds. */
+/**
+ * Completes the log line of a failed request with the error found in a following line, where Java and Python log it. Returns the parsed
+ * line unchanged if the following line has no known error.
+ */
 export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string): ElectionLogLine {
   const at = line.search(/(?:Exception|Error): |Caused by: |HTTP response body: |Message: /);
   const error = at === -1 ? 'other' : classifyLockRequestError(line.slice(at));
@@ -120,12 +127,16 @@ export function withErrorFromFollowingLine(remark: ElectionLogLine, line: string
   return { ...remark, error, lock, message: errorMessageInLogLine(line, line.slice(at)) };
 }
 
-/** The error alone, from `err="…"` or `"error": "…"`, or else all after the client's own words. */
+/**
+ * Extracts the error message from a log line: the value of `err="…"` or `"error": "…"`, or else the text that follows the election
+ * library's own message.
+ */
 export function errorMessageInLogLine(text: string, said: string): string {
   const quoted = /(?:\b(?:err|error)"?=|"(?:err|error|message)": ?)"(?!<nil>)((?:[^"\\]|\\.)*)/.exec(
     text,
   )?.[1];
-  // A logger that wraps klog, as in Argo Rollouts, adds an empty error to a message that has the real one.
+  // A trailing `error="<nil>"` is cut off: a logger that wraps klog, as in Argo Rollouts, adds that empty error to a message that already
+  // contains the real error.
   const [message = ''] = said.split(/\t|"? err(?:or)?="<nil>"/);
   const afterWords = message.includes(': ') ? message.slice(message.indexOf(': ') + 2) : message;
   return printable((quoted ?? afterWords).replaceAll(/\\(["\\])/g, '$1').trim(), evidenceTextMaxLength);
@@ -150,7 +161,8 @@ const kindPattern = new RegExp(
     `/(${lockKindPatterns.resource})/`,
     String.raw`\b(${lockKindPatterns.resource})(?:\.coordination| \\{0,3}"| is forbidden)`,
     String.raw`\(\w{3,6} (${annotationLockKinds.map((kind) => lockKindApiInfo[kind].resource).join('|')}) `,
-    // Clients name their classes in the singular or the plural: `LeaseLock`, `ConfigMapsLock`, `EndpointLock`.
+    // The lock's kind can also be read from a class name in the log line, which libraries write in the singular or the plural: `LeaseLock`,
+    // `ConfigMapsLock`, `EndpointLock`.
     String.raw`\b(${lockKinds.map((kind) => kind.replace(/s$/, '')).join('|')})s?Lock\b`,
   ].join('|'),
 );

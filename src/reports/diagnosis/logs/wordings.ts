@@ -1,19 +1,22 @@
-/** The log messages of election clients, and those of other programs about the causes. A new client is one entry in `electionClients`. */
+/**
+ * The patterns of the messages that leader-election libraries log, and of the messages that show faults of the control plane. To support
+ * another library, add one element to `electionClients`.
+ */
 import type { DiagnosisFactOfKind } from '../evidence.ts';
 
 /**
- * What a log line says about the process that wrote it. The order matters, because the first match wins.
+ * The kinds of election event that a log line can report about the process that wrote it. The order matters, because the first match wins.
  * - `stopping`: the process was told to stop.
- * - `recovering`: it has given up, but still tries to renew.
- * - `deleted`, `replaced`: a leader finds its lock gone, or held by another.
- * - `vacant`: it knows of no leader.
- * - `queuing`: it waits for a lock that another pod owns for life.
- * - `waited`: its own rate limiter delayed a request.
- * - `fastPathFailed`: a write without a read before it failed.
- * - `gaveUp`, `lastWords`: the library ended the term, or the program says so.
+ * - `recovering`: the process has given up, but still tries to renew.
+ * - `deleted`, `replaced`: a leader finds its lock gone, or held by another process.
+ * - `vacant`: the process knows of no leader.
+ * - `queuing`: the process waits for a lock that another pod owns for life.
+ * - `waited`: the client's own rate limiter delayed a request.
+ * - `fastPathFailed`: an optimistic write, without a read before it, failed.
+ * - `gaveUp`, `lastWords`: the library, or the program itself, says that it has stopped leading.
  * - `writeFailed`: a write failed after the read had succeeded.
- * - `standing`: it begins to try for the lock.
- * - `holding`, `following`: a request succeeded, and it leads or does not.
+ * - `standing`: the process begins to try for the lock.
+ * - `holding`, `following`: a request succeeded, and the process leads or does not lead.
  */
 export const electionLogLineKinds = [
   'stopping',
@@ -40,15 +43,20 @@ export type ElectionLogLineKind = (typeof electionLogLineKinds)[number];
 export interface ElectionLibraryLogPatterns {
   readonly name: string;
   /**
-   * The pattern of the log message for each step. Case does not matter. A pattern must not span a quote, because JSON and CSV escape those.
+   * The pattern of this library's log message for each kind of election event, matched without regard to case. A pattern must not contain a
+   * quotation mark, because JSON and CSV escape those.
    */
   readonly says: Readonly<Partial<Record<ElectionLogLineKind, RegExp>>>;
-  /** Programs without a Kubernetes lock use these words too, so they need other evidence of an election. */
+  /**
+   * Marks log patterns so generic that programs without a Kubernetes lock match them too. Such lines count only together with other
+   * evidence of a leader election.
+   */
   readonly isVague?: true;
 }
 
 export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns[] = [
   {
+    // The log messages of client-go's leader election.
     // SOURCE: https://github.com/kubernetes/client-go/blob/v0.38.0/tools/leaderelection/leaderelection.go, and v0.31.0 for the old wording
     name: 'client-go',
     says: {
@@ -69,7 +77,8 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // Flux logs nothing of client-go but its errors, so only this message shows that it lost the lock.
+    // Flux logs only the errors of client-go, so controller-runtime's "leader election lost" is the only line that shows that a Flux
+    // controller lost its lock.
     name: 'controller-runtime, and the components of Kubernetes',
     says: {
       lastWords: /leader[ -]?election lost|\blost master\b/,
@@ -79,11 +88,13 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The leader-election log messages of the Kubernetes Python client.
     // SOURCE: https://github.com/kubernetes-client/python/blob/master/kubernetes/base/leaderelection/leaderelection.py
     name: 'the Python client',
     says: { holding: /has successfully acquired lease/, following: /yet to finish lease_duration/ },
   },
   {
+    // The leader-election log messages of the fabric8 Java client.
     // SOURCE: https://github.com/fabric8io/kubernetes-client (extended/leaderelection/LeaderElector.java)
     name: 'fabric8',
     says: {
@@ -110,6 +121,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The leader-election log messages of Apache Camel.
     // SOURCE: https://github.com/apache/camel (KubernetesLeadershipController.java and TimedLeaderNotifier.java)
     name: 'Camel',
     says: {
@@ -124,6 +136,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The log messages of operator-lib's leader-for-life election.
     // SOURCE: https://github.com/operator-framework/operator-lib/blob/v0.19.0/leader/leader.go
     name: 'operator-lib',
     says: {
@@ -134,6 +147,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The leader-election log messages of the official Kubernetes Java client.
     // SOURCE: https://github.com/kubernetes-client/java (extended/leaderelection/LeaderElector.java)
     name: 'the Java client',
     says: {
@@ -144,7 +158,9 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
-    // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes (LeadershipController.java), and Spring Integration's DefaultCandidate
+    // The leader-election log messages of Spring Cloud Kubernetes.
+    // SOURCE: https://github.com/spring-cloud/spring-cloud-kubernetes (LeadershipController.java), and Spring Integration's
+    // DefaultCandidate
     name: 'Spring Cloud Kubernetes',
     says: {
       acquired: /has been granted leadership/,
@@ -154,6 +170,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The messages that Patroni logs about its leader lock.
     // SOURCE: https://github.com/patroni/patroni/blob/master/patroni/ha.py and dcs/kubernetes.py
     name: 'Patroni',
     says: {
@@ -168,6 +185,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The error messages of the Rust election libraries kubert and kube-leader-election.
     // SOURCE: https://github.com/olix0r/kubert/blob/main/kubert/src/lease.rs, https://github.com/hendrikmaus/kube-leader-election
     name: 'the Rust clients',
     says: {
@@ -176,6 +194,7 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
     },
   },
   {
+    // The message that the CSI sidecars log when they stop leading.
     // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/leaderelection/leader_election.go
     name: 'the CSI sidecars',
     says: { lastWords: /\bleader_election\.go:\d{1,4}\] .?stopped leading/ },
@@ -197,7 +216,10 @@ export const logPatternsOfElectionLibraries: readonly ElectionLibraryLogPatterns
 
 export type ControlPlaneFaultKind = DiagnosisFactOfKind<'sign'>['about'];
 
-/** Lines that are not about a lock, but show why its requests failed. In k3s and RKE2, etcd and the API server share the journal. */
+/**
+ * The patterns of log lines that are not about a lock, but show a fault of etcd, a webhook or the API server that explains failed requests.
+ * In k3s and RKE2, such lines are in the same journal as the election's lines.
+ */
 export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFaultKind, RegExp])[] = [
   [
     'etcd',
@@ -207,9 +229,10 @@ export const controlPlaneFaultLogPatterns: readonly (readonly [ControlPlaneFault
     'etcd',
     /slow fdatasync|wal: sync duration of|timed out waiting for read index|raft\.node: \w{1,16} lost leader/,
   ],
-  // etcd complains from 100 ms on. Only whole seconds cost a leader its lock.
+  // etcd logs "took too long" from 100 ms on, but only delays of a second or more are matched, because shorter delays cost no leader its
+  // lock.
   ['etcd', /took too long.{0,40}?[":=( ](?:\d{1,3}m)?\d{1,3}(?:\.\d{1,9})?s\b/],
-  // The API server's traces of its own requests, and those of k3s's SQL datastore.
+  // Matches slow storage in the API server's traces of its own requests, and in the log of k3s's SQL datastore.
   [
     'etcd',
     /\ds\] Transaction committed|(?:Transaction committed|Txn call \w{6,9}).{0,400}? \d{4,6}ms|Slow SQL.{0,120}total time: \d{1,3}\.\d{1,9}s/,

@@ -1,4 +1,7 @@
-/** Checks an advised lease against the policies of its lock. If they reject it, nobody leads after the rollout. Pure. */
+/**
+ * Checks the lease duration that a diagnosis advises against the limits in the lock's policies. If a policy rejected the longer lease,
+ * nobody could lead after the rollout. Pure.
+ */
 import { parseLockRef } from '../../../core/lock.ts';
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import { floorAndOwnSettings } from '../../../core/settings.ts';
@@ -12,8 +15,8 @@ import type { RemedyInputs } from './subject.ts';
 const unreadLimit = 'If a lock policy limits `leaseDuration`, raise that limit first, or nobody can lead.';
 
 /**
- * The step that raises a policy's limit on the lease. Null if the policies allow the lease, or the lock was not read. A limit that only
- * audits counts too, because it may be enforced later.
+ * Returns the advice to raise a policy's maximum lease duration. Null if the policies allow the advised lease, or if the lock was not read
+ * from a cluster. A maximum that is only audited counts too, because it may be enforced later.
  */
 export function stepToRaisePolicyLeaseLimit(
   { live, around }: RemedyInputs,
@@ -29,7 +32,8 @@ export function stepToRaisePolicyLeaseLimit(
   if (effective == null) return null;
   const policies = effective.policies.flatMap((ref) => store?.get(ref)?.inForce ?? []);
   const limits = limitsBelow(leaseMs, effective, policies);
-  // A policy's CEL expression may also depend on the requester and the moment, so only its author can tell whether it allows the lease.
+  // Policies whose CEL expressions mention the lease duration are only listed for the user to check. An expression may also depend on the
+  // requester and the time, so only its author can tell whether it allows the lease.
   const conditional = policies
     .filter(({ spec }) => JSON.stringify(spec).includes('leaseDurationSeconds'))
     .map(({ ref }) => describePolicy(ref));
@@ -44,8 +48,8 @@ export function stepToRaisePolicyLeaseLimit(
 }
 
 /**
- * The policies whose maximum is below the lease; empty if it is allowed. This includes limits that would apply next, such as a floor's
- * after the team has raised its own.
+ * Names the policies whose maximum lease duration is below `leaseMs`; empty if that lease is allowed. The list includes maximums that would
+ * apply only later, such as a floor's after the team has raised the maximum in its own policy.
  */
 function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: readonly Policy[]): string[] {
   const isLower = (maxMs?: number | null): maxMs is number => maxMs != null && maxMs < leaseMs;
@@ -59,7 +63,10 @@ function limitsBelow(leaseMs: number, { settings }: EffectivePolicy, policies: r
   });
 }
 
-/** A warning that the limits of policies were not checked. Null if the lock was read from a cluster. */
+/**
+ * Returns a warning that the advised lease was not checked against the policies' maximum lease duration. Null if the lock was read from a
+ * cluster, where that check is possible.
+ */
 export function uncheckedLeaseLimitWarning({ live }: RemedyInputs): string | null {
   return live === null ? unreadLimit : null;
 }

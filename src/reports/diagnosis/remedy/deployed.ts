@@ -1,4 +1,6 @@
-/** How a candidate is deployed: its pod, the workload that makes it, and the container that runs the election. Pure. */
+/**
+ * Describes how a candidate is deployed: its pod, the workload that owns the pod, and the container that runs the leader election. Pure.
+ */
 import type { Container, Deployment, Pod } from '../../../api-server/objects.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
 import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts';
@@ -6,11 +8,17 @@ import { findToolManagingWorkload, type ToolManagingWorkload } from './owner.ts'
 export interface WorkloadObject {
   readonly kind: 'deployment' | 'statefulset' | 'daemonset';
   readonly name: string;
-  /** StatefulSets and DaemonSets fit the type of a Deployment, because all fields are optional. */
+  /**
+   * The workload's object. StatefulSets and DaemonSets can share the TypeScript type of a Deployment, because all fields of that type are
+   * optional.
+   */
   readonly object: Deployment;
 }
 
-/** A candidate's pod and its workload. `workload` is null if the pod has none, or it may not be read. */
+/**
+ * A candidate's pod and the workload that owns it. `workload` is null if the pod has no workload, or if the user lacks permission to read
+ * the workload.
+ */
 export interface CandidatePodWithWorkload {
   readonly pod: Pod;
   readonly workload: WorkloadObject | null;
@@ -18,16 +26,22 @@ export interface CandidatePodWithWorkload {
 
 export interface CandidateWorkloadAndContainer extends CandidatePodWithWorkload {
   /**
-   * The container that runs the election; null if it is unknown which of several does. The workload's template is preferred, because the
-   * pod may be older, or changed by admission.
+   * The container that runs the leader election; null if the pod has several containers and it is unknown which one does. The spec comes
+   * from the workload's template if possible, because the pod may be older, or changed by admission.
    */
   readonly container: Container | null;
-  /** The container's path in the workload, for a JSON patch. */
+  /**
+   * The JSON Patch path, within the workload's object, of the container that runs the election; null if the workload's template has no such
+   * container.
+   */
   readonly path: string | null;
   readonly owner: ToolManagingWorkload | null;
 }
 
-/** `electing` names the container that runs the election, if that is known. */
+/**
+ * Finds the container that runs the leader election, and the tool that manages the candidate's workload. `electing` is the name of that
+ * container, if it is known.
+ */
 export function findElectingContainerInWorkload(
   candidate: CandidatePodWithWorkload,
   electing: string | undefined,
@@ -55,7 +69,10 @@ export function isStaticPod(candidate: CandidatePodWithWorkload): boolean {
   return hasPodOwnerOfKind(candidate, 'Node');
 }
 
-/** Says where to change a workload that must not be patched with kubectl; null if a patch is fine. */
+/**
+ * Returns a sentence that tells the user where to change a static pod, or a workload that a tool such as Helm manages. Null if the workload
+ * can simply be patched with kubectl.
+ */
 export function adviceWhereToEditWorkload(deployed: CandidateWorkloadAndContainer): string | null {
   const { owner } = deployed;
   if (isStaticPod(deployed))
@@ -72,7 +89,10 @@ export function isSingleReplicaWithRecreate({ workload }: CandidatePodWithWorklo
   return (spec?.replicas ?? 1) === 1 && spec?.strategy?.type === 'Recreate';
 }
 
-/** `kubectl VERB` for the workload; null if it is not known, or has an owner. */
+/**
+ * Returns the start of a command, `kubectl -n NAMESPACE VERB KIND/NAME`, for the candidate's workload. Null if the workload or its
+ * container is unknown, or if a tool such as Helm manages the workload.
+ */
 export function kubectlCommandForWorkload(
   { pod, workload, path, owner }: CandidateWorkloadAndContainer,
   verb: string,
@@ -82,7 +102,7 @@ export function kubectlCommandForWorkload(
   return `kubectl -n ${namespace} ${verb} ${quoteForShell(`${workload.kind}/${workload.name}`)}`;
 }
 
-/** One operation of a JSON patch. `path` is relative to the container. */
+/** One JSON Patch operation on a container's spec. `path` is relative to the container. */
 export interface ContainerJsonPatchOperation {
   readonly op: 'add' | 'replace';
   readonly path: string;

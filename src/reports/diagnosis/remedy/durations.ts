@@ -1,4 +1,7 @@
-/** Finds the durations with which a leader would have outlasted a fault. Pure. */
+/**
+ * Computes the lease duration, renew deadline and retry period with which a leader would have kept its lock through a fault, such as an API
+ * server outage. Pure.
+ */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import type { LockLossCircumstances } from '../circumstances.ts';
 import { isTransientFailure } from '../failure.ts';
@@ -11,17 +14,29 @@ export interface LeaderElectionDurations {
   readonly retryPeriodMs: number;
 }
 
-/** How long a fault lasted. Without a measurement, `ms` is the least that the evidence shows. */
+/**
+ * How long the fault lasted that kept a leader from renewing. If `isMeasured` is false, `ms` is only the lower bound that the evidence
+ * shows.
+ */
 export interface FaultDurationEstimate {
   readonly ms: number;
   readonly isMeasured: boolean;
 }
 
-/** SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption */
+/**
+ * A fault of unknown length is assumed to last a minute, the API server disruption that OpenShift's conventions expect.
+ * SOURCE: https://github.com/openshift/enhancements/blob/master/CONVENTIONS.md#handling-kube-apiserver-disruption
+ */
 const assumedFaultMs = 60_000;
-/** LIMIT: with a lease that outlasts a longer fault, the failover from a frozen leader or a lost node would take over five minutes. */
+/**
+ * LIMIT: the advised durations never aim to outlast a fault of more than two minutes. With such a long lease, the failover from a frozen
+ * leader or a lost node would take over five minutes.
+ */
 export const longestFaultToOutlastMs = 120_000;
-/** LIMIT: this deadline outlasts the assumed fault. A program that has it is never advised a longer one. */
+/**
+ * LIMIT: a program whose renew deadline is at least 90 s is never advised a longer deadline, because 90 s outlasts the assumed fault of one
+ * minute.
+ */
 export const sufficientRenewDeadlineMs = 1.5 * assumedFaultMs;
 
 export function estimateFaultDuration(
@@ -30,7 +45,7 @@ export function estimateFaultDuration(
 ): FaultDurationEstimate {
   const { outage, loss, aftermath } = around;
   if (outage !== null) return { ms: outage.toMs - outage.fromMs, isMeasured: true };
-  // A leader that gave up has met a fault at least as long as its deadline.
+  // The leader's renew deadline is a lower bound of the fault's length, because a leader gives up only after failing for that long.
   const deadlineMs = past.renewDeadlineMs ?? (2 / 3) * (past.leaseMs ?? 0);
   const times = [
     loss.isLastRenewal ? loss.atMs : null,
@@ -48,9 +63,9 @@ function outlastedMs({ ms, isMeasured }: FaultDurationEstimate): number {
 }
 
 /**
- * The durations that outlast a fault. The renew deadline is 1.5 times the fault, because a request that hangs is given up only after half
- * the deadline. The lease is 1.5 times the deadline, because a leader that gives up may wait as long once more for its release. A longer
- * lease or a shorter retry period stays.
+ * Returns the election durations with which a leader outlasts a fault. The renew deadline is 1.5 times the fault, because the client
+ * abandons a hanging request only after half the deadline. The lease is 1.5 times the deadline, because a leader that gives up may wait
+ * another half deadline for its release. If the program already has a longer lease or a shorter retry period, that value is kept.
  */
 export function electionDurationsToOutlastFault(
   fault: FaultDurationEstimate,
@@ -66,11 +81,17 @@ export function electionDurationsToOutlastFault(
   };
 }
 
-/** A warning for Events and log lines, which show the advised durations without the steps of the remedy. */
+/**
+ * The warning that longer election durations slow down failover. It is added to Events and log lines, which show the advised durations
+ * without the detailed steps and caveats.
+ */
 export const slowFailoverWarning =
   'These durations also slow a failover down, which harms some programs, so run `lockwarden diagnose LOCK` before you set them.';
 
-/** Says which durations outlast which fault, and how the length of that is known. */
+/**
+ * Returns the sentences that tell the user how long the fault lasted, whether that was measured or assumed, and which election durations
+ * would outlast the fault.
+ */
 export function describeAdvisedElectionDurations(
   fault: FaultDurationEstimate,
   durations: LeaderElectionDurations,

@@ -1,6 +1,6 @@
 /**
- * Warns that a long lease slows failovers down, and proposes a policy that releases the lock early. docs/failover.md describes the policy.
- * Pure.
+ * Builds the advice about failover: a warning that a long lease slows failover down, and a proposed policy with which lockwarden releases a
+ * dead holder's lock before the lease expires. docs/failover.md describes that policy. Pure.
  */
 import { parseLockRef } from '../../../core/lock.ts';
 import { formatDurationInSeconds } from '../../../core/message.ts';
@@ -18,17 +18,23 @@ type Pace = Pick<LeaderElectionDurations, 'leaseMs' | 'retryPeriodMs'>;
 export const failoverClusterRoleName = 'lockwarden-failover';
 const component = 'lockwarden’s component `failover` (Helm: failover=true)';
 /**
- * Container runtimes also report this exit code for a process that they have lost track of, so it does not prove that the process has
- * ended.
+ * Exit code 255 does not prove that a holder's process has ended, because container runtimes also report it for a process that they have
+ * lost track of.
  */
 export const exitCodeNotProvingProcessEnd = 255;
 
-/** LIMIT: a renewal is late after 1.25 retry periods, a candidate tries again within 2.2, and the kubelet and the release take the rest. */
+/**
+ * Estimates how long a failover takes if lockwarden releases the dead holder's lock early. LIMIT: a renewal counts as late after 1.25 retry
+ * periods, a candidate retries within 2.2 retry periods, and the kubelet and the release take another 1.5 s.
+ */
 function failoverMs(retryPeriodMs: number): number {
   return Math.round(3.45 * (retryPeriodMs / 1_000) + 1.5) * 1_000;
 }
 
-/** A release saves too little if the candidates try very seldom. */
+/**
+ * Whether releasing a dead holder's lock early would shorten a failover by at least a third of the lease. The release saves too little if
+ * the candidates retry very seldom.
+ */
 function isWorthwhile({ leaseMs, retryPeriodMs }: Pace): boolean {
   return failoverMs(retryPeriodMs) <= (2 / 3) * leaseMs;
 }
@@ -68,7 +74,8 @@ function effectOf(
 ): string {
   if (prospect.kind !== 'released')
     return `It is not known whether the policy would release this lock, because ${prospect.why}.`;
-  // Replicas look for the pod of an earlier holder only beside its lock.
+  // lockwarden cannot release the lock of the current holder if it did not see that holder take the lock and the pod is in another
+  // namespace, because replicas search for such a pod only in the lock's namespace.
   const isUnseen =
     live?.holder?.isSeen === false && live.holder.pod.namespace !== parseLockRef(around.loss.lock).namespace;
   const soon = `With the policy and a retry period of ${formatDurationInSeconds(retryPeriodMs)}, a standby takes over within about ${formatDurationInSeconds(failoverMs(retryPeriodMs))}`;
@@ -86,7 +93,10 @@ function effectOf(
   ]);
 }
 
-/** The step that applies a policy for early releases. Null if the policy would not help, or is in force already. */
+/**
+ * Returns the advice, with commands, to apply a policy under which lockwarden releases a dead holder's lock early. Null if such a policy
+ * would not help, or is in force already.
+ */
 export function stepToApplyEarlyReleasePolicy(
   subject: RemedyInputs,
   prospect: EarlyLockReleasePrediction,

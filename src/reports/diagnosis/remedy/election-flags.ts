@@ -1,32 +1,45 @@
-/** Reads from a pod's flags and variables whether its election is turned on. Pure. */
+/** Reads from a pod's command-line flags and environment variables whether its leader election is turned on. Pure. */
 import type { Container, Pod } from '../../../api-server/objects.ts';
 import { commandLineFlagsOfContainer, envVarsOfContainer } from './settings.ts';
 
 export interface LeaderElectOnOffFlag {
   readonly isOn: boolean;
-  /** The flag or variable as the pod has it, such as `--leader-elect=false`. */
+  /**
+   * The flag or environment variable that turns leader election on or off, as written in the pod's spec, such as `--leader-elect=false`.
+   */
   readonly text: string;
 }
 
-/** Matches names without their dashes, dots and underscores, such as `--enable-leader-election` and `LEADER_ELECTION_DISABLE`. */
+/**
+ * Matches the names of flags and variables that turn leader election on or off, such as `--enable-leader-election` and
+ * `LEADER_ELECTION_DISABLE`. Names are lower-cased and stripped of dashes, dots and underscores before matching.
+ */
 const switchName = /^(?:enable|(disable|no))?leaderelect(?:ion)?(?:enabled?|(disabled?))?$/;
 
-/** The flag that turns the election on in any container, or else the one that turns it off. Null if the pod's spec does not tell. */
+/**
+ * Returns the flag or variable that turns leader election on in any container of the pod, or else a flag or variable that turns it off.
+ * Null if the pod's spec does not tell.
+ */
 export function findLeaderElectFlagInPod({ spec }: Pod): LeaderElectOnOffFlag | null {
   const flags = (spec?.containers ?? []).flatMap((container) => decidingFlagOf(container) ?? []);
   return flags.find(({ isOn }) => isOn) ?? flags[0] ?? null;
 }
 
-/** A flag overrides a variable, and a later flag an earlier one. */
+/**
+ * Returns the setting that decides whether a container's leader election is on. A flag overrides an environment variable, and a later flag
+ * overrides an earlier flag.
+ */
 function decidingFlagOf(container: Container): LeaderElectOnOffFlag | null {
   const last = [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].findLast(
     ({ name }) => meaningOf(name) !== null,
   );
-  // Go does not take the next argument for the value of a boolean flag, but other languages do.
+  // A flag followed by a separate value, as in `--leader-elect false`, is ambiguous: Go ignores the next argument of a boolean flag, but
+  // other languages read it as the value.
   if (last === undefined || last.word?.offset === 0) return null;
   const { name, value } = last;
   const isTrue = /^(?:true|1)$/i.test(value) || (value === '' && name.startsWith('-'));
-  // The value may come from another object, as in `$(ELECT)`.
+  // A value other than true, false, 1 or 0 leaves it unknown whether the election is on. Such a value may refer to another object, as in
+  // `$(ELECT)`.
   if (!isTrue && !/^(?:false|0)$/i.test(value)) return null;
   return { isOn: isTrue === (meaningOf(name) === 'on'), text: value === '' ? name : `${name}=${value}` };
 }

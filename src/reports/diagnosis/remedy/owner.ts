@@ -1,25 +1,28 @@
-/** Finds the tool that manages a workload. It would undo a patch, or fail on it at its next upgrade. Pure. */
+/**
+ * Finds the tool that manages a workload, such as Helm, Argo CD or an operator. Such a tool would undo a kubectl patch, or fail on the
+ * patch at its next upgrade. Pure.
+ */
 import type { KubeObject, ObjectMeta } from '../../../api-server/objects.ts';
 import { jsonValueAt } from '../../../core/locks/json.ts';
 
 export interface ToolManagingWorkload {
   readonly name: string;
-  /** Where the tool takes the workload's settings from. */
+  /** A phrase that tells the user where the managing tool takes the workload's settings from, such as "the values of its release NAME". */
   readonly place: string;
   readonly hasChart: boolean;
 }
 
 interface Marks {
-  /** The labels and annotations. */
+  /** The workload's labels and annotations, merged into one map. */
   readonly tags: NonNullable<ObjectMeta['labels']>;
-  /** The field managers of the containers. */
+  /** The field managers that own fields of the containers in the workload's pod template. */
   readonly writers: readonly string[];
   readonly parent: NonNullable<ObjectMeta['ownerReferences']>[number] | undefined;
 }
 
 const managedBy = 'app.kubernetes.io/managed-by';
 
-/** The tool that manages a workload, such as Helm or Argo CD. Null if its metadata shows none. */
+/** Returns the tool that manages a workload, such as Helm or Argo CD. Null if the workload's metadata shows no such tool. */
 export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolManagingWorkload | null {
   const marks = {
     tags: { ...metadata.labels, ...metadata.annotations },
@@ -30,7 +33,8 @@ export function findToolManagingWorkload({ metadata = {} }: KubeObject): ToolMan
       .map((each) => each.manager ?? ''),
     parent: metadata.ownerReferences?.[0],
   };
-  // Helm is tried late, because each tool before it may install a chart with Helm's labels.
+  // Helm is checked after cloud providers, operators, Flux and Argo CD, because each of those may install a chart that carries Helm's
+  // labels.
   return provider(marks) ?? operator(marks) ?? flux(marks) ?? argo(marks) ?? helm(marks) ?? otherTool(marks);
 }
 
@@ -79,13 +83,16 @@ function helm({ tags, writers }: Marks): ToolManagingWorkload | null {
 }
 
 function otherTool({ tags, writers }: Marks): ToolManagingWorkload | null {
-  // kubebuilder's template has the label `kustomize`, which only renders manifests.
+  // The managed-by values `kustomize` and `kubectl` are ignored. kubebuilder's template sets `kustomize`, but that tool only renders
+  // manifests and would not undo a patch.
   const label = (tags[managedBy] ?? '').replace(/^(?:kustomize|kubectl).*/, '');
   const tool = label || writers.find((each) => /operator|controller|terraform|pulumi|^deploy@/i.test(each));
   return tool === undefined ? null : { name: tool, place: 'its configuration', hasChart: false };
 }
 
-/** Whether the object is managed by server-side apply. The next apply of the old manifests would then conflict with a patch. */
+/**
+ * Whether the object is managed by server-side apply. If so, the next apply of the unchanged manifests would conflict with a kubectl patch.
+ */
 export function isManagedByServerSideApply(object: KubeObject | undefined): boolean {
   return object?.metadata?.managedFields?.some(({ operation }) => operation === 'Apply') ?? false;
 }

@@ -1,4 +1,7 @@
-/** Advice from the pod of a candidate: its replicas, its CPU limit and its probes. Pure. */
+/**
+ * Builds advice from the spec of a candidate's pod and workload: its number of replicas, its CPU limit, and its startup and liveness
+ * probes. Pure.
+ */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   kubectlPatchContainerCommand,
@@ -11,7 +14,11 @@ import type { KnownProgramElectionSettings } from './programs.ts';
 import { commandLineFlagsOfContainer } from './settings.ts';
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 
-/** SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment */
+/**
+ * The warning that goes with the advice to turn leader election off: even with one replica and the strategy Recreate, two pods can run at
+ * once.
+ * SOURCE: https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#recreate-deployment
+ */
 export const riskOfDisablingElectionWarning =
   'You would lose its protection against two processes when the pod is deleted or evicted, when its node is cut off, and when somebody scales it up.';
 
@@ -35,7 +42,10 @@ export function disableElectionForOneReplicaHint(
   return { text, command: null };
 }
 
-/** LIMIT: kubebuilder's template gives half a core. Below that, a burst of work can hold up a renewal for seconds. */
+/**
+ * LIMIT: a CPU limit below half a core, the value in kubebuilder's template, is reported as suspect. With less, a burst of work can delay a
+ * renewal for seconds.
+ */
 const smallCores = 0.5;
 
 export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): RemedyStep | null {
@@ -46,18 +56,27 @@ export function lowCpuLimitHint({ container }: CandidateWorkloadAndContainer): R
   return { text, command: null };
 }
 
-/** LIMIT: a new process needs a while to start, and to try again once the lease has expired. */
+/**
+ * LIMIT: an advised probe allows this much time on top of the lease, because a new process needs a while to start, and to retry once the
+ * lease has expired.
+ */
 const startMarginMs = 30_000;
 
 interface Probe {
   readonly delayMs: number;
-  /** How long the probe may fail before the kubelet kills the container. */
+  /** How long the liveness or startup probe may keep failing before the kubelet kills the container. */
   readonly failingMs: number;
-  /** The failureThreshold with which the probe outlasts a lease. */
+  /**
+   * The failureThreshold that the container's probe would need in order to keep failing for a whole lease without the container being
+   * killed.
+   */
   readonly threshold: number;
 }
 
-/** SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults) */
+/**
+ * Reads the timing of a container's startup or liveness probe, with Kubernetes' defaults for unset fields.
+ * SOURCE: https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/#Probe (the defaults)
+ */
 function probeOf(
   { container }: CandidateWorkloadAndContainer,
   kind: 'startup' | 'liveness',
@@ -71,15 +90,15 @@ function probeOf(
 }
 
 /**
- * A warning about a probe that may kill a new process while it waits a whole lease for the lock. Most probes pass meanwhile, so a patch is
- * offered only if `hasKilled`.
+ * Returns a warning about a startup or liveness probe that may kill a new process while it waits a whole lease for the lock. Most probes
+ * pass during that wait, so a patch command is offered only if the probe has already killed a container (`hasKilled`).
  */
 export function probeKillsWaitingCandidateHint(
   deployed: CandidateWorkloadAndContainer,
   leaseMs: number,
   hasKilled: boolean,
 ): RemedyStep | null {
-  // The liveness probe begins only when the startup probe has passed.
+  // The startup probe is examined if the container has one, because the liveness probe begins only after the startup probe has passed.
   const kind = (['startup', 'liveness'] as const).find(
     (each) => deployed.container?.[`${each}Probe`] != null,
   );
@@ -94,14 +113,17 @@ export function probeKillsWaitingCandidateHint(
   return buildRemedyStep([text, adviceWhereToEditWorkload(deployed)], command);
 }
 
-/** A warning about a liveness probe that may fail in an outage. Longer durations are useless if the kubelet kills the leader first. */
+/**
+ * Returns a warning about a liveness probe that may fail during an API server outage. Longer election durations are useless if the kubelet
+ * kills the leader first.
+ */
 export function livenessProbeFailsInOutageHint(
   deployed: CandidateWorkloadAndContainer,
   program: KnownProgramElectionSettings | null,
   durations: LeaderElectionDurations,
 ): RemedyStep | null {
   const probe = deployed.container?.livenessProbe;
-  // A TCP probe passes without an API server, because the port stays open.
+  // A TCP liveness probe needs no warning: it passes during an API server outage, because the port stays open.
   if (probe == null || probe.tcpSocket !== undefined) return null;
   const { failingMs, threshold } = probeOf(deployed, 'liveness', durations.leaseMs);
   if (failingMs >= durations.renewDeadlineMs) return null;

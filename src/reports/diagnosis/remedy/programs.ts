@@ -1,42 +1,63 @@
-/** Where common programs and libraries take the durations of their election. Each name was read in the source that its entry gives. */
+/**
+ * A table of the flags, variables and options with which common programs and libraries configure their lease duration, renew deadline and
+ * retry period. Each setting's name was checked in the source code that its entry links to.
+ */
 import { parseLockRef } from '../../../core/lock.ts';
 import { isIstioLock } from '../../../policy/built-in.ts';
 import type { LeaderElectionDurations } from './durations.ts';
 
-/** The unit in which a program takes a duration. `duration` is Go's syntax, such as `90s`. */
+/**
+ * The format in which a program expects an election duration: a number of seconds, a number of milliseconds, or Go's duration syntax, such
+ * as `90s`.
+ */
 export type DurationUnit = 'duration' | 'seconds' | 'milliseconds';
 
 export interface KnownProgramElectionSettings {
   readonly name: string;
-  /** A program is recognised by the name of its lock, by its image, or by a client of logs/wordings.ts that only it uses. */
+  /**
+   * The next three fields recognise the program: by the name of its lock, by its container image, or by log messages (see logs/wordings.ts)
+   * that only this program writes.
+   */
   readonly locks?: RegExp;
   readonly images?: RegExp;
   readonly client?: string;
   /**
-   * The names of the program's settings for each duration; empty if the durations are fixed. Flags begin with two dashes. The other names
-   * are environment variables, unless `place` is set.
+   * The names of the program's settings for the lease duration, renew deadline and retry period; empty if the durations are hard-coded.
+   * Names that begin with two dashes are flags. Other names are environment variables, unless `place` is set.
    */
   readonly settings: Readonly<Partial<Record<keyof LeaderElectionDurations, string>>>;
   /**
-   * Says where the settings are, if they are neither flags nor variables. `variable` gives the value of a container's variable, or '' if
-   * unknown.
+   * Describes where the program's election durations are configured, if they are neither flags nor environment variables. `variable`
+   * returns the value of one of the container's environment variables, or '' if it is unknown.
    */
   readonly place?: (variable: (name: string) => string) => string;
-  /** The values of the program's Helm chart for the same settings. */
+  /** The names of the Helm chart values that set the program's lease duration, renew deadline and retry period. */
   readonly chart?: KnownProgramElectionSettings['settings'];
   readonly unit?: DurationUnit;
-  /** The nearest durations that the program can have, if it derives some from the others. */
+  /**
+   * Adjusts the wanted election durations to the nearest values that the program can have, for a program that derives some durations from
+   * others.
+   */
   readonly fit?: (wanted: LeaderElectionDurations) => LeaderElectionDurations;
-  /** Adds the durations that follow from the known ones. */
+  /** Completes the known election durations with the durations that the program derives from them. */
   readonly derive?: (known: Partial<LeaderElectionDurations>) => Partial<LeaderElectionDurations>;
-  /** Whether the program rejoins the election after a loss, at no further cost. By default, the evidence decides. */
+  /**
+   * Whether the program simply rejoins the election after it loses its lock, without a restart or other harm. If unset, the evidence about
+   * the lost lock decides.
+   */
   readonly shrugsOffLoss?: boolean;
-  /** The damage that a lease longer than `overMs` does. */
+  /**
+   * The damage that a lease longer than `overMs` does to this program, as a text for the user. Images that match `repairedImages` do not
+   * have the problem.
+   */
   readonly harm?: { readonly overMs: number; readonly text: string; readonly repairedImages?: RegExp };
   readonly probeAsksApiServer?: true;
-  /** The setting that turns the program's election off. */
+  /** The flag or environment variable, with its value, that turns the program's leader election off. */
   readonly off?: string;
-  /** Why an early release by `deadHolder` does not help this program. */
+  /**
+   * Set if lockwarden should not release this program's lock early when its holder dies (the policy setting `deadHolder`). The value tells
+   * the user why.
+   */
   readonly noRelease?: string;
   readonly note?: string;
 }
@@ -63,7 +84,10 @@ function ofKyverno(retryPeriodMs: number): LeaderElectionDurations {
   return { leaseMs: 6 * retryPeriodMs, renewDeadlineMs: 5 * retryPeriodMs, retryPeriodMs };
 }
 
-/** SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go */
+/**
+ * Kyverno has a flag only for the retry period, and derives the other durations from it.
+ * SOURCE: https://github.com/kyverno/kyverno/blob/main/pkg/leaderelection/leaderelection.go, and cmd/internal/flag.go
+ */
 const kyverno: KnownProgramElectionSettings = {
   name: 'Kyverno',
   locks: /^kyverno-(?:background|cleanup|reports)-controller$/,
@@ -74,7 +98,10 @@ const kyverno: KnownProgramElectionSettings = {
   note: 'It derives the deadline and the lease from the retry period.',
 };
 
-/** SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go */
+/**
+ * istiod has hard-coded election durations, and rejoins the election after it loses its lock.
+ * SOURCE: https://github.com/istio/istio/blob/master/pilot/pkg/leaderelection/leaderelection.go
+ */
 const istiod: KnownProgramElectionSettings = {
   name: 'istiod',
   settings: {},
@@ -92,6 +119,7 @@ const holdsAddress = {
 
 export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSettings[] = [
   {
+    // The leader-election flags of the Kubernetes control-plane components, and how k3s passes them on.
     // SOURCE: https://github.com/kubernetes/component-base/blob/v0.36.3/config/options/leaderelectionconfig.go
     // SOURCE: https://github.com/k3s-io/k3s/blob/master/pkg/cli/cmds/server.go
     name: 'this component of Kubernetes',
@@ -101,12 +129,14 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     note: 'k3s passes them on with --kube-scheduler-arg, --kube-controller-manager-arg and --kube-cloud-controller-manager-arg.',
   },
   {
+    // The flags for Cluster API's election durations.
     // SOURCE: https://github.com/kubernetes-sigs/cluster-api/blob/main/core/main.go
     name: 'Cluster API',
     locks: /^(?:controller|kubeadm-(?:bootstrap|control-plane)-manager)-leader-election-capi$/,
     settings: flags('leader-elect'),
   },
   {
+    // The flags for cluster-autoscaler's election durations.
     // SOURCE: https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/main.go
     name: 'cluster-autoscaler',
     locks: /^cluster-autoscaler$/,
@@ -114,12 +144,14 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'do not release the lock early, because calls to the cloud outlive the process',
   },
   {
+    // The flags for the election durations of Argo Rollouts.
     // SOURCE: https://github.com/argoproj/argo-rollouts/blob/master/cmd/rollouts-controller/main.go
     name: 'Argo Rollouts',
     locks: /^argo-rollouts-controller-lock(?:-|$)/,
     settings: flags('leader-election'),
   },
   {
+    // The flags and Helm values for the election durations of external-secrets.
     // SOURCE: https://github.com/external-secrets/external-secrets/blob/main/cmd/controller/root.go, and deploy/charts
     name: 'external-secrets',
     locks: /^external-secrets-controller$/,
@@ -127,6 +159,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     chart: named('leaderElectionLeaseDuration', 'leaderElectionRenewDeadline', 'leaderElectionRetryPeriod'),
   },
   {
+    // The flags for cert-manager's election durations.
     // SOURCE: https://github.com/cert-manager/cert-manager/tree/master/cmd (app/options/options.go of controller and cainjector)
     name: 'cert-manager',
     locks: /^cert-manager-(?:controller|cainjector-leader-election)/,
@@ -139,6 +172,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--leader-elect=false',
   },
   {
+    // The flags for the election durations of Flux's controllers.
     // SOURCE: https://github.com/fluxcd/pkg/blob/main/runtime/leaderelection/leaderelection.go
     name: 'Flux',
     locks:
@@ -146,6 +180,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     settings: flags('leader-election'),
   },
   {
+    // The flags for the election durations of the CSI sidecars.
     // SOURCE: https://github.com/kubernetes-csi/csi-lib-utils/blob/master/standardflags/flags.go
     name: 'the CSI sidecar',
     locks:
@@ -156,6 +191,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'do not release the lock early, because calls to the storage outlive the process',
   },
   {
+    // The flags for the election durations of Cilium's operator, whose liveness probe depends on the API server.
     // SOURCE: https://github.com/cilium/cilium/blob/main/Documentation/cmdref/cilium-operator.md, and operator/api/health.go
     name: 'Cilium’s operator',
     locks: /^cilium-operator-resource-lock$/,
@@ -164,6 +200,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'the lock is not released early, because its identity names a node',
   },
   {
+    // The flags for the Leases with which Cilium elects the node that announces a Service's address.
     // SOURCE: https://github.com/cilium/cilium/tree/main/pkg/l2announcer
     name: 'Cilium',
     locks: /^cilium-l2announce-/,
@@ -171,18 +208,21 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     ...holdsAddress,
   },
   {
+    // The environment variables for KEDA's election durations.
     // SOURCE: https://github.com/kedacore/keda/blob/main/cmd/operator/main.go
     name: 'KEDA',
     locks: /^operator\.keda\.sh$/,
     settings: variables('KEDA_OPERATOR_LEADER_ELECTION'),
   },
   {
+    // The environment variables for the election durations of KEDA's HTTP add-on.
     // SOURCE: https://github.com/kedacore/http-add-on/blob/main/operator/controllers/http/config/config.go
     name: 'KEDA’s HTTP add-on',
     locks: /^http-add-on\.keda\.sh$/,
     settings: variables('KEDA_HTTP_OPERATOR_LEADER_ELECTION'),
   },
   {
+    // The environment variables for the election durations of Argo Workflows.
     // SOURCE: https://github.com/argoproj/argo-workflows/blob/main/cmd/workflow-controller/main.go
     name: 'Argo Workflows',
     locks: /^workflow-controller(?:-|$)/,
@@ -190,6 +230,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: 'LEADER_ELECTION_DISABLE=true',
   },
   {
+    // The environment variables for Strimzi's election durations.
     // SOURCE: https://github.com/strimzi/strimzi-kafka-operator (LeaderElectionManagerConfig.java)
     name: 'Strimzi',
     locks: /^strimzi-cluster-operator$/,
@@ -198,6 +239,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     unit: 'milliseconds',
   },
   {
+    // Knative reads its election durations from a ConfigMap.
     // SOURCE: https://github.com/knative/pkg/blob/main/leaderelection/config.go, and context.go
     name: 'Knative',
     locks: /\.\d\d-of-\d\d$/,
@@ -207,6 +249,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     shrugsOffLoss: true,
   },
   {
+    // CloudNativePG's operator has flags for the lease duration and the renew deadline, but not for the retry period.
     // SOURCE: https://github.com/cloudnative-pg/cloudnative-pg/blob/main/internal/cmd/manager/controller/cmd.go
     name: 'CloudNativePG’s operator',
     locks: /^db9c8771\.cnpg\.io$/,
@@ -216,22 +259,26 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
   },
   kyverno,
   {
+    // A long lease harms Kyverno's admission controller, which empties its webhook configurations after 100 s without a leader.
     // SOURCE: https://github.com/kyverno/kyverno/blob/v1.18.2/pkg/controllers/webhook/controller.go (IdleDeadline)
     ...kyverno,
     locks: /^kyverno$/,
     harm: {
-      // LIMIT: the gap is the lease, up to 4.4 retry periods of the next leader, and the ten seconds since the last tick.
+      // LIMIT: with a lease over 48 s, Kyverno can reach its idle deadline of 100 s in a failover. The idle time is the lease, plus up to
+      // 4.4 retry periods of the next leader, plus ten seconds since the old leader's last periodic update.
       overMs: 48_000,
       text: 'Before version 1.19, a leader of Kyverno that follows a gap of 100 s first writes its webhook configurations empty, which turns enforcement off. Upgrade Kyverno first.',
       repairedImages: /:v?(?:1\.(?:19|[2-9]\d)|[2-9])\./,
     },
   },
   {
+    // ingress-nginx has a flag only for the lease duration, and derives the other durations from it.
     // SOURCE: https://github.com/kubernetes/ingress-nginx/blob/main/internal/ingress/controller/status.go, and pkg/flags/flags.go
     name: 'ingress-nginx',
     locks: /^ingress-controller-leader|ingress-nginx-leader$/,
     settings: { leaseMs: '--election-ttl' },
-    // With a retry period of half the deadline, the last attempt comes halfway through it.
+    // ingress-nginx needs a longer renew deadline than other programs: its retry period is half the deadline, so its last attempt to renew
+    // comes halfway through the deadline.
     fit: ({ renewDeadlineMs: ms }) => ({
       leaseMs: 3 * ms,
       renewDeadlineMs: 1.5 * ms,
@@ -240,6 +287,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     shrugsOffLoss: true,
   },
   {
+    // The environment variables for kube-vip's election durations.
     // SOURCE: https://github.com/kube-vip/kube-vip/blob/main/pkg/kubevip/config_envvar.go, and pkg/lease/lease.go
     name: 'kube-vip',
     locks: /^plndr-(?:cp|svcs)-lock$|^kubevip-/,
@@ -249,11 +297,12 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     ...holdsAddress,
   },
   {
+    // Patroni reads its election durations from its dynamic configuration.
     // SOURCE: https://github.com/patroni/patroni/blob/master/docs/dynamic_configuration.rst
     name: 'Patroni',
     client: 'Patroni',
     settings: named('ttl', 'retry_timeout', 'loop_wait'),
-    // Patroni goes on running after a loss, but demotes its database.
+    // Losing the lock is not harmless for Patroni: the process keeps running, but it demotes its database.
     shrugsOffLoss: false,
     place: () => 'its dynamic configuration (`patronictl edit-config`)',
     unit: 'seconds',
@@ -265,6 +314,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     noRelease: 'prefer failsafe_mode=true, with which the primary stays as long as it reaches all members',
   },
   {
+    // Karpenter has no settings for its election durations, only a flag that turns the election off.
     // SOURCE: https://github.com/kubernetes-sigs/karpenter/tree/main/pkg/operator (operator.go, options/options.go)
     name: 'Karpenter',
     locks: /^karpenter-leader-election$/,
@@ -272,6 +322,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--disable-leader-election',
   },
   {
+    // The AWS Load Balancer Controller has no settings for its election durations, only a flag that turns the election off.
     // SOURCE: https://github.com/kubernetes-sigs/aws-load-balancer-controller/blob/main/pkg/config/runtime_config.go
     name: 'the AWS Load Balancer Controller',
     locks: /^aws-load-balancer-controller-leader$/,
@@ -279,6 +330,7 @@ export const knownProgramsWithLeaderElection: readonly KnownProgramElectionSetti
     off: '--enable-leader-election=false',
   },
   {
+    // Crossplane has no settings for its election durations, only a variable that turns the election off.
     // SOURCE: https://github.com/crossplane/crossplane/tree/main/cmd/crossplane (core/core.go, rbac/rbac.go)
     name: 'Crossplane',
     locks: /^crossplane-leader-election-(?:core|rbac)$/,
@@ -307,7 +359,10 @@ export function identifyKnownProgram(
 const inGo = 'LeaseDuration, RenewDeadline and RetryPeriod';
 const inJava = 'leaseDuration, renewDeadline and retryPeriod';
 
-/** The options of the library behind each client of logs/wordings.ts. The sources are the files beside those that are named there. */
+/**
+ * The names that each election library gives to its lease duration, renew deadline and retry period, by the library's name in
+ * logs/wordings.ts. The names come from the source files next to those that logs/wordings.ts links to.
+ */
 export const durationOptionNamesByLibrary: Readonly<Record<string, string>> = {
   'client-go': `${inGo} in client-go and controller-runtime`,
   'controller-runtime, and the components of Kubernetes': `${inGo} in client-go and controller-runtime`,
@@ -322,5 +377,8 @@ export function durationOptionNamesOfLibrary(client: string | undefined): string
   return durationOptionNamesByLibrary[client ?? ''] ?? `${inGo} in client-go, and similar in other libraries`;
 }
 
-/** This client has no durations: its leader is the pod that the lock names, for as long as that pod is ready. */
+/**
+ * Spring Cloud Kubernetes has no lease duration or renew deadline to tune: its leader is the pod that the lock names, for as long as that
+ * pod is ready.
+ */
 export const electionLibraryWithoutDurations = 'Spring Cloud Kubernetes';

@@ -1,4 +1,7 @@
-/** The cure for a lost election. It seldom depends on the cause: longer durations outlast a fault, and an early release lowers their price. Pure. */
+/**
+ * Builds the advice on how to keep a leader from losing its lock again. The advice seldom depends on the cause: longer election durations
+ * outlast a fault, and an early release of a dead holder's lock keeps failover fast despite the longer lease. Pure.
+ */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import { mayDeletedPodHaveReleasedLock, type LockLossCircumstances } from '../circumstances.ts';
 import type { LockLossCause } from '../evidence.ts';
@@ -45,21 +48,27 @@ import { gatherRemedyInputs, type ClusterLookupsForRemedy, type RemedyInputs } f
 
 export type { ClusterLookupsForRemedy } from './subject.ts';
 
-/** The key `remedy` of an incident in the JSON of `diagnose`. */
+/**
+ * The advice on how to prevent a lost lock, as it appears under the key `remedy` of an incident in the JSON output of `lockwarden
+ * diagnose`.
+ */
 export interface LockLossRemedy {
-  /** The advised durations of the election. Null if no longer ones are advised. */
+  /** The advised lease duration, renew deadline and retry period. Null if longer durations are not advised. */
   readonly durations: LeaderElectionDurations | null;
-  /** The durations in words, with the fault that they outlast; or else what to do instead. */
+  /**
+   * A few sentences that give the advised election durations and the fault that they outlast, or else say what to do instead of changing
+   * the durations.
+   */
   readonly summary: string | null;
-  /** The steps, in the order in which to take them. */
+  /** The steps that the user should take to prevent the loss of the lock, in order. */
   readonly steps: readonly RemedyStep[];
 }
 
 type Steps = readonly (RemedyStep | null)[];
 
 /**
- * LIMIT: with an early release, the retry period decides how long a failover takes. Without one the lease decides, and client-go's default
- * of 2 s needs half as many writes.
+ * LIMIT: the advised retry period is 1 s if lockwarden can release a dead holder's lock early, because the retry period then decides how
+ * long a failover takes. Otherwise the lease decides, and client-go's default of 2 s needs half as many writes.
  */
 const [releasedRetryMs, usualRetryMs] = [1_000, 2_000];
 
@@ -78,7 +87,10 @@ export function remedyForLockLoss(
   return { durations, summary, steps: [...steps, ...hints].filter((each) => each !== null) };
 }
 
-/** Neither durations nor an early release help if the holder's workload was removed, or if no pod can take the lock. */
+/**
+ * Whether no pod is going to take the lock, because the holder's workload was removed, its election is off, or its candidates fail. Neither
+ * longer durations nor an early release of the lock would help then.
+ */
 function hasNoSuccessor(
   cause: LockLossCause,
   around: LockLossCircumstances,
@@ -126,7 +138,8 @@ function planFor(
   if (program !== null && Object.keys(program.settings).length === 0)
     return { durations, summary, steps: [stepForHardCodedDurations(program, subject)] };
   const bounds = stepToRaisePolicyLeaseLimit(subject, durations.leaseMs);
-  // The policy comes before the settings, so that the long lease is never without it.
+  // The policy for releasing a dead holder's lock early is applied before the durations are raised, so that the long lease is never in
+  // force without that policy.
   const steps = [
     slowerFailoverWarningStep(subject, prospect, durations),
     stepToApplyEarlyReleasePolicy(subject, prospect, durations),
@@ -138,7 +151,10 @@ function planFor(
   return { durations, summary, steps };
 }
 
-/** The steps that may still be missing if the durations are long enough already. */
+/**
+ * Returns the advice that remains if the election durations are long enough already: a policy that releases a dead holder's lock early, and
+ * a more patient liveness probe.
+ */
 function remainingSteps(subject: RemedyInputs, prospect: EarlyLockReleasePrediction): Steps {
   const { deployed, program, around } = subject;
   const durations = presentOf(subject);
@@ -164,13 +180,17 @@ const faults: readonly LockLossCause[] = [
   'Unknown',
 ];
 
-/** Whether renewals failed or were late, for a reason that may pass by itself. */
+/**
+ * Whether the holder's renewals failed or were late for a reason that may pass by itself, so that longer election durations could have
+ * saved the lock.
+ */
 function wasFault(cause: LockLossCause, around: LockLossCircumstances): boolean {
   const { loss, end } = around;
   const failure = mostInformativeFailedRequest(around);
   if (!faults.includes(cause) || loss.ending === 'waiting' || loss.client === electionLibraryWithoutDurations)
     return false;
-  // A part of a log may begin after its process took the lock. A candidate's write gets half the deadline too.
+  // Longer durations can help a process that seems to be only a failing candidate: a partial log may begin after the process took the lock,
+  // and a candidate's write also times out after half the renew deadline.
   if (loss.ending === 'blocked') {
     const mayHelp = loss.isCandidate !== true || failure?.isAfterRead === true;
     return mayHelp && failure !== null && isTransientFailure(failure) && failure.error !== 'unauthorized';
@@ -183,7 +203,10 @@ function wasFault(cause: LockLossCause, around: LockLossCircumstances): boolean 
     : !wasContainerKilledBySignal(end) && end.exitCode !== 0;
 }
 
-/** The condition under which longer durations help, if the evidence does not show that a leader tried to renew. */
+/**
+ * Returns a caveat of the form "This helps only if …" for the advised longer durations, if the evidence does not show that a leader tried
+ * to renew; otherwise null.
+ */
 function doubtAbout(cause: LockLossCause, around: LockLossCircumstances): string | null {
   const { loss, failures, end } = around;
   if (loss.ending === 'blocked')
@@ -198,7 +221,8 @@ function doubtAbout(cause: LockLossCause, around: LockLossCircumstances): string
 
 function podSteps({ deployed, program, around }: RemedyInputs, durations: LeaderElectionDurations): Steps {
   if (deployed === null) return [];
-  // A standby that runs shows that the probe does not depend on leading.
+  // The warning about probes is left out if a standby pod is ready, because that shows that the probes also pass in a pod that does not
+  // lead.
   const hasStandby = (deployed.workload?.object.status?.readyReplicas ?? 0) > 1;
   return [
     hasStandby
@@ -215,8 +239,8 @@ function cpuStep(cause: LockLossCause, { deployed, around }: RemedyInputs): Reme
 }
 
 /**
- * The advice to restart a program that neither exits nor rejoins the election after its client has given up. The other programs log that
- * they exit.
+ * Returns the advice to restart a program that seems neither to have exited nor to have rejoined the election after client-go gave up the
+ * lock. Programs that do exit say so in their logs.
  */
 function idleStep({ around: { loss, end }, program }: RemedyInputs): RemedyStep | null {
   if (loss.gaveUpMs === null || loss.next !== null || end !== null || loss.client !== 'client-go')
@@ -229,16 +253,20 @@ function idleStep({ around: { loss, end }, program }: RemedyInputs): RemedyStep 
 
 const ends: readonly LockLossCause[] = ['Crashed', 'OutOfMemory', 'ProbeFailed', 'PodDeleted'];
 
-/** The remedy if the leader's process has ended, or no candidate lives long enough. Only the wait for the next leader can be shortened. */
+/**
+ * Returns the advice for a lock that was lost because the leader's process ended, or because no candidate lives long enough to win. Longer
+ * durations do not help then; only the wait for the next leader can be shortened.
+ */
 function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRemedy | null {
   const { around, deployed } = subject;
   const { loss, leaseMs, end } = around;
   const isVacant = loss.next === null && loss.vacantMs !== null;
-  // A single restart does not show that a probe kills each new process.
+  // A probe is suspected only after several restarts of the container, because a single restart does not show that the probe kills each new
+  // process.
   const wasProbed = end === null ? cause === 'ProbeFailed' : end.restarts > 1 && end.reason !== 'OOMKilled';
   const hasWaited =
     ends.includes(cause) && loss.releasedMs === null && !mayDeletedPodHaveReleasedLock(around);
-  // No release helps a candidate whose requests fail.
+  // An early release of the lock is not advised if the candidates' requests fail, because they could not take the released lock either.
   const release = hasWaited && !around.isBlocked ? releaseAfterEnd(cause, subject) : null;
   const steps = [
     deployed && wasProbed && isVacant ? probeKillsWaitingCandidateHint(deployed, leaseMs, true) : null,
@@ -251,7 +279,10 @@ function remedyAfterEnd(cause: LockLossCause, subject: RemedyInputs): LockLossRe
   return steps.length === 0 ? null : { durations: null, summary, steps };
 }
 
-/** The step that applies a policy for early releases. Null if it would not have freed the lock after this kind of crash or deletion. */
+/**
+ * Returns the advice to apply a policy under which lockwarden releases a dead holder's lock early. Null if that policy would not have
+ * released the lock after this kind of crash or pod deletion.
+ */
 function releaseAfterEnd(cause: LockLossCause, subject: RemedyInputs): RemedyStep | null {
   const prospect = predictEarlyLockRelease(subject);
   const mayReturn = prospect.kind === 'released' && prospect.end === 'pod' && cause !== 'PodDeleted';

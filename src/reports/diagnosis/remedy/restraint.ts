@@ -1,4 +1,7 @@
-/** The reasons not to lengthen a lease: it would do harm, the program does not need it, or it is long enough. Pure. */
+/**
+ * Finds the reasons not to advise a longer lease: the longer lease would do harm, the program does not need it, or the current lease is
+ * long enough. Pure.
+ */
 import { formatDurationInSeconds } from '../../../core/message.ts';
 import {
   identityContainsNodeName,
@@ -19,12 +22,15 @@ import type { RemedyInputs } from './subject.ts';
 
 const leave = 'Leave the durations as they are.';
 /**
- * LIMIT: a deadline of 1.2 times the fault is enough, although a remedy advises 1.5, because sources date the same fault some seconds
- * apart.
+ * LIMIT: a renew deadline that the user has already raised is accepted from 1.2 times the fault's length, although 1.5 times is advised,
+ * because different sources measure the same fault some seconds apart.
  */
 const leastMargin = 1.2;
 
-/** Why longer durations would do harm after this loss; null if nothing points to a freeze, or a fence rejects late writes. */
+/**
+ * Returns the warning that a longer renew deadline would prolong a split brain, if the leader may have lost its lock by being frozen. Null
+ * if nothing points to a freeze, or if a fence rejects a former leader's writes.
+ */
 export function whyLongerLeaseRisksSplitBrain(
   cause: LockLossCause,
   { around, live }: RemedyInputs,
@@ -41,7 +47,10 @@ export function whyLongerLeaseRisksSplitBrain(
     : null;
 }
 
-/** Why this program is better off without the `needed` durations; null if it is not. */
+/**
+ * Returns the reason why this program should keep its short lease instead of the `needed` durations: a long lease harms the program, or the
+ * program survives a lost lock anyway. Null if there is no such reason.
+ */
 export function whyProgramShouldKeepShortLease(
   subject: RemedyInputs,
   needed: LeaderElectionDurations,
@@ -61,7 +70,8 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   if (end !== null && end.container === (loss.container ?? end.container)) return false;
   if (loss.hasStoodAgain === true) return true;
   const { holder, next } = loss;
-  // The same identity leads again. It is the same process if it has a UUID, or if its pod has not restarted.
+  // If the same identity leads again, the process has survived only if the identity contains a UUID, which a restart would change, or if
+  // the pod has not restarted.
   return (
     holder !== null &&
     holder === next?.holder &&
@@ -69,14 +79,17 @@ function hasStoodAgain({ around: { loss, end, ranUntilMs } }: RemedyInputs): boo
   );
 }
 
-/** Whether the workload got a longer lease or deadline after the loss. */
+/** Whether the workload's lease duration or renew deadline has been raised since the lock was lost. */
 export function wereDurationsRaisedSinceLoss({ past, present }: RemedyInputs): boolean {
   return (['leaseMs', 'renewDeadlineMs'] as const).some(
     (key) => (present[key] ?? 0) > (past[key] ?? Infinity),
   );
 }
 
-/** The renew deadline that the program has now. A lock does not store it, so it may be an estimate. */
+/**
+ * Returns the renew deadline that the program currently uses. A lock object does not store the deadline, so the result is an estimate
+ * unless a flag or variable sets it.
+ */
 export function currentRenewDeadlineMs(subject: RemedyInputs): number {
   const { present, settings, program, around } = subject;
   if (present.renewDeadlineMs !== undefined) return present.renewDeadlineMs;
@@ -89,8 +102,9 @@ export function currentRenewDeadlineMs(subject: RemedyInputs): number {
 }
 
 /**
- * Why the present durations are long enough; null if they are not. The estimate of a fault changes as its evidence expires, and a leader
- * that gives up has always met a fault as long as its deadline. Neither may make a remedy grow.
+ * Returns the explanation that the current election durations are long enough; null if they are not. The check is lenient, so that repeated
+ * diagnoses do not advise ever longer durations: the estimate of a fault changes as its evidence expires, and a leader that gave up has
+ * always met a fault as long as its deadline.
  */
 export function whyCurrentDurationsSuffice(
   subject: RemedyInputs,
@@ -116,7 +130,10 @@ export function whyCurrentDurationsSuffice(
   ]);
 }
 
-/** A warning for an unknown program that is tied to its node; null for the others. */
+/**
+ * Returns a warning against a longer lease for an unrecognised program that is tied to its node, such as a DaemonSet, whose lock may move
+ * an address or a volume. Null for any other program.
+ */
 export function nodeBoundLeaderWarning(
   { program, deployed, around, live }: RemedyInputs,
   leaseMs: number,

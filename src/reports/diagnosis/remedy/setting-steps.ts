@@ -1,4 +1,4 @@
-/** Says where and how to set the durations of a program. Pure. */
+/** Builds the advice on where and how to set a program's lease duration, renew deadline and retry period. Pure. */
 import { joinAsEnglishList } from '../../../text/print/words.ts';
 import { adviceWhereToEditWorkload } from './deployed.ts';
 import type { LeaderElectionDurations } from './durations.ts';
@@ -14,7 +14,10 @@ import {
 import { buildRemedyStep, type RemedyStep } from './step.ts';
 import type { RemedyInputs } from './subject.ts';
 
-/** The step that sets the durations. Without `mayPatch` it has no command, because the user has something to decide first. */
+/**
+ * Returns the advice that tells the user how to set the advised election durations. If `mayPatch` is false, the advice has no kubectl
+ * command, because the user must decide something first.
+ */
 export function stepToSetElectionDurations(
   subject: RemedyInputs,
   durations: LeaderElectionDurations,
@@ -23,7 +26,8 @@ export function stepToSetElectionDurations(
   const { program, deployed, settings, around } = subject;
   const changes = settingChangesForDurations(durations, settings, program);
   const place = deployed && adviceWhereToEditWorkload(deployed);
-  // To set only the lease or only the renew deadline helps nothing, or keeps the program from starting.
+  // No command is offered unless the settings for both the lease duration and the renew deadline are known. Changing only one of them does
+  // not help, or keeps the program from starting.
   if (program === null && (settings.leaseMs === undefined || settings.renewDeadlineMs === undefined))
     return buildRemedyStep([
       `Look for these durations in the program’s --help or chart, and keep any that is longer already. They are called ${durationOptionNamesOfLibrary(around.loss.client)}.`,
@@ -83,7 +87,10 @@ function placeOfSettings({ program, deployed, settings }: RemedyInputs): string 
   );
 }
 
-/** The step that says where the durations are set, for a user who has a reason to change them against the advice. */
+/**
+ * Returns the advice that names the settings of the program's election durations, for a user who wants to raise the durations although the
+ * diagnosis advises against it.
+ */
 export function stepNamingDurationSettings(subject: RemedyInputs): RemedyStep | null {
   const names = Object.values(subject.program?.settings ?? {});
   if (names.length === 0) return null;
@@ -92,7 +99,10 @@ export function stepNamingDurationSettings(subject: RemedyInputs): RemedyStep | 
   ]);
 }
 
-/** The step for a program whose durations cannot be configured. */
+/**
+ * Returns the advice for a program whose election durations are hard-coded: ask its maintainers for settings, and until then add a replica
+ * or turn the election off.
+ */
 export function stepForHardCodedDurations(
   program: KnownProgramElectionSettings,
   { deployed }: RemedyInputs,

@@ -1,4 +1,7 @@
-/** Reads the durations of an election from the flags and variables of a container, and says how to change them. Pure. */
+/**
+ * Reads the lease duration, renew deadline and retry period from a container's flags and environment variables, and builds the commands
+ * that change them. Pure.
+ */
 import type { Container, Pod } from '../../../api-server/objects.ts';
 import { parseDurationToMs } from '../../../policy/duration.ts';
 import { quoteForShell } from '../../../text/print/shell.ts';
@@ -11,11 +14,14 @@ import {
 import type { LeaderElectionDurations } from './durations.ts';
 import type { KnownProgramElectionSettings, DurationUnit } from './programs.ts';
 
-/** A flag or a variable of a container. */
+/** A command-line flag or an environment variable of a container, with its value. */
 export interface ContainerFlagOrEnvVar {
   readonly name: string;
   readonly value: string;
-  /** Where a flag's value is in `command` or `args`. One entry there may be a whole shell script. */
+  /**
+   * The position of the flag's value in the container's `command` or `args`: the JSON Patch path of the element, its text, and the offset
+   * in that text. The offset is needed because one element may be a whole shell script.
+   */
   readonly word?: { readonly path: string; readonly text: string; readonly offset: number };
 }
 
@@ -60,8 +66,8 @@ const meanings: Readonly<Record<keyof LeaderElectionDurations, RegExp>> = {
 const election = /leader|(?<!s)elect/i;
 
 /**
- * Whether a flag or variable sets the duration `key`. A program has other leases and retries too, so the name must mention the election, or
- * say nothing else.
+ * Whether the name of a flag or variable suggests that it sets the election duration `key`. A program has other leases and retries too, so
+ * the name must either mention leader election or contain nothing but the duration's name.
  */
 function means(key: keyof LeaderElectionDurations, name: string): boolean {
   const letters = name.toLowerCase().replaceAll(/[^a-z]/g, '');
@@ -69,7 +75,10 @@ function means(key: keyof LeaderElectionDurations, name: string): boolean {
   return rest !== letters && (election.test(name) || /^(?:lease)?(?:seconds|ms)?$/.test(rest));
 }
 
-/** The flags and variables that set the durations of the election. The last one counts, and a flag beats a variable. */
+/**
+ * Finds the container's flags and environment variables that set the lease duration, renew deadline and retry period. The last occurrence
+ * counts, and a flag overrides a variable.
+ */
 export function findElectionDurationSettings(
   container: Container | null | undefined,
   program: KnownProgramElectionSettings | null,
@@ -88,8 +97,8 @@ function lastOfEach(
 }
 
 /**
- * Guesses the settings of an unknown program from their names. A plain name such as `--retry-period` may pace the program's work, which a
- * remedy must not change.
+ * Guesses from their names which flags and variables set the election durations of an unrecognised program. A generic name such as
+ * `--retry-period` is treated with caution: it may pace the program's other work, which the advice must not change.
  */
 function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDurationFlagsOrEnvVars {
   const named = keys.filter((key) => all.some(({ name }) => means(key, name) && election.test(name)));
@@ -100,14 +109,18 @@ function guessedSettings(all: readonly ContainerFlagOrEnvVar[]): ElectionDuratio
     (key, each) =>
       means(key, each.name) && unitOf(each) !== null && (election.test(each.name) || mayBePlain(key)),
   );
-  // No elector starts with a retry period that is as long as its renew deadline.
+  // A guessed retry period that is not shorter than the renew deadline is discarded as an unrelated setting, because no election library
+  // would start with it.
   const { retryPeriodMs = 0, renewDeadlineMs = Infinity } = parseConfiguredElectionDurations(settings);
   return retryPeriodMs < renewDeadlineMs
     ? settings
     : Object.fromEntries(Object.entries(settings).filter(([key]) => key !== 'retryPeriodMs'));
 }
 
-/** The name of the only container whose flags or variables mention an election. */
+/**
+ * Returns the name of the pod's container whose flags or environment variables mention leader election; undefined unless exactly one
+ * container does.
+ */
 export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   const elects = (container: Container): boolean =>
     [...envVarsOfContainer(container), ...commandLineFlagsOfContainer(container)].some(
@@ -117,7 +130,10 @@ export function nameOfContainerRunningElection(pod: Pod): string | undefined {
   return others.length > 0 ? undefined : only?.name;
 }
 
-/** The unit of a setting's value. Null for a value that the pod takes from elsewhere, such as a ConfigMap. */
+/**
+ * Infers whether the value of a flag or variable is a Go duration, seconds or milliseconds. Null for any other value, such as a value that
+ * the pod takes from a ConfigMap.
+ */
 function unitOf({ name, value }: ContainerFlagOrEnvVar): DurationUnit | null {
   if (parseDurationToMs(value) !== null) return 'duration';
   if (!/^\d+$/.test(value)) return null;
@@ -143,7 +159,10 @@ export interface FlagOrEnvVarChange {
   readonly present: ContainerFlagOrEnvVar | undefined;
 }
 
-/** The settings to change for the given durations. Only names that the container or the table of programs has are used. */
+/**
+ * Returns the flags and variables to set, with their new values, to give a program the advised election durations. A setting is included
+ * only if the container already has it or programs.ts lists it for this program.
+ */
 export function settingChangesForDurations(
   durations: LeaderElectionDurations,
   settings: ElectionDurationFlagsOrEnvVars,
@@ -160,7 +179,9 @@ export function settingChangesForDurations(
   });
 }
 
-/** The commands that make the changes; null if they must be made by hand. */
+/**
+ * Returns the kubectl commands that change the container's flags and environment variables; null if the user must make the changes by hand.
+ */
 export function kubectlCommandsToChangeSettings(
   deployed: CandidateWorkloadAndContainer,
   changes: readonly FlagOrEnvVarChange[],
@@ -185,7 +206,8 @@ function flagChanges(
 ): readonly ContainerJsonPatchOperation[] | null {
   const words = new Map<string, string>();
   const added: string[] = [];
-  // Values are replaced from the end of each argument, so that the offsets before them stay valid.
+  // If one argument contains several flags, their values are replaced from last to first, so that the offsets of the earlier values stay
+  // valid.
   const offsetOf = ({ present }: FlagOrEnvVarChange): number => present?.word?.offset ?? 0;
   for (const { name, value, present } of flags.toSorted((a, b) => offsetOf(b) - offsetOf(a))) {
     if (present?.word === undefined) added.push(`${name}=${value}`);
@@ -195,7 +217,8 @@ function flagChanges(
       words.set(path, `${word.slice(0, offset)}${value}${word.slice(offset + present.value.length)}`);
     }
   }
-  // A new flag works only beside other flags: a shell would swallow it, and a first argument would replace those of the image.
+  // A new flag is appended only to a list that already has flags. After a shell script the shell would swallow the flag, and as the first
+  // argument it would replace the image's default arguments.
   const list = container?.args?.length ? 'args' : 'command';
   const isBesideFlags = container?.[list]?.some((word) => /^--[\w.-]+(?:=|$)/.test(word)) ?? false;
   if (added.length > 0 && !isBesideFlags) return null;

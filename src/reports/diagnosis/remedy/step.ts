@@ -1,15 +1,15 @@
-/** One step of a remedy. */
+/** Builds one step of the advice that `lockwarden diagnose` gives for preventing a lost lock. */
 
-/** A text for people, and the command that takes the step. */
+/** One step of the advice for preventing a lost lock: an explanation for the user, and optionally a command that carries the step out. */
 export interface RemedyStep {
   readonly text: string;
-  /** A command for a POSIX shell. It may have several lines. */
+  /** The POSIX shell command that carries out this step of the advice, possibly on several lines; null if the user must act by hand. */
   readonly command: string | null;
 }
 
 type Sentences = readonly (string | false | null | undefined)[];
 
-/** Joins the sentences that apply. */
+/** Joins sentences into one text, skipping the elements that are false, null or undefined. */
 export function joinApplicableSentences(sentences: Sentences): string {
   return sentences.filter((each) => typeof each === 'string').join(' ');
 }

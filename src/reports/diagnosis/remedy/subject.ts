@@ -1,4 +1,7 @@
-/** Gathers what a remedy depends on: the program, how it is deployed, and its durations then and now. Pure. */
+/**
+ * Gathers the inputs for the advice on preventing a lost lock: which program it is, how the program is deployed, and its election durations
+ * at the time of the loss and at present. Pure.
+ */
 import type { Container } from '../../../api-server/objects.ts';
 import type { PodRef } from '../../../core/facts.ts';
 import { releasedLeaseDurationMs, type LockKind, type LockState } from '../../../core/lock.ts';
@@ -22,46 +25,52 @@ import {
   type ElectionDurationFlagsOrEnvVars,
 } from './settings.ts';
 
-/** The conditions for early releases in one namespace. */
+/**
+ * The state of a namespace that decides whether lockwarden can release a dead holder's lock there before the lease expires: the policies,
+ * and lockwarden's permissions.
+ */
 export interface EarlyReleasePrerequisites {
   readonly policies: PolicyStore;
-  /** Why lockwarden releases nothing there at present. */
+  /** The reason why lockwarden currently releases no dead holder's lock in the namespace; null if nothing prevents such releases. */
   readonly obstacle: string | null;
-  /** Whether lockwarden has reported that it may not patch Leases in the namespace. */
+  /** Whether lockwarden has reported that it lacks permission to patch Leases in the namespace. */
   readonly lacksPermission: boolean;
   readonly hasRoleBinding: boolean;
 }
 
-/** A lock as the cluster has it now. */
+/** The current state of a lock in the cluster, with its holder's pod and the policies that decide about releasing the lock early. */
 export interface CurrentLockInCluster {
   readonly state: LockState;
   readonly olderKind: LockKind | null;
-  /** The pod of the present holder. `isSeen`: lockwarden knows it as the holder. */
+  /** The pod of the lock's current holder. `isSeen` means that lockwarden itself knows this pod to be the holder. */
   readonly holder: {
     readonly pod: PodRef;
     readonly report: PodProcessStatus;
     readonly isSeen: boolean;
   } | null;
-  /** Null if the user may not read the policies. */
+  /**
+   * The policies and permissions that decide whether lockwarden can release this lock early; null if the user lacks permission to read the
+   * policies.
+   */
   readonly setup: EarlyReleasePrerequisites | null;
   /** Whether a fence is known to reject the writes of the lock's former holders. */
   readonly isFenced: boolean;
 }
 
-/** Looks up in a cluster what a remedy needs to know: the candidate's pod and workload, and the lock as it is now. */
+/** The lookups in a cluster that the advice for a lost lock needs: the candidate's pod and workload, and the current state of the lock. */
 export interface ClusterLookupsForRemedy {
   readonly ownNamespace: string;
   readonly candidateOf: (loss: LockLoss) => CandidatePodWithWorkload | null;
-  /** The lease that a lock has now. */
+  /** Returns the lease duration that a lock currently has in the cluster; null if it is not known. */
   readonly leaseMsOf: (lock: string) => number | null;
   readonly liveLockOf?: (loss: LockLoss) => CurrentLockInCluster | null;
-  /** Whether an audit log shows that the holder went on working after this loss. */
+  /** Whether an audit log shows that the holder's pod kept doing a leader's work after it lost the lock. */
   readonly hasWorkedOn?: (loss: LockLoss) => boolean;
-  /** Whether the pods that should stand for a lock run without an election. */
+  /** Whether the pods that should compete for a lock run with leader election turned off. */
   readonly isElectionOff?: (lock: string) => boolean;
 }
 
-/** Everything that the remedy for one loss depends on. */
+/** All inputs from which the advice for one lost lock is built: the evidence, the program, its workload, and its election durations. */
 export interface RemedyInputs {
   readonly around: LockLossCircumstances;
   readonly ownNamespace: string;
@@ -69,12 +78,18 @@ export interface RemedyInputs {
   readonly program: KnownProgramElectionSettings | null;
   readonly settings: ElectionDurationFlagsOrEnvVars;
   readonly live: CurrentLockInCluster | null;
-  /** The durations at the time of the loss. The workload may have been changed since, as by this very remedy. */
+  /**
+   * The election durations at the time when the lock was lost. The workload may have been changed since, for example by a user who followed
+   * the advice of an earlier diagnosis.
+   */
   readonly past: Partial<LeaderElectionDurations>;
   readonly present: Partial<LeaderElectionDurations>;
 }
 
-/** SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go */
+/**
+ * OpenShift's default lease duration, which is assumed for locks in OpenShift's namespaces if the evidence has no duration.
+ * SOURCE: https://github.com/openshift/library-go/blob/master/pkg/config/leaderelection/leaderelection.go
+ */
 const openShiftDurations = { leaseMs: 137_000 };
 
 export function gatherRemedyInputs(

@@ -1,4 +1,7 @@
-/** Describes a time in which two pods worked at once: its evidence, and its cure. Pure. */
+/**
+ * Describes for the user a period in which an audit log shows two pods doing a leader's work at once, with the evidence and the advice.
+ * Pure.
+ */
 import { parseLockRef } from '../../../core/lock.ts';
 import {
   workloadHolderIdentityPattern,
@@ -12,11 +15,13 @@ import { truncatedIdentity } from '../evidence.ts';
 import type { ConcurrentPodWritesPeriod, ConcurrentPodWritesCause } from './overlaps.ts';
 import type { LeadershipTermOfPod } from './role.ts';
 
-/** A time in which two pods worked at once, as the JSON of `diagnose` has it. Times are RFC 3339. */
+/**
+ * A period in which two pods did a leader's work at once, as it appears in the JSON output of `lockwarden diagnose`. Times are RFC 3339.
+ */
 export interface ConcurrentPodWritesReport {
   readonly cause: ConcurrentPodWritesCause['cause'];
   readonly isTwoLeaders: boolean;
-  /** Whether a fence has rejected every change that a former holder tried after its term. */
+  /** Whether a fence rejected every change that the former holder attempted after it lost the lock. */
   readonly isFenced: boolean;
   readonly user: string;
   readonly pods: readonly string[];
@@ -28,7 +33,10 @@ export interface ConcurrentPodWritesReport {
   readonly advice: string;
 }
 
-/** Puts an overlap into words. `hasLeases` tells whether the audit log has a write to any Lease. */
+/**
+ * Builds the report, with evidence and advice, for a period in which two pods did a leader's work at once. `hasLeases` tells whether the
+ * audit log contains a write to any Lease.
+ */
 export function describeConcurrentPodWrites(
   overlap: ConcurrentPodWritesPeriod,
   hasLeases: boolean,
@@ -55,7 +63,10 @@ function isFenced({ late }: ConcurrentPodWritesPeriod): boolean {
   return late.rejected > 0 && late.stored === 0;
 }
 
-/** Why the log may hide an election; null if it would show one. */
+/**
+ * Returns the evidence and advice for the case that the pods may have a leader election which the audit log cannot show, as when its policy
+ * omits Leases. Null if the audit log would show an election.
+ */
 function doubtOf(
   { writer }: ConcurrentPodWritesPeriod,
   hasLeases: boolean,
@@ -153,12 +164,15 @@ function adviceOf(overlap: ConcurrentPodWritesPeriod): string {
   }
 }
 
-/** Whether two terms have the same identity. A fence cannot tell their pods apart. */
+/** Whether the holders of two leadership terms used the same identity. If so, a fence cannot tell their pods apart. */
 function haveOneIdentity(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
   return a.record !== null && a.record.holder === b.record?.holder;
 }
 
-/** The sentence that advises a fence; empty if none would help. It names `fence suggest` only for a lock that this command accepts. */
+/**
+ * Returns the sentence that advises the user to add a fence; empty if no fence would help. The sentence names `lockwarden fence suggest`
+ * only for a lock that this command accepts.
+ */
 function fenceFor(
   term: LeadershipTermOfPod,
   { writer: { fencedMs }, impersonated, hasSeveralLocks }: ConcurrentPodWritesPeriod,

@@ -1,7 +1,7 @@
 /**
- * Finds the times in which two pods worked at once. The signs are that pods of one ServiceAccount wrote the same object in turn, and that
- * a former holder still wrote. The locks tell the cause. Some programs write from all replicas on purpose, so the signs alone never mean
- * two leaders. Pure.
+ * Finds in an audit log the periods in which two pods did a leader's work at once: pods of one ServiceAccount wrote the same object in
+ * turn, or a former holder kept writing. The history of their locks then tells the cause. Some programs write from all replicas on purpose,
+ * so such writes alone never count as two leaders. Pure.
  */
 import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
 import { describeResource } from '../../../enforcement/fence/resources.ts';
@@ -14,7 +14,10 @@ import { usualDeadlineMs } from '../timing.ts';
 import { LockLikeObjectDetector } from './possible-locks.ts';
 import type { PodRequestInAuditLog, LeadershipTermOfPod, PodElectionRole } from './role.ts';
 
-/** A cause, with the terms that show it. `Unknown`: the pods patch one Lease of unknown content. */
+/**
+ * The reason why two pods wrote the same objects at once, with the leadership terms that prove it. The cause is `Unknown` if the pods take
+ * turns in patching one Lease whose content the audit log lacks.
+ */
 export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
   | {
       readonly cause: 'FormerLeader' | 'TwoLocks' | 'SharedIdentity';
@@ -26,35 +29,46 @@ export type ConcurrentPodWritesCause = { readonly isTwoLeaders: boolean } & (
 
 export interface ConcurrentPodWritesPeriod {
   readonly writer: UserWritesInAuditLog;
-  /** The first sign of two leaders, or else the first sign. */
+  /** The reason why the pods wrote at once: the first reason found that proves two leaders, or else the first reason found. */
   sign: ConcurrentPodWritesCause;
-  /** `NAMESPACE/NAME`. The pods of `sign` come first. */
+  /** The pods that wrote at once, as `NAMESPACE/NAME`. The pods that prove the reported cause come first. */
   pods: readonly string[];
   objects: readonly string[];
   readonly fromMs: number;
   toMs: number;
   turns: number;
-  /** The writes of pods after their terms: those that were stored, those that a fence rejected, and the updates that it let pass. */
+  /**
+   * Counts the writes that pods made after they lost the lock: writes that were stored, writes that a fence rejected, and updates that a
+   * fence let pass, presumably because they changed nothing.
+   */
   readonly late: Record<'stored' | 'rejected' | 'unchanged', number>;
-  /** A user that a pod impersonated for these writes. */
+  /** The user that one of the pods impersonated when it made the concurrent writes; null if no pod impersonated a user. */
   impersonated: string | null;
-  /** Whether the pods' workload holds more than one Lease. */
+  /** Whether the workload of the concurrently writing pods holds more than one lock. */
   readonly hasSeveralLocks: boolean;
   isReported: boolean;
 }
 
-/** What the audit log shows of one user's writes. */
+/** A summary of one Kubernetes user's writes in an audit log: the locks and the other resources that the user wrote. */
 export interface UserWritesInAuditLog {
   readonly user: string;
   locks: readonly string[];
-  /** The objects that may be the user's locks. They are followed only as long as the user has written no known lock. */
+  /**
+   * Tracks the objects that this user writes in the manner of a lock, but whose content the audit log lacks. The tracking stops once the
+   * user has written a known lock.
+   */
   readonly possibleLocks: LockLikeObjectDetector;
-  /** The number of the user's stored writes to objects other than locks, if their tokens name a pod. */
+  /**
+   * The number of this user's stored writes to objects other than locks. Only writes whose ServiceAccount token names a pod are counted.
+   */
   writes: number;
   hasPodNames: boolean;
-  /** When a fence last rejected one of its writes. */
+  /** When a fence last rejected a write of this user; null if no fence has. */
   fencedMs: number | null;
-  /** For each resource, whether a holder wrote it, and whether a standby did. */
+  /**
+   * For each API resource that this user wrote, whether a pod wrote it while holding a lock, and whether a pod wrote it while being a
+   * standby.
+   */
   readonly resources: Map<string, WrittenBy>;
 }
 
@@ -67,7 +81,7 @@ interface Write {
   readonly isLate: boolean;
 }
 
-/** A write that is being compared, with all that is known of it. */
+/** The audited write that is being compared with other pods' writes, with its user, its request, and the pod's role in the election. */
 interface Work extends Write {
   readonly writer: UserWritesInAuditLog;
   readonly request: PodRequestInAuditLog;
@@ -76,23 +90,35 @@ interface Work extends Write {
 }
 
 interface WrittenObject extends WrittenBy {
-  /** The last write of each pod, oldest first. */
+  /** The most recent write of each pod to this object, oldest first. */
   writes: readonly Write[];
   turns: Partial<Record<ConcurrentPodWritesCause['cause'], number>>;
 }
 
-/** LIMIT: most controllers go over their objects at least this often. */
+/**
+ * LIMIT: two pods' writes count as concurrent work only if they are less than ten minutes apart. Most controllers reconcile their objects
+ * at least that often.
+ */
 const pauseMaxMs = 600_000;
-/** LIMIT: pods that start or stop together may write in turn once or twice. */
+/**
+ * LIMIT: pods are reported only after they have taken three turns in writing, because pods that start or stop together may write in turn
+ * once or twice.
+ */
 const turnsMin = 3;
-/** LIMIT: about 50 MiB in all. */
+/** LIMIT: the numbers of objects, users and periods of concurrent writes that are remembered. Together they take about 50 MiB. */
 const [objectsMax, writersMax, overlapsMax] = [50_000, 10_000, 2_000];
-/** LIMIT: more replicas than elections have, and more resources than most operators write. */
+/**
+ * LIMIT: lists of pods or locks keep 16 elements, more than an election has replicas. For each user, 64 API resources are remembered, more
+ * than most operators write.
+ */
 const [podsMax, resourcesMax] = [16, 64];
-/** LIMIT: enough names to recognise the work. */
+/** LIMIT: a report of concurrent writes names three of the written objects, enough for the user to recognise the work. */
 const objectsNamed = 3;
 
-/** Matches the writes that are not a leader's work: every candidate writes Leases and Events, and the other requests store nothing. */
+/**
+ * Matches the API resources whose writes are not a leader's work: every candidate writes Leases and Events, and requests such as
+ * TokenReviews or exec store nothing.
+ */
 const noWork =
   /^(coordination|events|authentication|authorization)\.k8s\.io\/|^\/events\/|\/(token|exec|attach|portforward|proxy)$/;
 
@@ -107,19 +133,20 @@ export function mayBeLeaderOnlyWrite(
 export class ConcurrentPodWritesDetector {
   readonly found: ConcurrentPodWritesPeriod[] = [];
   readonly writers = new Map<string, UserWritesInAuditLog>();
-  /** Whether a limit on memory may have hidden something. */
+  /** Whether concurrent writes may have been missed, because a limit on memory forced the detector to forget users, objects or findings. */
   isCut = false;
   readonly #objects = new Map<string, WrittenObject>();
   readonly #latest = new Map<string, ConcurrentPodWritesPeriod>();
 
-  /** Takes the requests in time order. */
+  /** Examines one request from the audit log for concurrent work. Requests must be added in time order. */
   add(request: PodRequestInAuditLog, roleOf: () => PodElectionRole): void {
     const { pod, lock, target, result, arrivedMs: atMs } = request;
     if (!request.isWrite || request.isDryRun || (result !== 'succeeded' && result !== 'fenced')) return;
     if (lock === null && !mayBeLeaderOnlyWrite(target)) return;
     const writer = this.#writerOf(request);
     if (lock !== null) writer.locks = withItems(writer.locks, [lock], podsMax);
-    // A pod may write an object that is named after it, such as its own Pod, whether it leads or not.
+    // A write to an object that is named after the writing pod, such as its own Pod, is ignored, because a pod may make such writes whether
+    // it leads or not.
     if (lock !== null || pod === null || identityContainsPodName(target.name, pod.name)) return;
     const role = roleOf();
     const { held, lost } = role;
@@ -127,7 +154,8 @@ export class ConcurrentPodWritesDetector {
     const work = { pod, atMs, held, isLate: lost !== null, writer, request, role, objectName };
     if (result === 'fenced') writer.fencedMs = atMs;
     else writer.writes += 1;
-    // A fence lets the updates of a former holder pass only if they change nothing.
+    // Once a fence has rejected a former holder's write to a resource, its later successful updates are counted as no-ops, because a fence
+    // lets such updates pass only if they change nothing.
     const isUpdate = (request.verb === 'update' || request.verb === 'patch') && request.impersonated === null;
     if (lost !== null && result === 'fenced') this.#late(work, lost, 'rejected', false);
     else if (lost !== null && isUpdate && role.fencedMs > lost.term.endedMs)
@@ -135,7 +163,10 @@ export class ConcurrentPodWritesDetector {
     else if (result === 'succeeded') this.#worked(work);
   }
 
-  /** Whether the pod that lost a lock went on with a leader's work. A loss is dated at the holder's last renewal, or a little beside it. */
+  /**
+   * Whether the audit log shows that the pod which lost a lock went on with a leader's work. The loss is matched to a term with some
+   * tolerance, because it is dated at or near the holder's last renewal.
+   */
   hasWorkedOn({ lock, atMs }: LockLoss): boolean {
     return this.found.some(
       ({ sign: { cause, terms, isTwoLeaders } }) =>
@@ -169,12 +200,14 @@ export class ConcurrentPodWritesDetector {
     const resourceName = describeResource(request.target.apiGroup, request.target.resource);
     const resource = writer.resources.get(resourceName) ?? { holder: false, standby: false };
     setInLruMap(writer.resources, resourceName, resource, resourcesMax);
-    // The sidecars of one pod share its token. Each may have its own election, and they work on the same objects.
+    // Writes are compared only within one program, because the sidecars of one pod share its token, may each have an election of their own,
+    // and work on the same objects.
     const object = this.#objectOf(`${writer.user} ${request.program} ${work.objectName}`, atMs);
     const other = request.target.name === '' ? null : takeTurn(object, { pod, atMs, held, isLate });
 
     if (lost !== null && !object.standby) {
-      // A container that has restarted as a standby is a former holder too, and may write when it starts.
+      // A former holder's write proves two leaders only if it is of a kind that only holders were seen to make. A container that restarted
+      // as a standby is a former holder too, and may write when it starts.
       const isLeadersWork = !resource.standby && (request.verb === 'create' ? resource : object).holder;
       this.#late(
         work,
@@ -186,13 +219,15 @@ export class ConcurrentPodWritesDetector {
     }
     for (const each of [resource, object]) {
       each.holder ||= held.length > 0;
-      // A holder that works on between the end of its lease and the takeover does not show what standbys write.
+      // Only a pod that has never led shows which objects standbys write. A holder that keeps working between the expiry of its lease and
+      // the takeover is no standby.
       each.standby ||= own.length === 0 && leader !== null && isKnownToLast(leader, atMs);
     }
     const sign = other === null || (other.isLate && !object.standby) ? null : signOfTurn(other, work);
     if (other === null || sign === null) return;
     const turns = (object.turns[sign.cause] = (object.turns[sign.cause] ?? 0) + 1);
-    // The other pod may have stopped right after its write, however late this one comes.
+    // The period of concurrent work is extended only to the other pod's write, because the other pod may have stopped right after that
+    // write.
     const overlap = this.#note(work, sign, [other.pod, pod], other.atMs);
     overlap.turns += 1;
     nameObject(overlap, work);
@@ -206,7 +241,8 @@ export class ConcurrentPodWritesDetector {
     isTwoLeaders: boolean,
   ): void {
     const terms = [lost.term, lost.successor] as const;
-    // If the pods held the lock together, neither took it from the other. One has stopped renewing, as when a policy rejects it.
+    // If the two pods held the lock together, the cause is a shared identity and not a takeover. One of the pods has merely stopped
+    // renewing, as when a policy rejects its renewals.
     const cause = areShared(...terms) ? 'SharedIdentity' : 'FormerLeader';
     if (cause === 'SharedIdentity' && !isTwoLeaders) return;
     const overlap = this.#note(
@@ -215,7 +251,8 @@ export class ConcurrentPodWritesDetector {
       terms.map(({ writer }) => writer),
       work.atMs,
     );
-    // The objects that a fence has protected are named only as long as no other was changed.
+    // The report names the objects whose changes a fence rejected only as long as the former holder has not succeeded in changing any
+    // object.
     if (fate === 'stored' && overlap.late.stored + overlap.turns === 0) overlap.objects = [];
     if (fate === 'stored' || overlap.late.stored === 0) nameObject(overlap, work);
     overlap.late[fate] += 1;
@@ -238,7 +275,8 @@ export class ConcurrentPodWritesDetector {
     const subjects = subjectsOf(sign);
     const key = [work.writer.user, sign.cause, ...subjects].join(' ');
     const last = this.#latest.get(key);
-    // Writes that may be on purpose go on for ever, so they are reported once.
+    // Concurrent writes that may be intended are reported only once, however long the pauses between them, because such writes go on for
+    // ever.
     const goesOn =
       last !== undefined && (atMs - last.toMs < pauseMaxMs || (last.isReported && subjects.length === 0));
     const overlap = goesOn ? last : overlapOf(work, sign, atMs);
@@ -259,7 +297,10 @@ export class ConcurrentPodWritesDetector {
   }
 }
 
-/** The parts of the key that tells overlaps with the same cause apart. Each lost term is an overlap of its own. */
+/**
+ * Returns the values that tell apart periods of concurrent work that have the same user and cause. Each term that a former leader lost is
+ * reported as a period of its own.
+ */
 function subjectsOf({ cause, terms, isTwoLeaders }: ConcurrentPodWritesCause): readonly (string | number)[] {
   if (cause === 'FormerLeader') return [terms[0].lock, terms[0].writer.id, terms[0].seenMs];
   return isTwoLeaders ? terms.map(({ lock }) => lock).sort() : [];
@@ -297,7 +338,10 @@ function nameObject(overlap: ConcurrentPodWritesPeriod, { objectName, request }:
   overlap.impersonated ??= request.impersonated;
 }
 
-/** Whether a term certainly lasted until `untilMs`. Without request bodies, the holder's last write may have been a release. */
+/**
+ * Whether a holder's term is certain to have lasted until `untilMs`. In an audit log without request bodies, the holder's last write may
+ * have been a release, so the term is certain only up to that write.
+ */
 function isKnownToLast({ record, renewedMs, endedMs }: LeadershipTermOfPod, untilMs: number): boolean {
   return untilMs <= (record === null ? renewedMs : endedMs);
 }
@@ -306,7 +350,10 @@ function areShared(a: LeadershipTermOfPod, b: LeadershipTermOfPod): boolean {
   return a.isShared && b.isShared && doLeadershipTermsOverlap(a, b);
 }
 
-/** Adds a write. If its pod has come back after another pod's write, returns that other write. */
+/**
+ * Records a pod's write to an object. If the pod had written the object before and another pod wrote it in between, returns that other
+ * pod's write; otherwise null.
+ */
 function takeTurn(object: WrittenObject, write: Write): Write | null {
   const recent = object.writes.filter(({ atMs }) => write.atMs - atMs < pauseMaxMs);
   const others = recent.filter(({ pod }) => pod.id !== write.pod.id);
@@ -317,8 +364,8 @@ function takeTurn(object: WrittenObject, write: Write): Write | null {
 }
 
 /**
- * Why two pods wrote one object in turn. Null if each wrote in its own term of one lock, as after a handover, or if it is too early to
- * tell.
+ * Returns the reason why two pods wrote one object in turn, such as a shared identity or two different locks. Null if each pod wrote during
+ * its own term of the same lock, as around a handover, or if it is too early to tell.
  */
 function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null {
   const common = first.held.flatMap((a) =>
@@ -334,7 +381,8 @@ function signOfTurn(first: Write, second: Work): ConcurrentPodWritesCause | null
   const leader = a ?? b ?? second.role.leader;
   if (leader === null && patched !== null) return { cause: 'Unknown', terms: [patched], isTwoLeaders: false };
   if (leader === null) return { cause: 'NoElection', terms: [], isTwoLeaders: false };
-  // Where a log begins, a pod may hold the lock too, and not have renewed it yet.
+  // Within the first lease of an audit log, a writing pod is not yet called a standby, because it may hold the lock too and not have
+  // renewed it yet.
   const isEarly = leader.fromMs === -Infinity && second.atMs - leader.seenMs < leader.leaseMs;
   return isEarly || !isKnownToLast(leader, second.atMs)
     ? null

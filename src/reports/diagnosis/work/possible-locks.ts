@@ -1,6 +1,6 @@
 /**
- * Finds the objects whose content the audit log lacks, and that are written like a lock: by one pod at a time, at a steady pace. A
- * ConfigMap with a program's status looks the same, so such an object never counts as a lock. Pure.
+ * Finds the objects that an audit log shows without content, but that are written like a lock: by one pod at a time, at a steady pace. Such
+ * an object is only mentioned as a possible lock, because a ConfigMap with a program's status is written in the same way. Pure.
  */
 import {
   applyWriteToLeadershipHistory,
@@ -11,9 +11,15 @@ import { medianRenewalIntervalMs, type LeadershipTerm } from '../../history/term
 import { setInLruMap } from '../../records/lru.ts';
 import type { PodRequestInAuditLog } from './role.ts';
 
-/** LIMIT: a lock is renewed before its program has written so many other objects of these kinds. */
+/**
+ * LIMIT: only a user's 64 most recently written objects are tracked as possible locks. A real lock is renewed before its program has
+ * written that many other objects of the kinds that can be locks.
+ */
 const objectsMax = 64;
-/** LIMIT: electors pause equally long after each renewal. Work seldom has three gaps within a quarter of their median. */
+/**
+ * LIMIT: an object counts as written at a steady pace if three intervals between its writes are within 25 % of the median interval.
+ * Election libraries pause equally long after each renewal, and other work seldom does.
+ */
 const [steadyGapsMin, jitter] = [3, 0.25];
 
 export class LockLikeObjectDetector {
@@ -26,7 +32,7 @@ export class LockLikeObjectDetector {
     return [...this.#objects].filter(([, each]) => each.isSteady && !each.isShared).map(([name]) => name);
   }
 
-  /** Takes the stored writes of one user, in time order. */
+  /** Records one user's stored write to an object that may be a lock. Writes must be added in time order. */
   add({ possibleLock, user, pod, doneMs: atMs }: PodRequestInAuditLog): void {
     if (possibleLock === null || pod === null) return;
     const object = this.#objects.get(possibleLock) ?? {

@@ -1,59 +1,79 @@
-/** Tells from the terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
+/** Tells from the leadership terms of locks whether a pod was a holder, a former holder or a standby when it made a request. Pure. */
 import { arePodsOfSameWorkload, identityContainsPodName } from '../../../core/pod-names.ts';
 import type { PodBoundToToken } from '../../history/event.ts';
 import { minWritesToCountAsLeader } from '../../history/contest.ts';
 import { mayBeSharedLivenessLease, leaseExpiryToleranceMs, type LeadershipTerm } from '../../history/term.ts';
 import { arePodsOfDifferentReplicaSets } from '../abandoned.ts';
 
-/** A request in an audit log. Times are Unix milliseconds. */
+/** A request from an audit log, with the pod that sent it. Times are Unix milliseconds. */
 export interface PodRequestInAuditLog {
   readonly user: string;
-  /** The pod that sent the request. Null if the token names no pod. */
+  /** The pod that sent the request. Null if the request's token is not bound to a pod. */
   readonly pod: PodBoundToToken | null;
-  /** The user that the pod has impersonated. Admission sees only that one. */
+  /**
+   * The user that the pod impersonated for this request; null without impersonation. Admission, and so a fence, sees only the impersonated
+   * user.
+   */
   readonly impersonated: string | null;
-  /** The beginning of the user agent, which is usually the name of the binary. */
+  /** The beginning of the request's user agent, which is usually the name of the client's binary. */
   readonly program: string;
-  /** The verb of the request. A patch that has created its object counts as `create`. */
+  /** The Kubernetes API verb of the request. A patch that created its object, as server-side apply can, counts as `create`. */
   readonly verb: string;
   readonly target: Readonly<Record<'apiGroup' | 'resource' | 'subresource' | 'namespace' | 'name', string>>;
-  /** `conflict` is 409, which includes AlreadyExists. `fenced`: a fence has rejected the request. */
+  /**
+   * The outcome of the request. `conflict` is HTTP 409, which includes AlreadyExists, and `fenced` means that a fence rejected the request.
+   */
   readonly result: 'succeeded' | 'conflict' | 'fenced' | 'failed';
   readonly isWrite: boolean;
   readonly isDryRun: boolean;
-  /** The lock's name, if the target is known to be a lock. */
+  /** The name of the lock that the request targets; null unless the target is known to be a lock. */
   readonly lock: string | null;
-  /** Set if the target is of a kind that can be a lock, and the log lacks the content that would tell. */
+  /**
+   * The name of the request's target, if the target is of a kind that can be a lock and the audit log lacks the content that would tell;
+   * otherwise null.
+   */
   readonly possibleLock: string | null;
   readonly arrivedMs: number;
   readonly doneMs: number;
 }
 
-/** A term of an election, with the pod whose token has renewed it. */
+/** A leadership term, with its lock and with the pod whose ServiceAccount token renewed the lock. */
 export interface LeadershipTermOfPod extends LeadershipTerm {
   readonly lock: string;
   readonly writer: PodBoundToToken;
 }
 
 export interface PodElectionRole {
-  /** The terms of the locks that the pod or its user has written. */
+  /** All leadership terms, by any holder, of the locks that the pod or its ServiceAccount has written. */
   readonly terms: readonly LeadershipTermOfPod[];
-  /** `own` has the pod's terms until the request, and `held` those of them that had not ended. */
+  /**
+   * `own` lists the pod's leadership terms that began before the request, and `held` lists those that had not ended at the time of the
+   * request.
+   */
   readonly own: readonly LeadershipTermOfPod[];
   readonly held: readonly LeadershipTermOfPod[];
-  /** Set for a former holder: it holds no lock of an election, and another pod has the one that it held. */
+  /**
+   * Set if the pod is a former holder: it holds no leader-election lock, and another pod has taken the lock that it held. The value has the
+   * terms of both pods.
+   */
   readonly lost: { readonly term: LeadershipTermOfPod; readonly successor: LeadershipTermOfPod } | null;
-  /** The term of a pod of the same workload that led then, or was about to win. A pod without `held` and `lost` is then a standby. */
+  /**
+   * The term of the pod in the same workload that led at the time of the request, or was about to win. If this is set and the requesting
+   * pod is neither a holder nor a former holder, that pod is a standby.
+   */
   readonly leader: LeadershipTermOfPod | null;
-  /** A Lease of unknown content that the pod patched in turn with another: a shared identity, or a heartbeat that they share on purpose. */
+  /**
+   * Set if the pod patched a Lease in turn with another pod, and the audit log lacks the content. The pods either share a holder identity,
+   * or keep one liveness Lease alive together on purpose.
+   */
   readonly patched: LeadershipTermOfPod | null;
-  /** When a fence last rejected the pod's write to this resource in this namespace. Minus infinity if none did. */
+  /** When a fence last rejected a write by this pod to the request's resource and namespace. Minus infinity if no fence has. */
   readonly fencedMs: number;
 }
 
 /**
- * A term with the pod that wrote it. Null without a pod, and for a heartbeat, which has no acquire time. Some home-made elections have none
- * either, but they name their pod.
+ * Pairs a leadership term with the pod that wrote the lock. Null if the pod is unknown, or if the Lease has no acquireTime and so only
+ * signals liveness. Some home-made elections set no acquireTime either, so they are recognised by the pod's name in the holder identity.
  */
 export function leadershipTermWithPod(lock: string, term: LeadershipTerm): LeadershipTermOfPod | null {
   const { record, client } = term;
@@ -68,7 +88,8 @@ export function podElectionRoleAtRequest(
   all: readonly LeadershipTermOfPod[],
   fencedMs: number,
 ): PodElectionRole {
-  // The tolerance is for requests that were under way at a handover, and for the clocks of several API servers.
+  // A pod still counts as the holder for a moment after its term ended, to allow for requests that were under way at a handover, and for
+  // the differing clocks of several API servers.
   const isHeld = (term: LeadershipTermOfPod): boolean => isHeldAt(term, arrivedMs, leaseExpiryToleranceMs);
   const isOwn = (term: LeadershipTermOfPod): boolean => term.writer.id === pod?.id;
   const { terms = [], doubtful = [] } = Object.groupBy(all, (term) =>
@@ -83,7 +104,7 @@ export function podElectionRoleAtRequest(
       successor !== undefined && term.writes >= minWritesToCountAsLeader && !held.includes(term);
     return hasLost ? { term, successor } : [];
   });
-  // A Lease that is named after its pod shows only that the pod is alive.
+  // Holding a Lease that is named after the pod itself does not make the pod a leader. Such a Lease shows only that the pod is alive.
   const leads = held.some((term) => !identityContainsPodName(term.lock, term.writer.name));
   const lost = leads ? null : (losses.at(-1) ?? null);
   const leader = pod && leaderAt(terms, pod, arrivedMs);
@@ -91,8 +112,8 @@ export function podElectionRoleAtRequest(
 }
 
 /**
- * The term of the pod's workload that ran at `atMs`, or was about to begin. A later term of another revision does not count, because that
- * rollout may have turned the election on.
+ * Returns the leadership term, of any pod in the given pod's workload, that was running at `atMs` or about to begin. An upcoming term of
+ * another revision does not count, because the rollout to that revision may have turned the election on.
  */
 function leaderAt(
   terms: readonly LeadershipTermOfPod[],
