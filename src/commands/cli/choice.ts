@@ -1,9 +1,9 @@
-/** Flags that take one of a few words. */
+/** Parsers for command-line flags whose value must come from a fixed list of words. */
 import { usageError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { joinAsEnglishList } from '../../text/print/words.ts';
 
-/** Parses one of `choices`. @throws LockwardenError that lists them */
+/** Returns a flag's value if it is one of the allowed `choices`. @throws LockwardenError that lists the allowed values */
 export function parseFlagChoice<T extends string>(flag: string, text: string, choices: readonly T[]): T {
   const found = choices.find((each) => each === text);
   if (found !== undefined) return found;
@@ -11,7 +11,10 @@ export function parseFlagChoice<T extends string>(flag: string, text: string, ch
   throw usageError(`${flag} does not take \`${text}\`: ${advice}`);
 }
 
-/** Parses an optional comma-separated list of `choices`. `any` expands to `all`. @throws LockwardenError that lists them */
+/**
+ * Parses a flag's optional, comma-separated list of allowed values. The value `any` stands for every value in `all`. @throws
+ * LockwardenError that lists the allowed values
+ */
 export function parseFlagChoiceList<T extends string>(
   flag: string,
   text: string | undefined,

@@ -21,16 +21,19 @@ export const lockArgumentHelp = `${lockArgumentFormsText}, also KIND/NAMESPACE/N
 /** `-o text` and `-o table` both select a command's default output, so that nobody has to remember which word it uses. */
 const usualOutputs = ['text', 'table'];
 
-/** Tells from a command's flags and arguments whether it reads a cluster. */
+/** A function that tells from a command's flags and arguments whether this run of the command will contact a cluster. */
 type ReadsCluster = (given: Readonly<Record<string, unknown>>) => boolean;
 
-/** A commander command with methods for shared flags. */
+/** A command of the `commander` library, extended with methods that add the flags which many lockwarden commands share. */
 export class CliCommand extends Command {
-  /** The exit code of the subcommand that ran. */
+  /** The process exit code that the subcommand returned when it ran. */
   exitCode = 0;
-  /** The command that ran, by its full name: `lockwarden certs status`. */
+  /** The full name of the subcommand that the user has run, such as `lockwarden certs status`. */
   running = 'lockwarden';
-  /** The option that names lockwarden's namespace, if the command has one. */
+  /**
+   * The key of this command's flag for lockwarden's namespace, and a test whether the cluster may be asked for its default. Null if the
+   * command has no such flag, or never contacts a cluster.
+   */
   #ownNamespace: { readonly key: string; readonly readsCluster: ReadsCluster } | null = null;
   #argumentHint: string | null = null;
 
@@ -56,8 +59,8 @@ export class CliCommand extends Command {
   }
 
   /**
-   * Sets the action: a function that takes the flags and named arguments, and resolves to the exit code. It is loaded lazily, so that help
-   * and usage errors do not wait for the Kubernetes client to load.
+   * Sets the function that runs this command. That function takes the flags and arguments, and resolves to the exit code. Its module is
+   * loaded lazily, so that help and usage errors need not wait for the Kubernetes client to load.
    */
   runs(load: () => Promise<(options: never) => Promise<number>>): this {
     return this.action(async () => {
@@ -72,7 +75,7 @@ export class CliCommand extends Command {
     });
   }
 
-  /** Flags and arguments as one object. */
+  /** Returns the command's parsed flags and positional arguments as one object, keyed by their names. */
   given(): Readonly<Record<string, unknown>> {
     const values: readonly unknown[] = this.processedArgs;
     const named = this.registeredArguments.map(
@@ -87,13 +90,13 @@ export class CliCommand extends Command {
     return super.error(`${rewordInvalidEnvVariableError(message)}\n(${next})`, options);
   }
 
-  /** What to tell a user who gives an argument that the command does not take. */
+  /** Sets the hint that is added to the error message when a user passes more arguments than the command takes. */
   argumentHint(hint: string): this {
     this.#argumentHint = hint;
     return this;
   }
 
-  /** Arguments that name one lock, in any form that lockwarden or kubectl prints. */
+  /** Declares the command's positional arguments that name one lock, such as `lease/NAME` or `lease NAME`. */
   lockArguments(): this {
     return this.argument('<lock>', lockArgumentHelp).argument(
       '[name]',
@@ -101,7 +104,7 @@ export class CliCommand extends Command {
     );
   }
 
-  /** `-f FILE`, which people know from kubectl, for commands that take files as arguments. */
+  /** Adds `-f FILE` as another way to pass a file argument, because people know that flag from kubectl. */
   filenameFlag(): this {
     return this.option(
       '-f, --filename <path>',
@@ -110,7 +113,10 @@ export class CliCommand extends Command {
     );
   }
 
-  /** Adds the files of `-f` before commander counts the arguments. */
+  /**
+   * Parses the command line, and appends the files given with `-f` to the positional arguments, so that commander does not report a missing
+   * argument.
+   */
   override parseOptions(args: string[]): ParseOptionsResult {
     const commands = this.commands.map((each) => each.name());
     const parsed = super.parseOptions(this.#withoutEqualsSigns(moveCommandBeforeFlags(args, commands)));
@@ -118,7 +124,7 @@ export class CliCommand extends Command {
     return { ...parsed, operands: [...parsed.operands, ...filename] };
   }
 
-  /** kubectl reads `-o=json` as `-o json`. Commander would take the sign for a part of the value. */
+  /** Rewrites arguments such as `-o=json` to `-o json`, as kubectl reads them. The commander library would take `=json` as the value. */
   #withoutEqualsSigns(args: readonly string[]): string[] {
     const takesValue = (name = ''): boolean =>
       this.options.some(({ short, long, required }) => required && [short, long].includes(name));
@@ -131,14 +137,14 @@ export class CliCommand extends Command {
     });
   }
 
-  /** Adds `--kubeconfig` and `--context`. `when` is a prefix for their descriptions in the help. */
+  /** Adds the flags `--kubeconfig` and `--context`. `when` is put before their help texts, for example "with --cluster: ". */
   clusterFlags(when = ''): this {
     return this.addOption(envFlag('--kubeconfig <file>', `${when}kubeconfig of the cluster`)).addOption(
       envFlag('--context <name>', `${when}context of the kubeconfig`),
     );
   }
 
-  /** `-n` for commands that are about lockwarden itself. */
+  /** Adds `-n` as the flag for the namespace in which lockwarden is installed, for commands about lockwarden itself, such as `status`. */
   ownNamespaceFlag(readsCluster: ReadsCluster = () => true): this {
     return this.#namespaceOption(
       envFlag('-n, --namespace <name>', 'lockwarden’s own namespace'),
@@ -146,15 +152,18 @@ export class CliCommand extends Command {
     );
   }
 
-  /** The flag for lockwarden's own namespace, for commands whose `-n` is the namespace of a lock. */
+  /**
+   * Adds `--lockwarden-namespace`, which names the namespace in which lockwarden is installed, for commands whose `-n` is the namespace of
+   * a lock.
+   */
   lockwardenNamespaceFlag(when = '', readsCluster: ReadsCluster = () => true): this {
     const option = new Option('--lockwarden-namespace <name>', `${when}lockwarden’s own namespace`);
     return this.#namespaceOption(option.env('LOCKWARDEN_NAMESPACE'), readsCluster);
   }
 
   /**
-   * Adds the flag for lockwarden's namespace.
-   * Call `clusterFlags` first: a command without those flags never reads a cluster.
+   * Adds the flag for the namespace in which lockwarden is installed. Call `clusterFlags` first, because the default namespace is looked up
+   * in the cluster only for commands that already have `--kubeconfig`.
    */
   #namespaceOption(option: Option, readsCluster: ReadsCluster): this {
     if (!this.options.some(({ long }) => long === '--kubeconfig'))
@@ -164,7 +173,10 @@ export class CliCommand extends Command {
     return this.addOption(option.default(defaultLockwardenNamespace, description));
   }
 
-  /** Asks the cluster for lockwarden's namespace, unless the user has named it. */
+  /**
+   * Looks up in the cluster in which namespace lockwarden is installed, and sets the namespace flag to it, unless the user has set that
+   * flag.
+   */
   async #findOwnNamespace(): Promise<void> {
     if (this.#ownNamespace === null) return;
     const { key, readsCluster } = this.#ownNamespace;
@@ -175,7 +187,7 @@ export class CliCommand extends Command {
     if (found !== null) this.setOptionValueWithSource(key, found, 'implied');
   }
 
-  /** `-o`; the first format is the default. */
+  /** Adds the flag `-o`/`--output` with the given output formats. The first format is the default. */
   outputFlag(...formats: readonly [string, ...string[]]): this {
     const option = new Option('-o, --output <format>', 'output format').choices(formats).default(formats[0]);
     const parse = (text: string): string => {
@@ -191,38 +203,52 @@ export class CliCommand extends Command {
   }
 }
 
-/** A flag that can also be set by an environment variable: `--health-port` by LOCKWARDEN_HEALTH_PORT. */
+/**
+ * Creates a flag that can also be set by an environment variable of the same name, for example `--health-port` by `LOCKWARDEN_HEALTH_PORT`.
+ */
 export function envFlag(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(`LOCKWARDEN_${option.name().toUpperCase().replaceAll('-', '_')}`);
 }
 
-/** Lists an option's values for help and completion only. The command validates the value itself, so it can accept a list. */
+/**
+ * Lists a flag's possible values in the help and in shell completion, without enforcing them. The command validates the value itself, so it
+ * can also accept a comma-separated list.
+ */
 export function withSuggestedValues(option: Option, words: readonly string[]): Option {
   return option.choices(words).argParser((text: string) => text);
 }
 
-/** A flag that is given without a value, or with `true` or `false`. */
+/** Creates a boolean flag, which users give alone to mean true, or with the value `true` or `false`. */
 export function booleanFlag(name: string, description: string): Option {
   return envFlag(`${name} [boolean]`, description).preset('true').argParser(booleanOf);
 }
 
-/** For a flag without a value, commander would treat any environment value as true, even `false`. */
+/**
+ * Parses the value of a boolean flag or of its environment variable. For a plain on/off flag, commander would treat any value of the
+ * variable as true, even `false`.
+ */
 function booleanOf(value: string): boolean {
   if (value === 'true') return true;
   if (value === 'false') return false;
   throw new InvalidArgumentError('Give true or false.');
 }
 
-/** Collects a repeated flag. A variadic flag would also consume the argument after it. */
+/**
+ * Collects the values of a flag that is given several times into a list. Commander's variadic flags are avoided, because they also consume
+ * the positional argument that follows.
+ */
 export function collectRepeatedFlag(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value];
 }
 
-/** `--fail-on`, which takes a list of `words`. */
+/**
+ * Creates the flag `--fail-on`, which makes a command exit with code 3 if it finds one of the listed things. `words` are the values that
+ * the help suggests.
+ */
 export function failOnFlag(what: string, words: readonly string[]): Option {
   const description = 'exit with 3 if one of these is found; separate several by commas';
-  // A repeated `--fail-on` adds to the list. If it replaced the list, a CI gate could pass by mistake.
+  // A repeated `--fail-on` adds its values to the earlier ones. If it replaced them, a check in CI could pass by mistake.
   const add = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
   return withSuggestedValues(new Option(`--fail-on <${what}>`, description), words).argParser(add);
 }

@@ -1,21 +1,24 @@
-/** Makes help fit a terminal. */
+/** Wraps the text of `--help` to the width of the terminal. */
 import { Help } from 'commander';
 import { wrapText } from './shared/wrap.ts';
 
-/** LIMIT: longer lines are hard to read, also in a wider window. */
+/** LIMIT: help text is wrapped at this many columns even in a wider terminal, because longer lines are hard to read. */
 const helpWidthMax = 100;
 
 export class TerminalWidthHelp extends Help {
-  /** Commander does not wrap at all if a long flag leaves fewer columns than this for the descriptions. */
+  /**
+   * The smallest width at which commander still wraps the descriptions of flags. It is set low, because commander does not wrap at all if a
+   * long flag leaves fewer columns.
+   */
   override minWidthToWrap = 10;
 
-  /** Commander passes a width only if the output is a terminal. */
+  /** Sets the width of the help text. Commander passes a width only if the output is a terminal, so other output gets the maximum width. */
   override prepareContext({ helpWidth = helpWidthMax }: { helpWidth?: number }): void {
     this.helpWidth = Math.min(helpWidth, helpWidthMax);
   }
 }
 
-/** Wraps the paragraphs of `text`. Those with indented lines are examples or lists, and stay as they are. */
+/** Wraps the paragraphs of a help text. Paragraphs with indented lines are examples or lists, and stay as they are. */
 export function wrapHelpParagraphs(text: string): string {
   return text
     .split('\n\n')

@@ -1,4 +1,4 @@
-/** The input, output and time of a command. Tests replace them. */
+/** The standard streams, environment variables and clock that a command uses, as an interface that tests can replace. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { systemClock, type Clock } from '../../runtime/clock.ts';
 import type { TextOutputStream } from '../../text/print/terminal.ts';
@@ -10,9 +10,9 @@ export interface CommandIo {
   readonly stdin: () => AsyncIterable<Buffer>;
   readonly env: Readonly<Partial<Record<string, string>>>;
   readonly clock: Clock;
-  /** Resolves after `ms`, or when `signal` aborts. */
+  /** Sleeps for `ms` milliseconds, or until `signal` aborts. */
   readonly sleep: (ms: number, signal?: AbortSignal) => Promise<unknown>;
-  /** Resolves when the user interrupts the command. */
+  /** Returns a promise that resolves when the user interrupts the command, for example with Ctrl-C. */
   readonly interrupted: () => Promise<unknown>;
 }
 
@@ -28,5 +28,5 @@ export function processIo(): CommandIo {
   };
 }
 
-/** The exit code of a command that found what it was asked to look for. */
+/** The exit code of a check that has found something, such as a problem named in `--fail-on` or a write that would be rejected. */
 export const exitCodeForFindings = 3;

@@ -2,10 +2,13 @@
 
 export const allNamespacesFlags: readonly string[] = ['-A', '--all-namespaces'];
 
-/** Matches the flags that may precede the command and take a value. */
+/** Matches the flags that may come before the subcommand and take a value: `-n`, `--namespace`, `--context` and `--kubeconfig`. */
 const leadingFlag = /^(?:-n(?<attached>.+)?|--(?:namespace|context|kubeconfig)(?<assigned>=.*)?)$/s;
 
-/** Turns `-n team locks -A` into `locks -n team -A`. If no command follows the flags, the words stay as they are. */
+/**
+ * Moves the subcommand in front of the flags that precede it: `-n team locks -A` becomes `locks -n team -A`. If no subcommand follows the
+ * flags, the words stay as they are.
+ */
 export function moveCommandBeforeFlags(
   words: readonly string[],
   commands: readonly string[],
@@ -17,7 +20,10 @@ export function moveCommandBeforeFlags(
   return [command, ...words.slice(0, end), ...words.slice(end + 1)];
 }
 
-/** The number of words that a leading flag and its value take, or 0 if `word` is no such flag. */
+/**
+ * Returns how many command-line words a flag before the subcommand takes: 2 for `-n team`, 1 for `-A` or `--context=prod`. Returns 0 if
+ * `word` is not a flag that is allowed there.
+ */
 export function wordCountOfLeadingFlag(word = ''): number {
   if (allNamespacesFlags.includes(word)) return 1;
   const parts = leadingFlag.exec(word)?.groups;

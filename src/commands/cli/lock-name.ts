@@ -8,7 +8,7 @@ import { usageError, type LockwardenError } from '../../runtime/errors.ts';
 import { didYouMean } from '../../text/input/nearest.ts';
 import { kubeconfigOf, type KubeconfigFlags } from '../inspect/cluster/connect.ts';
 
-/** The names that kubectl accepts: singular, plural and short. */
+/** Maps each resource name that kubectl accepts (singular, plural or short, such as `cm`) to the kind of lock. */
 const kinds: ReadonlyMap<string, LockKind> = new Map(
   lockKinds.flatMap((kind) => {
     const { resource, aliases } = lockKindApiInfo[kind];
@@ -16,22 +16,25 @@ const kinds: ReadonlyMap<string, LockKind> = new Map(
   }),
 );
 
-/** Options of commands that take one lock. */
+/** The arguments and flags of commands that act on one lock, such as `explain` and `release`. */
 export interface LockArgumentOptions extends KubeconfigFlags {
-  /** `lease/NAME` or `lease/NAMESPACE/NAME`; only the kind if `name` is given. */
+  /** The lock argument: `lease/NAME` or `lease/NAMESPACE/NAME`, or only the kind if the name follows as a second argument. */
   readonly lock: string;
   readonly name?: string;
   readonly namespace?: string;
 }
 
-/** A lock as the user has named it. The parts that were not given are null. */
+/** A lock's kind, namespace and name, as parsed from the command line. The parts that the user did not give are null. */
 export interface ParsedLockArgument {
   readonly kind: LockKind | null;
   readonly namespace: string | null;
   readonly name: string;
 }
 
-/** Parses the lock and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError */
+/**
+ * Parses the lock argument and loads the kubeconfig, whose context supplies the default namespace. @throws LockwardenError if the argument
+ * or the kubeconfig is invalid
+ */
 export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
   readonly lock: LockRef;
   readonly config: KubeConfig;
@@ -44,10 +47,10 @@ export function parseLockAndLoadKubeconfig(options: LockArgumentOptions): {
 }
 
 /**
- * Parses `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or a name alone.
+ * Parses a lock argument of the form `KIND/NAMESPACE/NAME`, `KIND/NAME in NAMESPACE`, `KIND/NAME` or `NAME`.
  *
- * @param flagged the value of -n
- * @throws LockwardenError also if the lock is in another namespace than -n names
+ * @param flagged the value of the flag -n
+ * @throws LockwardenError if the argument is malformed, or names another namespace than -n
  */
 export function parseLockArgument(text: string, flagged: string | undefined): ParsedLockArgument {
   const { kind, namespace, name } = partsOf(text.trim());

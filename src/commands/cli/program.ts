@@ -1,4 +1,7 @@
-/** The list of commands. Each declares its flags and help in its own folder. Cluster and server flags can also be set by environment variables. */
+/**
+ * Assembles lockwarden's subcommands into one program. Each subcommand declares its flags and help in its own folder. The flags for the
+ * cluster and for the server can also be set by environment variables.
+ */
 import { Help } from 'commander';
 import { addCertsCommands } from './certs/flags.ts';
 import { CliCommand } from './command.ts';
@@ -17,7 +20,7 @@ import { addStatusCommand } from './status/flags.ts';
 import { addSuspendAndResumeCommands } from './suspend/flags.ts';
 import { addUiCommand } from './ui/flags.ts';
 
-/** The commands in the order of `--help`, each with a summary that fits a line. */
+/** The subcommands as `--help` lists them: grouped under headings, in this order, each with a one-line description. */
 const tasks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'Start here:': {
     diagnose: 'Say why leaders lost their locks',
@@ -67,14 +70,17 @@ Both -o text and -o table give a command’s usual output.
 
 Run \`lockwarden COMMAND --help\` for its flags and examples.`;
 
-/** Builds the tree of commands. No command's code is loaded or run before the arguments are parsed. */
+/**
+ * Builds the `lockwarden` command with all its subcommands. A subcommand's implementation is loaded only after the arguments are parsed.
+ */
 export function buildCommandTree(version: string): CliCommand {
   const program = new CliCommand('lockwarden')
     .description(
       'Makes the Kubernetes API server reject takeovers that break leader-election lease semantics.',
     )
     .version(version)
-    // Positional options are needed here and on `review`. Otherwise `review` would consume the flags after `review show`.
+    // Commander's positional options tie each flag to the subcommand that it follows. Without them here and on `review`, `review` would
+    // consume the flags that are meant for `review show`.
     .enablePositionalOptions()
     .exitOverride()
     .addHelpText('after', examples);
@@ -110,7 +116,8 @@ function groupByTask(program: CliCommand): void {
       ([name, summary]) => named.get(name)?.helpGroup(heading).summary(summary) ?? [],
     ),
   );
-  // The help follows the order of `tasks`. Commander would list the groups and their commands as they were declared.
+  // The help lists the subcommands in the order of the table `tasks`. By default, commander would list them in the order of their
+  // declaration.
   program.configureHelp({
     visibleCommands: (command) => [...new Set([...listed, ...new Help().visibleCommands(command)])],
     groupItems: (_declared, visible, groupOf) => Map.groupBy(visible, groupOf),

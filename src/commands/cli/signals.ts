@@ -1,15 +1,21 @@
 /** Signal handling for a graceful shutdown. */
 
-/** Promises for the first and the second SIGTERM or SIGINT. The signals themselves no longer end the process. */
+/**
+ * Two promises, which resolve at the first and at the second SIGTERM or SIGINT. The signals themselves do not end the process, so the
+ * caller must.
+ */
 export interface ShutdownSignalPromises {
   readonly first: Promise<NodeJS.Signals>;
   readonly second: Promise<NodeJS.Signals>;
 }
 
-/** LIMIT: the parent process is checked this often, so that the command appears to end together with npm. */
+/**
+ * LIMIT: when run by npm, the command checks at this interval whether its parent process has exited, so that it appears to end together
+ * with npm.
+ */
 const parentCheckMs = 500;
 
-/** Installs the signal handlers. */
+/** Installs handlers for SIGTERM and SIGINT, and returns promises for the first and the second signal. */
 export function listenForShutdownSignals(): ShutdownSignalPromises {
   const first = Promise.withResolvers<NodeJS.Signals>();
   const second = Promise.withResolvers<NodeJS.Signals>();
@@ -23,7 +29,10 @@ export function listenForShutdownSignals(): ShutdownSignalPromises {
   return { first: first.promise, second: second.promise };
 }
 
-/** Calls `listener` when the parent exits. npm runs commands in a shell, and a signal to npm ends that shell but not the command. */
+/**
+ * If npm has started this command, calls `listener` when the parent process exits. npm runs commands in a shell, and a signal to npm ends
+ * that shell but not the command.
+ */
 function onNpmExit(listener: () => void): void {
   if (process.env['npm_lifecycle_event'] === undefined) return;
   const parent = process.ppid;
@@ -35,8 +44,8 @@ function onNpmExit(listener: () => void): void {
 }
 
 /**
- * Returns a signal that aborts at the first SIGTERM or SIGINT, for a graceful end.
- * A second one exits the process at once, which ends anything still running.
+ * Returns an AbortSignal that aborts at the first SIGTERM or SIGINT, for a graceful shutdown. A second SIGTERM or SIGINT exits the process
+ * at once.
  */
 export function abortOnSignal(): AbortSignal {
   const { first, second } = listenForShutdownSignals();

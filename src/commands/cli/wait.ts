@@ -1,4 +1,4 @@
-/** `--wait` and `--timeout`: waits for something in a cluster, and shows what it waits for. */
+/** Implements `--wait` and `--timeout`: polls the cluster until a condition holds, and prints what is still pending. */
 import type { Clock } from '../../runtime/clock.ts';
 import { KubeError } from '../../api-server/errors.ts';
 import { formatTimeSpan } from '../../core/span.ts';
@@ -14,15 +14,19 @@ export interface WaitOptions {
   readonly timeoutMs: number;
 }
 
-/** LIMIT: polling more often is not worth it. A step takes a second or more, and a poll costs a dozen small reads. */
+/**
+ * LIMIT: `--wait` polls the cluster at this interval. Polling more often is not worth it: each awaited step takes a second or more, and a
+ * poll costs a dozen small API requests.
+ */
 const pollMs = 500;
-/** LIMIT: a name or a reason is cut to this length, because it is printed as one line. */
+/** LIMIT: the description of what `--wait` is waiting for is cut to this many characters, because it is printed as one line. */
 const lineMax = 400;
 
 /**
- * Calls `check` until nothing is missing. `check` resolves to what is missing, or to null.
+ * Polls `check` until it resolves to null, which means that the wait is over. Until then, `check` resolves to a description of what is
+ * still pending.
  *
- * @returns null, or what was still missing at the timeout
+ * @returns null on success, or the last description at the timeout
  */
 export async function waitUntil(
   check: () => Promise<string | null>,
@@ -44,13 +48,16 @@ export async function waitUntil(
   }
 }
 
-/** A brief API outage does not end the wait. A missing permission does, because waiting will not fix it. */
+/**
+ * Turns a failed API request into a reason to keep waiting, so that a brief outage does not end `--wait`. Unauthorized and Forbidden errors
+ * are rethrown, because waiting will not fix them.
+ */
 function unreachable(error: unknown): { readonly missing: string; readonly waitMs: number } {
   if (!(error instanceof KubeError) || ['unauthorized', 'forbidden'].includes(error.kind)) throw error;
   return { missing: `the API server (${error.message})`, waitMs: Math.max(pollMs, error.retryAfterMs) };
 }
 
-/** @throws LockwardenError if `text` is not a duration */
+/** Parses the duration of `--timeout` into milliseconds. @throws LockwardenError if the text is not a duration */
 export function parseTimeoutFlagMs(text: string): number {
   const ms = parseDurationToMs(text);
   if (ms !== null) return ms;

@@ -1,5 +1,6 @@
 /**
- * The type of an audit event, and the one place that checks its fields. Never throws, because a log file may contain anything.
+ * Defines the type of a Kubernetes audit event, and is the only place that validates its fields. It never throws, because a log file may
+ * contain anything.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/master/pkg/apis/audit/v1/types.go
  */
 import { requesterUserExtraKeys, type LockAdmissionRequest } from '../../core/locks/write.ts';
@@ -15,18 +16,21 @@ import type { LockObjectFields } from '../../core/locks/fields.ts';
 
 type User = LockAdmissionRequest['userInfo'];
 
-/** The fields that tell whether an event is of interest. */
+/** The fields of an audit event that decide whether a command needs the event: verb, user, target object and response status. */
 export interface ValidatedAuditRequest {
   readonly verb: string;
   readonly user: User;
   readonly objectRef: Readonly<
     Record<'apiGroup' | 'resource' | 'subresource' | 'namespace' | 'name', string>
   >;
-  /** The status of the response. Its code is null in a stage before the response. */
+  /** The HTTP status of the API server's response. The code is null for an audit stage before the response, such as RequestReceived. */
   readonly responseStatus: { readonly code: number | null; readonly message: string };
 }
 
-/** The fields that lockwarden reads. A text that is missing or has another type is empty. */
+/**
+ * The fields of a Kubernetes audit event that lockwarden reads. A string field that is missing or has the wrong type becomes an empty
+ * string.
+ */
 export interface AuditEvent extends ValidatedAuditRequest {
   readonly level: string;
   readonly auditID: string;
@@ -42,7 +46,10 @@ export interface AuditEvent extends ValidatedAuditRequest {
   readonly annotations: JsonObject;
 }
 
-/** A body may be an object of any kind, a list, a patch, DeleteOptions or a Status. `readLock` checks those that are locks. */
+/**
+ * The unvalidated request or response body of an audit event: an object of any kind, a list, a patch, DeleteOptions or a Status. Bodies
+ * that are locks are validated later, by `readLock`.
+ */
 export type AuditRequestOrResponseBody = Unchecked<
   LockObjectFields & Record<'items' | 'dryRun' | 'message', unknown>
 >;

@@ -1,4 +1,4 @@
-/** Extracts the writes to locks from an audit event. Never throws. */
+/** Extracts the writes to locks from a Kubernetes audit event. It never throws, whatever the event contains. */
 import { asList, asText, isObject, type JsonObject } from '../../core/locks/json.ts';
 import { hasRecordInAnnotation, kindOfResource, type LockKind, type LockRef } from '../../core/lock.ts';
 import { monotonicMs, type MonotonicMs } from '../../core/time.ts';
@@ -12,18 +12,23 @@ import { metadataOf } from '../../core/locks/fields.ts';
 import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
 /**
- * Why an event has no write to judge. `other`: it is not a write to a lock kind. `unfinished`: it is from a stage before the response,
- * which has its own event. The last three are writes that failed.
+ * Why an audit event has no write to a lock that could be checked.
+ * - `notEvents`: the event is malformed.
+ * - `other`: the request is not a write to a Lease, ConfigMap or Endpoints object.
+ * - `unfinished`: the event is from a stage before ResponseComplete, which has its own event.
+ * - `conflict`, `refusedByLockwarden`, `refusedByOthers`: the write failed.
  */
 export type AuditEventSkipReason =
   'notEvents' | 'other' | 'unfinished' | 'conflict' | 'refusedByLockwarden' | 'refusedByOthers';
 
-/** A write whose content is not in the log, because the audit level is too low or the event was truncated. */
+/** A write to a lock whose object is not in the audit log, because the audit level is too low or the event was truncated. */
 export interface WriteLoggedWithoutContent {
   readonly shows: 'nothing';
-  /** The resource and the audit level, for example `leases at Metadata`. */
+  /** The resource of the write and the audit level at which it was logged, for example `leases at Metadata`. */
   readonly loggedAs: string;
-  /** The lock that was written. Its name is empty for a collection. Null for a dry run, or for a create with a generated name. */
+  /**
+   * The lock that was written. Its name is empty for a `deletecollection` request. Null for a dry run, or for a create with `generateName`.
+   */
   readonly lock: LockRef | null;
 }
 
@@ -33,13 +38,16 @@ type Content = Pick<ObservedLockWrite, 'shows' | 'object'>;
 
 const verbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection'];
 
-/** Events in a list may omit `kind` and `apiVersion`. */
+/**
+ * Whether a JSON object is a Kubernetes audit event. The items of an EventList may omit `kind` and `apiVersion`, so they are recognised by
+ * `auditID` and `stage`.
+ */
 export function isAuditEvent({ kind, apiVersion, auditID, stage }: UnvalidatedAuditEvent): boolean {
   if (kind === undefined) return auditID !== '' && asText(stage) !== '';
   return kind === 'Event' && asText(apiVersion).startsWith('audit.k8s.io/');
 }
 
-/** Whether an event is about a write to a kind of lock, in any stage and with any result. */
+/** Whether an audit event is about a write to a Lease, ConfigMap or Endpoints object, in any audit stage and with any result. */
 export function isLockWrite(event: AuditEvent): boolean {
   return lockKindOfAuditEvent(event) !== null && isWriteVerb(event.verb);
 }
@@ -48,12 +56,15 @@ export function isWriteVerb(verb: string): boolean {
   return verbs.includes(verb);
 }
 
-/** Whether the API server has left out the objects, because the event was too large. */
+/** Whether the API server has left the request and response objects out of an audit event, because the event was too large. */
 export function isTruncated(event: AuditEvent): boolean {
   return event.annotations['audit.k8s.io/truncated'] === 'true';
 }
 
-/** The writes to locks in an event, or why it has none. `event` must be as an API server writes it, which `AuditReader` ensures. */
+/**
+ * Returns the writes to locks in an audit event, or the reason why it has none. The event must be in the API server's own format, to which
+ * `AuditReader` converts exported logs.
+ */
 export const extractLockWritesFromAuditEvent = memoizeLast(writesOf);
 
 function writesOf(event: AuditEvent): readonly AuditLoggedLockWrite[] | AuditEventSkipReason {
@@ -82,7 +93,9 @@ export function lockKindOfAuditEvent({ objectRef }: AuditEvent): LockKind | null
   return lockKindOfObjectRef(objectRef);
 }
 
-/** The kind of lock that a request is for, or null. */
+/**
+ * Returns the kind of lock (Lease, ConfigMap or Endpoints) that an audited request is for. Null for other resources, and for subresources.
+ */
 export function lockKindOfObjectRef(
   target: Pick<AuditRequestFields, 'apiGroup' | 'resource' | 'subresource'>,
 ): LockKind | null {
@@ -96,7 +109,10 @@ function failureOf(event: AuditEvent, status: number): AuditEventSkipReason {
   return isOwn ? 'refusedByLockwarden' : 'refusedByOthers';
 }
 
-/** The objects that an event shows. If it has none that can be used, returns a description of its audit level. */
+/**
+ * Returns the lock objects in an audit event's response or request body. If the event has no usable object, returns a description of its
+ * audit level instead, for the report.
+ */
 function contentsOf(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | string {
   const { level } = event;
   if (isTruncated(event)) return 'truncated';
@@ -114,8 +130,8 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   }
   const responseKind = asText(response.kind);
   if (verb === 'delete' && !(responseKind === kind && isTerminating(response))) return null;
-  // A client that asks for metadata only, such as the garbage collector, gets a Lease without its spec. The other kinds keep their
-  // record in the metadata.
+  // A response without the Lease's spec is useless, and clients that ask for metadata only, such as the garbage collector, get just that.
+  // ConfigMap and Endpoints locks are not affected, because their leader annotation is in the metadata.
   if (
     !hasRecordInAnnotation(kind) &&
     ((responseKind !== '' && responseKind !== kind) || !hasLeaseSpec(response))
@@ -124,7 +140,10 @@ function fromResponse(event: AuditEvent, kind: LockKind): readonly Content[] | n
   return [{ shows: 'stored', object: response }];
 }
 
-/** An API server writes a spec for every Lease, and its keys in camel case. A shipper may have removed or renamed them. */
+/**
+ * Whether a logged Lease still has its spec as the API server wrote it, with keys in camel case. A log shipper may have removed or renamed
+ * those keys.
+ */
 function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
   return (
     isObject(spec) &&
@@ -135,10 +154,12 @@ function hasLeaseSpec({ spec }: AuditRequestOrResponseBody): boolean {
 function fromRequest(event: AuditEvent, kind: LockKind, isCreate: boolean): readonly Content[] | null {
   const { verb, requestObject: object } = event;
   if (verb === 'delete') return [{ shows: 'deleted', object: null }];
-  // A JSON patch is a list. An object without a name got one from the API server, so its lock cannot be identified.
+  // Some request bodies do not show the resulting lock: a JSON patch is a list instead of an object, and an object with only `generateName`
+  // does not say which lock it became.
   if (verb === 'deletecollection' || object === null || lockOf(event, kind, object).name === '') return null;
   if (verb !== 'patch' || isCreate) return [{ shows: 'sent', object }];
-  // The directives of a strategic merge patch need the kind's schema.
+  // A strategic merge patch with directives such as `$patch` is treated as unknown content, because applying it would need the schema of
+  // the object's kind.
   return hasDirectives(object) ? null : [{ shows: 'patch', object }];
 }
 
@@ -149,7 +170,10 @@ function unseenWrite(event: AuditEvent, kind: LockKind, level: string): WriteLog
   return { shows: 'nothing', loggedAs, lock: affectsLock ? lock : null };
 }
 
-/** The request behind a write. `index` is the position in a deleted collection. It makes the audit ID unique, which identifies records. */
+/**
+ * Extracts who sent a write, and with which precondition, from its audit event. A `deletecollection` event holds several writes, so each
+ * one's `index` is appended to the audit ID to keep that ID unique in reports.
+ */
 function requestOf(event: AuditEvent, index: number): AuditedRequest {
   const { auditID, user, impersonatedUser, userAgent, requestObject } = event;
   return {
@@ -161,19 +185,27 @@ function requestOf(event: AuditEvent, index: number): AuditedRequest {
   };
 }
 
-/** SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it) */
+/**
+ * Whether a strategic merge patch contains directives, which are keys that start with `$`.
+ * SOURCE: https://github.com/kubernetes/apimachinery/blob/master/pkg/util/strategicpatch/patch.go (directiveMarker and those after it)
+ */
 function hasDirectives(value: unknown): boolean {
   if (Array.isArray(value)) return value.some(hasDirectives);
   if (!isObject(value)) return false;
   return Object.entries(value).some(([key, each]) => key.startsWith('$') || hasDirectives(each));
 }
 
-/** Whether an object waits for its finalizers. Deleting such an object only marks it. */
+/**
+ * Whether an object has a `deletionTimestamp` and still waits for its finalizers. A DELETE request only marks such an object, which stays
+ * in the cluster.
+ */
 function isTerminating({ metadata }: AuditRequestOrResponseBody): boolean {
   return asText(metadata?.deletionTimestamp) !== '' && asList(metadata?.finalizers).length > 0;
 }
 
-/** A deletion carries `dryRun` in its body (DeleteOptions). */
+/**
+ * Whether an audited request was a dry run. Most requests say so in the URL, but a deletion may carry `dryRun` in its body (DeleteOptions).
+ */
 export function isDryRun(event: AuditEvent): boolean {
   return (
     /[?&]dryRun=All(&|$)/.test(event.requestURI) ||
@@ -187,7 +219,10 @@ function lockOf(event: AuditEvent, kind: LockKind, object: JsonObject | null): L
   return { kind, namespace, name: asText(own.name) || asked.name };
 }
 
-/** Parses a time to fractional Unix milliseconds, because two writes may arrive in the same millisecond. Null if invalid. */
+/**
+ * Parses an audit timestamp to Unix milliseconds, and keeps the fraction, because two writes may arrive in the same millisecond. Null if
+ * the text is not a valid time.
+ */
 export function parseAuditTimestampMs(text: string): MonotonicMs | null {
   const ms = millisecondsOf(text);
   if (ms === null) return null;

@@ -1,4 +1,7 @@
-/** The events of an audit log that each command needs. Most events are of no interest, and are recognised without being parsed. */
+/**
+ * Filters that select the events of an audit log which each command needs. Most events are of no interest, so the filters can discard a
+ * line without parsing its JSON.
+ */
 import { lockKindPatterns } from '../../core/kind-names.ts';
 import { workloadKindOfResource } from '../../reports/diagnosis/abandoned.ts';
 import { mayBeLeaderOnlyWrite } from '../../reports/diagnosis/work/overlaps.ts';
@@ -7,7 +10,10 @@ import type { AuditRequestFields } from './audit-line.ts';
 import type { ValidatedAuditRequest } from './audit-check.ts';
 
 export interface EventFilter {
-  /** A test of a line in any layout. It must pass every line that has a matching event. */
+  /**
+   * A quick test of a raw log line before it is parsed. It may pass too many lines, but must pass every line that has a matching event, in
+   * any export format.
+   */
   readonly mayMatch: (line: string) => boolean;
   readonly matches: (request: AuditRequestFields) => boolean;
 }
@@ -22,12 +28,15 @@ export function filterFieldsOfAuditRequest({
   return { verb, username: user.username, apiGroup, resource, subresource, code: responseStatus.code ?? NaN };
 }
 
-// INVARIANT: these find a JSON string that starts with one of the words, in any layout. The closing quote is omitted, because it is
-// escaped if the event is a string inside another object. No encoder escapes letters.
+// INVARIANT: these regular expressions find a JSON string that starts with a given resource or verb, in any export format of an audit log.
+// They omit the closing quote, because it is escaped if the event is a string inside another object. No JSON encoder escapes letters.
 const lockResource = new RegExp(`"(?:${lockKindPatterns.resource})`);
 const podRemoval = /"(?:delete|eviction)/;
 
-/** Writes to kinds of locks, reads of them that failed, and deletions and evictions of pods. */
+/**
+ * Selects the audit events for writes to Leases, ConfigMaps and Endpoints, for failed reads of those resources, and for deletions and
+ * evictions of pods.
+ */
 export const lockWriteAndPodDeletionFilter: EventFilter = {
   mayMatch: (line) => lockResource.test(line) || (line.includes('"pods') && podRemoval.test(line)),
   matches: (request) => {
@@ -41,8 +50,8 @@ const write = /"(?:create|update|patch|delete)/;
 const serviceAccounts = 'system:serviceaccount:';
 
 /**
- * `lockAndPodEvents`, plus the other writes of ServiceAccounts and the writes to workloads. Only `diagnose` needs them, and they cost much
- * time.
+ * Selects the audit events about locks and deleted pods, and also the other writes of ServiceAccounts and the writes to workloads such as
+ * Deployments. Only `lockwarden diagnose` uses this filter, because the extra events take much time to process.
  */
 export const lockAndControllerWriteFilter: EventFilter = {
   mayMatch: (line) =>
@@ -56,7 +65,7 @@ export const lockAndControllerWriteFilter: EventFilter = {
   },
 };
 
-/** The requests of one user. */
+/** Returns a filter that selects the audit events for the requests of one user. */
 export function auditFilterForUser(username: string): EventFilter {
   return {
     mayMatch: (line) => line.includes(`"${username}`),

@@ -1,4 +1,6 @@
-/** Recognises audit events in the forms in which they are exported, and converts them to `audit.k8s.io/v1`. Never throws. */
+/**
+ * Recognises audit events in the export formats of cloud providers and log tools, and converts them to `audit.k8s.io/v1`. It never throws.
+ */
 import { csvCellsOf } from '../../text/input/csv.ts';
 import { parseNumberOrNumericText } from '../../text/input/spellings.ts';
 import {
@@ -13,7 +15,10 @@ import {
 import { isAuditEvent } from './audit-event.ts';
 import type { AuditRequestOrResponseBody, AuditEvent, UnvalidatedAuditEvent } from './audit-check.ts';
 
-/** The events that a record holds: one, or the rows of a table. Null if it is something else. */
+/**
+ * Returns the audit events in a JSON object from an exported log: a single event, or the rows of a query result table. Null if the object
+ * is neither.
+ */
 export function auditEventsFromExportedJson(value: JsonObject): readonly UnvalidatedAuditEvent[] | null {
   if (isAuditEvent(value)) return [value];
   const event = fromRow(value) ?? fromGoogle(value) ?? fromRecording(value);
@@ -38,14 +43,20 @@ const fields: readonly (keyof AuditEvent)[] = [
   'annotations',
 ];
 
-/** SOURCE: https://learn.microsoft.com/azure/azure-monitor/reference/tables/aksaudit */
+/**
+ * Maps the column names of exported audit tables, in lower case, to the fields of an audit event.
+ * SOURCE: https://learn.microsoft.com/azure/azure-monitor/reference/tables/aksaudit (the columns of Azure's AKSAudit table)
+ */
 const fieldsByColumn: ReadonlyMap<string, keyof AuditEvent> = new Map([
   ...fields.map((field) => [field.toLowerCase(), field] as const),
   ['requestreceivedtime', 'requestReceivedTimestamp'],
   ['stagereceivedtime', 'stageTimestamp'],
 ]);
 
-/** The Azure portal adds the time zone to the name of a column: `StageReceivedTime [UTC]`. */
+/**
+ * Returns the field of an audit event that a column of an exported table holds. A time zone that the Azure portal adds to the column's name
+ * is ignored, as in `StageReceivedTime [UTC]`.
+ */
 function fieldOf(column: string): keyof AuditEvent | undefined {
   return fieldsByColumn.get((column.split(' [')[0] ?? '').replaceAll(/[\s_]/g, '').toLowerCase());
 }
@@ -55,7 +66,7 @@ function namesEvents(columns: readonly string[]): boolean {
   return found.includes('auditID') && found.includes('stage');
 }
 
-/** A row of a table, such as Azure's AKSAudit. */
+/** Converts a row of an exported table, such as Azure's AKSAudit, to an audit event. Null if the object is no such row. */
 function fromRow(row: UnvalidatedAuditEvent): UnvalidatedAuditEvent | null {
   if (row.kind !== undefined || !namesEvents(Object.keys(row))) return null;
   const cells = Object.entries(row).map(([column, cell]) => [fieldOf(column) ?? column, cell] as const);
@@ -66,7 +77,10 @@ function rowOf(columns: readonly string[], cells: readonly unknown[]): Unvalidat
   return Object.fromEntries(columns.map((column, index) => [fieldOf(column) ?? column, cells[index]]));
 }
 
-/** SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format */
+/**
+ * Converts a query result of Azure Monitor, which has `columns` and `rows`, to audit events.
+ * SOURCE: https://learn.microsoft.com/azure/azure-monitor/logs/api/response-format
+ */
 function fromTable(
   table: Unchecked<Record<'columns' | 'rows', unknown>>,
 ): readonly UnvalidatedAuditEvent[] | null {
@@ -75,10 +89,13 @@ function fromTable(
   return asList(table.rows).map((cells) => rowOf(columns, asList(cells)));
 }
 
-/** Reads the lines that follow the header of a CSV file. Null for a line with another number of cells. */
+/**
+ * A function that converts one data line of a CSV export to an audit event. It returns null if the line has another number of cells than
+ * the header.
+ */
 export type CsvAuditRowParser = (line: string) => UnvalidatedAuditEvent | null;
 
-/** A reader for the rows of a CSV file. Null unless the line is the header of a table of audit events. */
+/** Returns a parser for the rows of a CSV file, given its header line. Null if the line is not the header of a table of audit events. */
 export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | null {
   if (!/audit.?id/i.test(header)) return null;
   const separator = [',', ';', '\t'].find((each) => namesEvents(csvCellsOf(header, each)));
@@ -90,18 +107,30 @@ export function csvAuditRowParserForHeader(header: string): CsvAuditRowParser | 
   };
 }
 
-/** Marks the events that were converted from Cloud Logging. */
+/**
+ * The `apiVersion` that marks audit events which were converted from Google Cloud Logging, so that reports can mention what GKE's logs
+ * lack.
+ */
 export const cloudLoggingApiVersionMarker = 'google.cloud.audit';
 
-/** SOURCE: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto */
+/**
+ * The HTTP status for each gRPC status code, which Google Cloud Logging records instead.
+ * SOURCE: https://github.com/googleapis/googleapis/blob/master/google/rpc/code.proto
+ */
 const statusByGrpcCode = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ];
 
-/** `coordination.k8s.io/v1/namespaces/team/leases/orders`; the core group is called `core`. */
+/**
+ * Splits a resource name of Google Cloud Logging, such as `coordination.k8s.io/v1/namespaces/team/leases/orders`, into group, namespace,
+ * resource, name and subresource. The core group is called `core` there.
+ */
 const googleResource = /^([^/]+)\/[^/]+\/(?:namespaces\/([^/]+)\/)?([^/]+)(?:\/([^/]+))?(?:\/([^/]+))?/;
 
-/** An entry of Cloud Logging. SOURCE: https://cloud.google.com/kubernetes-engine/docs/how-to/audit-logging */
+/**
+ * A GKE audit log entry, in the format of Google Cloud Logging.
+ * SOURCE: https://cloud.google.com/kubernetes-engine/docs/how-to/audit-logging
+ */
 interface GoogleEntry {
   readonly insertId: string;
   readonly timestamp: string;
@@ -134,7 +163,8 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
     verb,
     user: { username: asText(payload.authenticationInfo?.principalEmail) },
     sourceIPs: [asText(payload.requestMetadata?.callerIp)],
-    // An entry has no URI, and marks a dry run with a label.
+    // Google Cloud Logging records no request URI, and marks a dry run with a label. So a URI is made up for dry runs, where later code
+    // looks for `dryRun=All`.
     requestURI: asText(fieldsOf(entry.labels)['command.gke.io/dryRun']) === '' ? '' : '?dryRun=All',
     userAgent: asText(payload.requestMetadata?.callerSuppliedUserAgent),
     objectRef: { apiGroup: group === 'core' ? '' : group, namespace, resource, name, subresource },
@@ -146,7 +176,7 @@ function fromGoogle(entry: Unchecked<GoogleEntry>): UnvalidatedAuditEvent | null
   };
 }
 
-/** The short format of this project's client recordings. */
+/** One API request in the compact format of this project's test fixtures, which record the traffic of real leader-election clients. */
 type Recording = Pick<AuditEvent, 'objectRef'> &
   Record<'at' | 'done' | 'uri' | 'code', unknown> &
   Record<'request' | 'response', AuditRequestOrResponseBody>;
@@ -159,7 +189,8 @@ function fromRecording(value: Unchecked<Recording>): UnvalidatedAuditEvent | nul
     ...rest,
     level: 'RequestResponse',
     stage: 'ResponseComplete',
-    // Recordings have no request ID. No two requests for one object arrive in the same microsecond.
+    // Recorded test traffic has no audit ID, so one is made from the arrival time and the object's name. No two requests for one object
+    // arrive in the same microsecond.
     auditID: `${arrived} ${asText(objectRef.name)}`,
     objectRef,
     requestURI: uri,

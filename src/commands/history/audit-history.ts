@@ -1,4 +1,7 @@
-/** Turns the stored writes in an audit log into events, and keeps the history of each lock. They must come in time order. Never throws. */
+/**
+ * Reconstructs who held each lock when from the successful writes in an audit log. The audit events must come in time order. It never
+ * throws.
+ */
 import { isIdentityOfOnePod } from '../../core/identity.ts';
 import { describeLock, emptyLockRecord, type LockRef } from '../../core/lock.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
@@ -27,24 +30,30 @@ import { lockStateAfterWrite, type KnownLockState } from './seen-write.ts';
 
 export interface LockHistoryFromAuditLog {
   readonly lock: LockRef;
-  /** `lease/NAMESPACE/NAME`. */
+  /** The lock's unique name, in the form `lease/NAMESPACE/NAME`. */
   readonly key: string;
   history: LockLeadershipHistory;
-  /** The latest terms that have ended, oldest first. */
+  /** The lock's most recent leadership terms that have ended, oldest first. */
   past: readonly LeadershipTerm[];
-  /** The lock's last known state. The audit log shows a patch only as its changes to this. */
+  /**
+   * The lock's last known state. It is kept because the audit log may show a patch only as its changes, which must be applied to this
+   * state.
+   */
   state: KnownLockState | null;
 }
 
-/** One write. `followed.history` includes it. */
+/** One write from an audit log, together with the history of its lock, which already includes that write. */
 export interface AuditedWriteWithLockHistory {
   readonly followed: LockHistoryFromAuditLog;
   readonly write: LockWriteEvent;
 }
 
-/** LIMIT: as many locks as `replay` follows. Of each, only the latest terms matter. */
+/**
+ * LIMIT: histories are kept for as many locks as `lockwarden replay` tracks. Each keeps only this many ended leadership terms, because only
+ * the latest ones matter.
+ */
 const [locksMax, pastMax] = [20_000, 32];
-/** LIMIT: a healthy API server stores a write within a few milliseconds. */
+/** LIMIT: a write that takes longer than this counts as slow, because a healthy API server stores a write within a few milliseconds. */
 const promptMs = 100;
 
 export class AuditLogLockHistories {
@@ -59,13 +68,16 @@ export class AuditLogLockHistories {
     return this.#locks.values();
   }
 
-  /** The latest terms of a lock, oldest first. */
+  /** Returns the most recent leadership terms of a lock, oldest first, including the current term. */
   termsOf(key: string): readonly LeadershipTerm[] {
     const { past = [], history = emptyLeadershipHistory } = this.#locks.get(key) ?? {};
     return [...past, ...termsOfPossibleLeaders(history)];
   }
 
-  /** Adds the writes of an event to the history. Several readers share one history, so each may pass the same event. */
+  /**
+   * Adds the writes in an audit event to the histories of their locks, and returns those writes. Several consumers share this object, so
+   * the same event may be passed twice in a row, and counts only once.
+   */
   read(event: AuditEvent): readonly AuditedWriteWithLockHistory[] {
     if (event === this.#last?.event) return this.#last.steps;
     const writes = extractLockWritesFromAuditEvent(event);
@@ -88,7 +100,8 @@ export class AuditLogLockHistories {
       state: null,
     };
     const state = logged.shows === 'nothing' ? null : lockStateAfterWrite(logged, followed.state);
-    // Only its record shows that a ConfigMap or an Endpoints object is a lock.
+    // A ConfigMap or an Endpoints object is tracked only after it was seen with a leader annotation, because nothing else shows that it is
+    // a lock.
     if (lock.kind !== 'Lease' && !this.#locks.has(key) && lockRecordOf(state?.state ?? null) === null)
       return null;
     const write = writeEventOf(event, logged, followed.state, state);
@@ -110,7 +123,7 @@ function writeEventOf(
   const { verb } = event;
   const isShown = logged.shows !== 'nothing';
   const client = clientOfAuditEvent(event);
-  // lockwarden patches a lock only to release it, so that content is known even if the log lacks it.
+  // A patch by lockwarden itself is always a release of the lock, so its effect is known even if the audit log lacks the object.
   const isRelease = verb === 'patch' && classifyNonHolderFieldManager(client.agent) === 'lockwarden';
   const record =
     after === null && !isRelease ? null : (lockRecordOf(after?.state ?? null) ?? emptyLockRecord);
@@ -125,7 +138,8 @@ function writeEventOf(
     did: isDeletion ? 'deleted' : record === null ? 'wrote' : 'stored',
     record,
     atMs: storedMs(event, logged),
-    // The log of one API server lacks the writes that went to another.
+    // The write's `resourceVersion` precondition shows whether it directly follows the last known write. Writes can be missing, because the
+    // log of one API server lacks those that went to another.
     isNext: basedOn === '' || version === '' || basedOn === version,
     client,
     pod: isOfPod ? `${pod.namespace}/${pod.name}` : null,
@@ -135,8 +149,8 @@ function writeEventOf(
 }
 
 /**
- * The time of a write as replicas see it in managedFields. A slow write gets that time long before it is stored: after its queue, and
- * before admission.
+ * Estimates from an audit event the time that the API server put into the write's managedFields, by which lockwarden's replicas date the
+ * write. A slow write gets that time long before it is stored: after the API Priority and Fairness queue, and before admission.
  */
 function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
   const isShown = logged.shows !== 'nothing';
@@ -148,7 +162,8 @@ function storedMs(event: AuditEvent, logged: AuditLoggedLockWrite): number {
 }
 
 /**
- * The time that a slow request has spent in one stage. Go writes less than a second with other units, which count as nothing here.
+ * Returns how many milliseconds a slow request has spent in one stage, such as etcd, according to the audit annotations
+ * `apiserver.latency.k8s.io/STAGE`. Values below a second, which Go writes in other units, count as zero.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/endpoints/request/webhook_duration.go
  */
 export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: string): number {
@@ -157,7 +172,10 @@ export function apiServerLatencyOfStageMs({ annotations }: AuditEvent, stage: st
   return 60_000 * Number(minutes) + 1_000 * Number(seconds) || 0;
 }
 
-/** A controller that impersonates a tenant still works as its own pod, which only `user` names. */
+/**
+ * Returns the user, pod, IP address and user agent behind an audited request. If a controller impersonates a tenant, the request is
+ * attributed to the controller's own ServiceAccount and pod, which only the event's `user` field names.
+ */
 export function clientOfAuditEvent({
   impersonatedUser,
   user,

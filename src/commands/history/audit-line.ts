@@ -1,11 +1,13 @@
 /**
- * Reads a few fields of a line in the API server's own layout, at a tenth of the cost of parsing it. Go writes fields in the order of
- * their type, and a quote inside a string is escaped, so a key and its punctuation cannot be imitated by a value.
+ * Extracts a few fields from an audit log line as the API server writes it, at a tenth of the cost of parsing its JSON. Regular expressions
+ * are safe here: Go writes fields in a fixed order and escapes quotes inside strings, so a value cannot imitate a key.
  * SOURCE: https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/apis/audit/v1/types.go (Event, ObjectReference)
  */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-/** The fields of an event that filters and the sort order depend on. Absent text is empty. */
+/**
+ * The fields of an audit event that are needed to filter and sort it without parsing the whole line. An absent field is an empty string.
+ */
 export interface AuditLineKeyFields extends AuditRequestFields {
   readonly level: string;
   readonly requestReceivedTimestamp: string;
@@ -18,7 +20,7 @@ export interface AuditRequestFields {
   readonly apiGroup: string;
   readonly resource: string;
   readonly subresource: string;
-  /** The HTTP status; NaN in a stage before the response. */
+  /** The HTTP status code of the response. NaN for an audit stage before the response, such as RequestReceived. */
   readonly code: number;
 }
 
@@ -28,17 +30,20 @@ const objectRef =
   /Ref":\{"resource":"([\w.-]+)"(?:,"namespace":"[^"]*")?(?:,"name":"[^"]*")?(?:,"uid":"[^"]*")?(?:,"apiGroup":"([\w.-]*)")?(?:,"apiVersion":"[^"]*")?(?:,"resourceVersion":"[^"]*")?(?:,"subresource":"([\w/.-]*)")?\},(?:"responseStatus":\{"metadata":\{\},(?:"status":"Success",)?"code":(\d+)\}|"requestReceivedTimestamp")/y;
 const times =
   /ReceivedTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)","stageTimestamp":"([\d-]{10}T[\d:]{8}\.\d{6}Z)"(?:\}$|,"annotations":\{)/y;
-/** A crash leaves half an event with the next one on the same line, and some exports join events. */
+/**
+ * Finds a second audit event on the same line. A crash of the API server leaves half an event with the next one behind it, and some exports
+ * join events.
+ */
 const anotherEvent = /auditID\\*"/g;
 
 /**
- * Reads the main fields of a line without parsing it. Null unless the line is exactly one whole event about an object, without a message in
- * its status. Other lines need the tolerant reader.
+ * Extracts the main fields of an audit log line without parsing its JSON. Null unless the line is exactly one whole event about an object,
+ * without a message in its response status. The caller must fully parse all other lines.
  */
 export function scanAuditLineKeyFields(line: string): AuditLineKeyFields | null {
   const head = matchAt(start, line, 0);
   if (head === null || hasAnotherEvent(line, start.lastIndex)) return null;
-  // A search is fastest if it begins with a rare character.
+  // The search looks for `Ref":{` instead of `"objectRef":{`, because a string search is fastest if it begins with a rare character.
   const target = matchAt(objectRef, line, line.indexOf('Ref":{'));
   const tail = matchAt(times, line, line.lastIndexOf('ReceivedTimestamp":"'));
   if (target === null || tail === null) return null;

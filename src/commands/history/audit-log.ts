@@ -1,4 +1,7 @@
-/** The one reader of audit logs. They may be rotated, exported in any order, or come from several API servers. */
+/**
+ * The entry point through which all commands read audit logs. The logs may be rotated, exported in any order, or come from several API
+ * servers.
+ */
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { LockwardenError, usageError } from '../../runtime/errors.ts';
@@ -15,24 +18,30 @@ import { AuditReader, AuditLogReadStatistics } from './audit-reader.ts';
 import { maxLinesOutOfTimeOrder, type FilePathAndSize } from './audit-scan.ts';
 import type { AuditEvent } from './audit-check.ts';
 
-/** LIMIT: about 500 events per read. Smaller reads cost time, and larger ones gain nothing. */
+/** LIMIT: audit logs are read in chunks of this many bytes, about 500 events. Smaller reads are slower, and larger ones gain nothing. */
 const highWaterMark = 2 ** 20;
-/** LIMIT: enough writes to include every Lease of a small cluster. An audit policy may give namespaces different levels. */
+/**
+ * LIMIT: this many writes to Leases are sampled before warning that the audit log has only the level Metadata. That includes every Lease of
+ * a small cluster, which matters because an audit policy may give namespaces different levels.
+ */
 const sampleSize = 500;
 
 export interface AuditLogSource {
-  /** `-` is standard input. */
+  /** The paths of the audit logs to read; `-` is standard input. */
   readonly files: readonly string[];
   readonly stdin: () => AsyncIterable<Buffer>;
-  /** Shows the work while it lasts. `begin` gets a function that describes the current state. */
+  /** A progress display for the time in which the logs are read. `begin` receives a function that returns the current progress text. */
   readonly progress?: { begin(describe: () => string): void; end(): void };
-  /** Called once if the first writes to Leases are all logged without their objects, so that a user need not wait for the end. */
+  /**
+   * Called once if the first writes to Leases are all logged at the audit level Metadata, so that a user learns early that the log lacks
+   * the objects.
+   */
   readonly onMetadataOnly?: () => void;
 }
 
 /**
- * Passes the matching events to `onEvent` as an API server writes them, in the order in which their writes were stored. So it does not
- * matter how they are split across files, or in which order they are given.
+ * Reads audit logs, and passes each event that matches the filter to `onEvent`, converted to the API server's own format. Events come in
+ * the order in which their writes were stored, however the files are split or ordered.
  *
  * @throws LockwardenError if a file cannot be read, or if none is an audit log
  */
@@ -76,7 +85,8 @@ async function* entriesOf(
   const levels: string[] = [];
   for (const { path: file, size } of work.files) {
     const reader = new AuditReader(counts, filter);
-    // Lines that were appended after the scan may be in any order.
+    // A file that an earlier scan found nearly sorted is read only up to its size at that scan, because lines that were appended since may
+    // be in any order.
     const end = work.isStreamed ? size - 1 : Infinity;
     const chunks = file === '-' ? stdin() : createReadStream(file, { highWaterMark, end });
     for await (const pieces of splitLogIntoLinesOrObjects(streamLogAsUtf8(file, work.counted(chunks)))) {
@@ -104,7 +114,10 @@ function levelOfLeaseWrite(entry: AuditEventOrUnparsedLine): readonly string[] {
   return resource === 'leases' && isWriteVerb(verb) ? [level] : [];
 }
 
-/** How far the reading has come. Unless they are streamed, events are checked after all files were read, because the last may be the oldest. */
+/**
+ * Tracks how far the reading of audit logs has come, for the progress line. Logs that need a full sort have two phases: all files are read
+ * first, because the last may be the oldest, and then their events are checked.
+ */
 class Work {
   readonly files: readonly FilePathAndSize[];
   isStreamed = false;
@@ -132,7 +145,7 @@ class Work {
     }
   }
 
-  /** The line that shows the progress. Compressed files count with their compressed size. */
+  /** Returns the progress text: the MiB read so far, or the number of events checked. Compressed files count with their compressed size. */
   #describe(): string {
     const share = (part: number, whole: number): string => `(${Math.floor((100 * part) / whole)} %)`;
     if (this.checked > 0 && !this.isStreamed)
@@ -143,7 +156,7 @@ class Work {
   }
 }
 
-/** The size of a file; NaN for standard input and pipes, whose size is unknown. */
+/** Returns the size of a file in bytes; NaN for standard input and pipes, whose size is unknown. */
 async function sizeOf(file: string): Promise<number> {
   if (file === '-') return NaN;
   const found = await stat(file).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** Puts audit events into the order in which their writes were stored, and drops repeated ones. */
+/** Sorts audit events into the order in which their writes were stored in etcd, and drops duplicate events. */
 import type { ResourceVersion } from '../../core/resource-version.ts';
 import { sortLines, sortNearlySorted } from '../../text/input/sort-lines.ts';
 import { asList, asText, isObject } from '../../core/locks/json.ts';
@@ -11,13 +11,19 @@ import { podNameKey } from '../../core/locks/write.ts';
 import { metadataOf } from '../../core/locks/fields.ts';
 import type { AuditRequestOrResponseBody, AuditEvent } from './audit-check.ts';
 
-/** LIMIT: more than the clocks of API servers differ by, and than an answer is delayed after its write. */
+/**
+ * LIMIT: audit events are held back for this long in log time, so that writes to one object can be reordered by `resourceVersion`. That
+ * exceeds both the clock skew between API servers and the delay between a write and its response.
+ */
 const windowMs = 5_000;
-/** LIMIT: 5,000 nodes renew their Leases 2,500 times in that window. */
+/**
+ * LIMIT: at most this many audit events are held back for reordering. That is enough for 5,000 nodes, which renew their Leases 2,500 times
+ * in the five seconds that events are held.
+ */
 const windowEventsMax = 4_096;
 const ringLength = windowEventsMax + 1;
 
-/** A line with one event about a Lease, which is parsed only after sorting. */
+/** An audit log line with one event about a Lease. To save time, its JSON is parsed only after the lines are sorted. */
 export class UnparsedAuditLine {
   readonly text: string;
   readonly outline: AuditLineKeyFields;
@@ -30,20 +36,24 @@ export class UnparsedAuditLine {
   }
 }
 
-/** An event must have been repaired, so that its times sort as text. */
+/**
+ * An item to be sorted: a parsed audit event, or a raw log line. A parsed event must have its timestamps in the API server's format, so
+ * that they sort as strings.
+ */
 export type AuditEventOrUnparsedLine = AuditEvent | UnparsedAuditLine;
 
 export interface SortedAuditEventCallbacks {
-  /** Returns the repaired events of an `UnparsedLine`. */
+  /** Parses a raw audit log line after sorting, and returns its events in the API server's own format. */
   readonly parse: (text: string, lineNumber: number) => readonly AuditEvent[];
   readonly onEvent: (event: AuditEvent) => void;
   readonly onRepeated: () => void;
 }
 
 /**
- * Passes on the events in the order in which their writes were stored. `reach` is the result of `maxLineDisorderIn`.
+ * Sorts audit events, and passes them to `onEvent` in the order in which their writes were stored. `reach` is the most lines by which an
+ * event may be out of order, or null if that is unknown and a full sort is needed.
  *
- * @throws LockwardenError if the disk is needed and fails
+ * @throws LockwardenError if the sort needs a temporary file and cannot use one
  */
 export async function emitAuditEventsInStorageOrder(
   batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
@@ -66,16 +76,22 @@ export async function emitAuditEventsInStorageOrder(
 }
 
 /**
- * Drops the copies of an event. Two audit backends may log one request at different levels, and the copy with less content would make the
- * state of its lock unknown.
+ * Detects duplicate audit events. Two audit backends may log one request at different levels, and the copy without the object must be
+ * dropped, because it would make the lock's state unknown.
  */
 class Copies {
   readonly #requests = new Map<string, { readonly rank: number; readonly versions: Set<ResourceVersion> }>();
   #times = '';
-  /** Copies have the same times. Few events do, so the first is looked at only if a second follows. */
+  /**
+   * The first audit event with the current timestamps. Duplicates have equal timestamps, which is rare, so this event is indexed only if a
+   * second one with those timestamps follows.
+   */
   #first: AuditEvent | null = null;
 
-  /** Events must come in the order of their times, and then of their ranks. */
+  /**
+   * Whether an audit event duplicates an earlier one. Events must come sorted by their timestamps, and for equal timestamps with the most
+   * detailed audit level first.
+   */
   isRepeated(event: AuditEvent, times: string): boolean {
     if (times !== this.#times || this.#requests.size >= windowEventsMax) {
       if (this.#requests.size > 0) this.#requests.clear();
@@ -87,9 +103,9 @@ class Copies {
     return !this.#add(event);
   }
 
-  /** Returns whether the event is new. */
+  /** Remembers an audit event, and returns false if it duplicates one that was remembered before. */
   #add(event: AuditEvent): boolean {
-    // A client may choose the audit ID, so that alone does not identify a request.
+    // A request is identified by more than its audit ID, because a client can choose that ID with the `Audit-ID` header.
     const [pod] = event.user.extra[podNameKey] ?? [];
     const key = JSON.stringify([event.auditID, event.stage, event.verb, objectKeyOf(event), pod]);
     const first = this.#requests.get(key) ?? { rank: rankOf(event), versions: new Set() };
@@ -100,7 +116,10 @@ class Copies {
   }
 }
 
-/** Ranks an event by its audit level, as one digit that is lower for more content. */
+/**
+ * Returns a one-digit sort key for an event's audit level. More detailed levels get lower digits, so that the most detailed of several
+ * duplicates comes first.
+ */
 function rankOf(event: AuditEvent): number {
   return rankOfLevel(isTruncated(event) ? 'Metadata' : event.level);
 }
@@ -110,8 +129,9 @@ function rankOfLevel(level: string): number {
 }
 
 /**
- * Lines of the form `TIMES RANK POSITION#NUMBER{…}`. So between events with the same times, the rank decides, and then the position in the
- * input. Only an unparsed line has a number.
+ * Encodes audit events as sortable lines of the form `TIMES RANK POSITION#NUMBER{JSON}`. So events sort by their timestamps, then by audit
+ * level (RANK), then by their position in the input. NUMBER is the line number in the log, and is present only if the JSON has not been
+ * parsed yet.
  */
 async function* linesOf(
   batches: AsyncIterable<readonly AuditEventOrUnparsedLine[]>,
@@ -133,14 +153,20 @@ async function* linesOf(
     });
 }
 
-/** The data of ConfigMaps is large and may be confidential, so it is kept off the disk. */
+/**
+ * Removes `data` and `binaryData` from a logged ConfigMap, because they are large and may be confidential, and sorting may write the event
+ * to a temporary file.
+ */
 function withoutData(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const items = 'items' in object ? asList(object.items).filter(isObject).map(withoutData) : undefined;
   return { ...object, data: undefined, binaryData: undefined, items };
 }
 
-/** Keeps only what identifies a write to an object that is no lock, because it may be a Secret. */
+/**
+ * Reduces a logged object that is not a lock to its name, `resourceVersion` and dry-run option. The object may be a Secret, and sorting may
+ * write it to a temporary file.
+ */
 function withoutContent(object: AuditRequestOrResponseBody | null): AuditRequestOrResponseBody | null {
   if (object === null) return null;
   const { name, resourceVersion } = metadataOf(object);
@@ -152,7 +178,10 @@ function objectKeyOf({ objectRef, responseObject }: AuditEvent): string {
   return `${resource}/${namespace}/${name || asText(responseObject?.metadata?.name)}`;
 }
 
-/** The version that a write stored. Zero for any other event. */
+/**
+ * Returns the `resourceVersion` that an audited create, update or patch has stored. Zero for other events, and if the log lacks the
+ * response.
+ */
 function versionOf({ verb, responseObject }: AuditEvent): ResourceVersion {
   return verb === 'create' || verb === 'update' || verb === 'patch'
     ? (readResourceVersion(responseObject) ?? 0)
@@ -164,13 +193,18 @@ interface Slot {
   version: ResourceVersion;
   readonly key: string;
   readonly atMs: number;
-  /** The previous write to the same object, while it is in the window. */
+  /** The previous write to the same Kubernetes object, as long as that write is still held back for reordering. */
   previous: Slot | undefined;
 }
 
-/** Times only suggest the order of two writes to one object. Their resource versions prove it, so writes swap places by those. */
+/**
+ * Holds audit events back for a few seconds, and reorders the writes to each object by `resourceVersion`. Timestamps only suggest the order
+ * of two writes, while resource versions prove it.
+ */
 class VersionWindow {
-  /** The events in the window, as a ring buffer, because taking the first of a long array moves all others. */
+  /**
+   * The audit events that are held back for reordering. They are in a ring buffer, because removing the first item of a long array is slow.
+   */
   readonly #slots: (Slot | undefined)[] = [];
   #added = 0;
   #taken = 0;
@@ -205,7 +239,7 @@ class VersionWindow {
       if (slot === undefined || !(slot.atMs < beforeMs || this.#added - this.#taken > keptMax)) return;
       this.#slots[this.#taken % ringLength] = undefined;
       if (this.#newest.get(slot.key) === slot) this.#newest.delete(slot.key);
-      // No write moves back past version zero.
+      // The slot of an event that has been passed on gets the version zero, so that no later write can swap places with it.
       slot.version = 0;
       slot.previous = undefined;
       this.#onLeave(slot.event);

@@ -1,6 +1,6 @@
 /**
- * Reads from an audit log which pod made which request, with which result, and who held the locks then. `diagnose` and `fence suggest`
- * both use it. The events must come in time order, and the level Metadata is enough. Never throws.
+ * Reads from an audit log which pod made which API request, with which result, and whether that pod held a lock at the time. `lockwarden
+ * diagnose` and `lockwarden fence suggest` use it. Events must come in time order, and the audit level Metadata is enough. It never throws.
  */
 import { describeLock, hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
@@ -21,24 +21,38 @@ import type { AuditEvent } from './audit-check.ts';
 import { isDryRun, isWriteVerb, lockKindOfAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories } from './audit-history.ts';
 
-/** LIMIT: the slowest usual leaders renew twice in this time, which shows who held a lock at its beginning. */
+/**
+ * LIMIT: each request is held back for this long in log time, before deciding whether its pod was the leader. Even slow leaders renew twice
+ * in that time, which shows who held the lock when the request was made.
+ */
 const lookAheadMs = 60_000;
-/** LIMIT: about 10 MiB. In a busier log, the reader looks less far ahead. */
+/**
+ * LIMIT: at most this many requests, about 10 MiB, are held back to wait for the renewals that show who led. In a busier log, requests are
+ * classified after a shorter wait.
+ */
 const waitingMax = 20_000;
-/** LIMIT: as many pods as `replay` follows locks. Of each, only the latest locks matter. */
+/**
+ * LIMIT: this many pods and users are tracked, as many as `lockwarden replay` tracks locks. For each, only this many of the locks that it
+ * wrote most recently are kept, because older ones do not matter.
+ */
 const [writersMax, locksMax] = [20_000, 32];
 
 export class AuditLogPodRequestReader {
   readonly #onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void;
   readonly #history: AuditLogLockHistories;
-  /** By the id of a pod, and by its user, the locks that it has written. */
+  /** The locks that each writer has written, keyed both by the ID of the writer's pod and by its user name. */
   readonly #locks = new Map<string, Map<string, true>>();
-  /** Caches each term with its pod. Readers keep the terms of many requests, which should share their memory. */
+  /**
+   * Caches the object that pairs a leadership term with its pod. Callers keep such objects for many requests, so sharing them saves memory.
+   */
   readonly #podTerms = new WeakMap<LeadershipTerm, LeadershipTermOfPod | null>();
   readonly #fencedMs = new Map<string, number>();
   #waiting: PodRequestInAuditLog[] = [];
 
-  /** `onRequest` gets every request, in order. `role` may be called only during that call. */
+  /**
+   * `onRequest` is called for every request of the audit log, in order. Its argument `role` tells whether the requesting pod was the leader
+   * then, and may be called only during that call.
+   */
   constructor(
     onRequest: (request: PodRequestInAuditLog, role: () => PodElectionRole) => void,
     history = new AuditLogLockHistories(),
@@ -55,13 +69,13 @@ export class AuditLogPodRequestReader {
     if (pod !== null) for (const { followed } of steps) this.#index([pod.id, user], followed.key);
     if (result === 'fenced') setInLruMap(this.#fencedMs, fenceKeyOf(request), doneMs, writersMax);
     this.#waiting.push(request);
-    // Requests leave in batches, because taking the first of a long array is slow.
+    // Requests that were held back are passed on in batches, because removing the first item of a long array is slow.
     if (this.#waiting.length >= waitingMax) this.#pass(waitingMax / 4);
     else if (doneMs - (this.#waiting[0]?.doneMs ?? doneMs) > 1.25 * lookAheadMs)
       this.#pass(this.#waiting.findIndex((each) => doneMs - each.doneMs <= lookAheadMs));
   }
 
-  /** Passes on the requests that still wait. Call it at the end of the log. */
+  /** Passes the requests that are still held back to `onRequest`. Call this method at the end of the audit log. */
   end(): void {
     this.#pass(Infinity);
   }

@@ -1,4 +1,7 @@
-/** Extracts events and writes to locks from the pieces of an audit log, and counts unusable input. Never throws, whatever the log contains. */
+/**
+ * Extracts audit events, and the writes to locks in them, from the lines of an audit log, and counts the input that is unusable. It never
+ * throws, whatever the log contains.
+ */
 import { fenceRejectionSuffix } from '../../enforcement/fence/expressions.ts';
 import { isObject } from '../../core/locks/json.ts';
 import type { LogLineOrJsonObject } from '../../text/input/log-pieces.ts';
@@ -18,38 +21,61 @@ import { UnparsedAuditLine, type AuditEventOrUnparsedLine } from './audit-order.
 import { repairedAuditEvent, repairAuditRequestFields } from './audit-repair.ts';
 import { validateAuditRequestFields, type AuditEvent, type UnvalidatedAuditEvent } from './audit-check.ts';
 
-/** SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/ */
+/**
+ * The audit annotation in which the API server records a failed ValidatingAdmissionPolicy, such as a fence.
+ * SOURCE: https://kubernetes.io/docs/reference/labels-annotations-taints/audit-annotations/
+ */
 const failureAnnotation = 'validation.policy.admission.k8s.io/validation_failure';
-/** LIMIT: more than all real combinations of resource and level. The level comes from the log, so it may be any text. */
+/**
+ * LIMIT: writes that were logged without their objects are counted for at most this many combinations of resource and audit level, which is
+ * more than really exist. The cap is needed because the level comes from the log, and may be any text.
+ */
 const levelsMax = 32;
-/** LIMIT: a few megabytes. Beyond it, copies of a late write count again. */
+/**
+ * LIMIT: at most this many requests that violated a fence are remembered, a few megabytes, to avoid counting their duplicate audit events.
+ * Beyond that, duplicates are counted again.
+ */
 const fencedMax = 50_000;
 
-/** Statistics of the input, shared by the readers of all files. */
+/** Counts the lines of audit logs that were read, skipped or damaged. The readers of all files of one run share one instance. */
 export class AuditLogReadStatistics {
-  /** The number of lines, each of which may hold several events. */
+  /** The number of audit log lines that were read. One line may hold several events. */
   lines = 0;
-  /** Skipped lines and events. `cut` counts incomplete last lines, as in a log that is still being written. */
+  /**
+   * The number of audit log lines and events that were skipped, by reason. `cut` counts incomplete last lines, as in a log that is still
+   * being written.
+   */
   readonly skipped = { other: 0, unfinished: 0, notEvents: 0, tooLong: 0, cut: 0, repeated: 0 };
-  /** Events of interest that an export has damaged, and what is wrong with the first. They are among `notEvents`. */
+  /**
+   * The number of relevant audit events that were damaged when the log was exported, and what is wrong with the first of them. These events
+   * are also counted in `skipped.notEvents`.
+   */
   readonly damaged = { count: 0, why: '' };
-  /** Writes to lock kinds that failed. */
+  /** The number of failed writes to Leases, ConfigMaps and Endpoints in the audit log, by the cause of the failure. */
   readonly failed = { conflict: 0, refusedByLockwarden: 0, refusedByOthers: 0 };
-  /** Late writes of old leaders, to any resource, that fences rejected, warned about or recorded. */
+  /** The number of writes by former leaders, to any resource, that a fence has rejected, warned about or audited. */
   fenced = 0;
-  /** Writes to lock kinds that were logged without usable objects, by resource and audit level. */
+  /**
+   * The number of writes to Leases, ConfigMaps and Endpoints that were logged without a usable object, keyed by resource and audit level.
+   */
   readonly withoutObjects = new Map<string, number>();
-  /** Whether there were entries of Cloud Logging. */
+  /** Whether the audit log has entries in the format of Google Cloud Logging, which means that it comes from GKE. */
   isFromGke = false;
-  /** One message for each file without audit events. */
+  /** An error message for each input file that contains no audit events at all. */
   readonly wrongFiles: string[] = [];
   readonly #fencedRequests = new Set<string>();
   #firstDamagedLine = Infinity;
-  /** The times of the first and last event in the API server's format, so that they compare as text. */
+  /**
+   * The timestamps of the audit log's earliest and latest event. They are kept in the API server's format, so that they can be compared as
+   * strings.
+   */
   #firstTime = '';
   #lastTime = '';
 
-  /** The times of the first and last event in Unix milliseconds, skipped ones included. Null if no event has a time. */
+  /**
+   * The period that the audit log covers, from its earliest to its latest event, skipped events included, in Unix milliseconds. Null if no
+   * event has a timestamp.
+   */
   get span(): { readonly fromMs: number; readonly toMs: number } | null {
     if (this.#lastTime === '') return null;
     return { fromMs: Date.parse(this.#firstTime), toMs: Date.parse(this.#lastTime) };
@@ -60,14 +86,20 @@ export class AuditLogReadStatistics {
     if (time < this.#firstTime || this.#firstTime === '') this.#firstTime = time;
   }
 
-  /** Most late writes are not to locks, so they never reach the step that drops repeated events. */
+  /**
+   * Counts a request that violated a fence, once even if it was logged twice. Duplicates are detected here, because most such requests are
+   * not writes to locks, and are filtered out before the general removal of duplicates.
+   */
   addFenced({ auditID, requestReceivedTimestamp }: UnvalidatedAuditEvent): void {
     const request = JSON.stringify([auditID, requestReceivedTimestamp]);
     if (!this.#fencedRequests.has(request)) this.fenced += 1;
     if (this.#fencedRequests.size < fencedMax) this.#fencedRequests.add(request);
   }
 
-  /** Lines are not parsed in the order of the files, so the first is found by its number. */
+  /**
+   * Counts a damaged audit event, and keeps the reason for the earliest one. Line numbers decide which is the earliest, because lines are
+   * not parsed in the order of the file.
+   */
   addDamaged(why: string, lineNumber: number): void {
     this.damaged.count += 1;
     if (lineNumber >= this.#firstDamagedLine) return;
@@ -78,14 +110,17 @@ export class AuditLogReadStatistics {
 
 const hasEventMarks = (line: string): boolean => line.includes('audit.k8s.io/') && line.includes('auditID');
 
-/** The time of an unparsed event. Its key has as many backslashes as `auditID`, unlike the same text inside a value. */
+/**
+ * Extracts `stageTimestamp` from an audit log line without parsing its JSON. The real key is escaped with as many backslashes as the key
+ * `auditID`, which tells it from the same text inside a value.
+ */
 function stageTimeIn(line: string): string | undefined {
   const quote = /auditID(\\*")/.exec(line)?.[1] ?? '"';
   const keyAt = line.lastIndexOf(`stageTimestamp${quote}`);
   return keyAt === -1 ? undefined : line.slice(keyAt, keyAt + 100).split(quote)[2];
 }
 
-/** Reads the pieces of one file. */
+/** Turns the lines or JSON objects of one audit log file into audit events, whichever export format the file has. */
 export class AuditReader {
   readonly format = new FormatDetector('an audit log of an API server');
   readonly #counts: AuditLogReadStatistics;
@@ -99,8 +134,8 @@ export class AuditReader {
   }
 
   /**
-   * Like `eventsIn`, with a short way for lines in the API server's own layout. Those of no interest are only counted. Those about
-   * Leases are passed on unparsed, because they would be written as text again for sorting.
+   * Returns the relevant audit events in a log line, with a fast path for lines in the API server's own format. On that path, irrelevant
+   * lines are only counted, and lines about Leases are returned unparsed, because sorting needs them as text anyway.
    */
   entriesIn(piece: LogLineOrJsonObject): readonly AuditEventOrUnparsedLine[] {
     if ('tooLong' in piece || !piece.complete || !this.format.hasRecords) return this.eventsIn(piece);
@@ -108,7 +143,8 @@ export class AuditReader {
     const outline = text.includes(fenceRejectionSuffix) ? null : scanAuditLineKeyFields(text);
     if (outline === null) return this.#eventsInText(text, true);
     const isWanted = this.#filter.matches(outline);
-    // The data of other kinds must be removed before it reaches the disk.
+    // Events about resources other than Leases are parsed now, so that confidential content can be removed before sorting writes them to a
+    // temporary file.
     if (isWanted && outline.resource !== 'leases') return this.#eventsInText(text, true);
     this.#counts.addTime(outline.stageTimestamp);
     if (!isWanted) return this.#skipLine('other');
@@ -116,14 +152,17 @@ export class AuditReader {
     return [new UnparsedAuditLine(text, outline, this.#counts.lines)];
   }
 
-  /** The events that match the filter, as an API server writes them, whatever the export has made of them. */
+  /**
+   * Parses a line or JSON object of an audit log, and returns the events that match the filter, converted back to the API server's own
+   * format.
+   */
   eventsIn(piece: LogLineOrJsonObject): readonly AuditEvent[] {
     if (!('tooLong' in piece)) return this.#eventsInText(piece.bytes.toString('utf8'), piece.complete);
     this.format.skippedLongLine();
     return this.#skipLine('tooLong');
   }
 
-  /** The events of a line that is counted already. */
+  /** Parses the audit events in a log line, without adding to the count of lines, because the caller has counted this line already. */
   eventsInLine(text: string, lineNumber: number, complete = true): readonly AuditEvent[] {
     const events = this.#parse(text);
     if (typeof events === 'string') {
@@ -162,7 +201,10 @@ export class AuditReader {
     if (time !== null) this.#counts.addTime(time.text);
   }
 
-  /** A compressed or UTF-16 file was appended to a plain one. A run of zeros alone is what a rotation or a crash leaves. */
+  /**
+   * Whether binary data begins in this line of a text log, which happens if a compressed or UTF-16 file was appended to it. A single run of
+   * NUL bytes does not count, because log rotation or a crash can leave one.
+   */
   #beginsBinaryPart(text: string): boolean {
     if (this.#hasBinaryPart || !this.format.hasRecords) return false;
     this.#hasBinaryPart = /[^\0]\0+[^\0]/.test(text);
@@ -207,7 +249,10 @@ export class AuditReader {
   }
 }
 
-/** Nearly every line has one event, and `flatMap` would take longer to copy it than some steps take to check it. */
+/**
+ * A faster `flatMap` for lists that nearly always have one item, like the events of one audit log line. The built-in copy would take longer
+ * than some of the checks on an event.
+ */
 function flatMapped<Item, Result>(
   items: readonly Item[],
   map: (item: Item) => readonly Result[],
@@ -224,15 +269,15 @@ function brokenLine(text: string): string {
 }
 
 /**
- * Whether a fence objected to a request. The fence's mark alone is not enough, because a controller may quote the rejection in an Event or
- * a condition.
+ * Whether an audited request violated a fence, according to the event's audit annotations. Finding the fence's message anywhere in the line
+ * is not enough, because a controller may quote that message in an Event or a status condition.
  */
 function isFenced({ annotations = '' }: UnvalidatedAuditEvent): boolean {
   const text = JSON.stringify(annotations);
   return text.includes(failureAnnotation) && text.includes(fenceRejectionSuffix);
 }
 
-/** The writes to locks in an event of `AuditReader.eventsIn`. Counts the event if it has none that can be judged. */
+/** Returns the writes to locks in an audit event. If the event has no write that can be checked, the reason is counted in `counts`. */
 export function extractLockWritesAndCountSkips(
   event: AuditEvent,
   counts: AuditLogReadStatistics,

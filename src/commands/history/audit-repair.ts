@@ -1,4 +1,7 @@
-/** Undoes what log shippers and databases do to the values of an audit event. Never throws. */
+/**
+ * Undoes the changes that log shippers and databases make to the values in audit events, such as numbers turned into strings or reformatted
+ * times. It never throws.
+ */
 import { hasRecordInAnnotation, kindOfResource } from '../../core/lock.ts';
 import { quoteValueForMessage } from '../../text/input/manifests.ts';
 import { parseNumberOrNumericText, parseTimestampInAnyFormat } from '../../text/input/spellings.ts';
@@ -23,7 +26,10 @@ import {
 type Repair = (value: unknown) => unknown;
 type Repairs<T> = Partial<Record<keyof T, Repair>>;
 
-/** Repairs some fields of an object, which may have been stored as JSON text. Few events need repair, so only those are copied. */
+/**
+ * Builds a function that applies the given repairs to the fields of an object, and first parses the object if it was stored as a JSON
+ * string. The object is copied only if a field changes, because few audit events need repair.
+ */
 function fields<T>(repairs: Repairs<T>): Repair {
   const entries = Object.entries(repairs as Record<string, Repair>).map(([key, repair]) => ({ key, repair }));
   return (given) => {
@@ -56,7 +62,10 @@ const microTime: Repair = (value) =>
 const secondTime: Repair = (value) =>
   hasLength(value, 20) ? value : (parseTimestampInAnyFormat(value)?.text.replace(/\.\d+/, '') ?? value);
 
-/** Shippers replace the dots in keys for Elasticsearch. The prefix of a key is a DNS name, so it had no underscores. */
+/**
+ * Restores label-style keys such as `k8s_io/name`, in which log shippers have replaced the dots with underscores for Elasticsearch. That is
+ * safe because the prefix of such a key is a DNS name, which has no underscores.
+ */
 const prefixedKeys =
   (repair: Repair): Repair =>
   (given) => {
@@ -92,7 +101,7 @@ const body = fields<AuditRequestOrResponseBody>({
 });
 const user = fields<AuditEvent['user']>({ groups: list, extra: prefixedKeys(list) });
 
-/** The fields that tell whether an event is of interest. */
+/** Repairs the fields of an exported audit event that filters look at: the users, the target object and the response status. */
 export const repairAuditRequestFields = fields<AuditEvent>({
   user,
   impersonatedUser: user,
@@ -106,10 +115,13 @@ const withContentRepaired = fields<AuditEvent>({
   annotations: prefixedKeys(text),
 }) as (event: UnvalidatedAuditEvent) => UnvalidatedAuditEvent;
 
-/** The audit levels, from the least content to the most. */
+/** The Kubernetes audit levels that produce events, from the least detailed to the most. */
 export const auditLevels: readonly string[] = ['Metadata', 'Request', 'RequestResponse'];
 
-/** Repairs and checks the other fields. Both times are then as the API server writes them. Returns a clause if the event cannot be used. */
+/**
+ * Repairs and validates the objects, annotations and timestamps of an exported audit event that has passed the filter. Both timestamps are
+ * then in the API server's format. If the event is unusable, returns the reason as text instead.
+ */
 export function repairedAuditEvent(
   given: UnvalidatedAuditEvent,
   request: ValidatedAuditRequest,
@@ -135,13 +147,19 @@ export function repairedAuditEvent(
   return { ...event, level, requestReceivedTimestamp: arrived.text, stageTimestamp };
 }
 
-/** The audit level, judged by the objects in the event, because log shippers overwrite `level` with their own severity. */
+/**
+ * Infers an event's audit level from the objects that it contains, because log shippers may overwrite the field `level` with their own
+ * severity.
+ */
 function levelOf({ requestObject, responseObject }: AuditEvent): string {
   if (responseObject !== null) return 'RequestResponse';
   return requestObject !== null ? 'Request' : 'Metadata';
 }
 
-/** Whether JSON text that cannot be parsed is all that is left of a lock. Large pods and ConfigMaps are often cut, and hide no theft. */
+/**
+ * Whether an audited write to a lock has its objects only as truncated JSON strings, which makes the event unusable. Truncated pods and
+ * ordinary ConfigMaps do not count: they are common, and cannot hide a theft.
+ */
 function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boolean {
   const keys = ['requestObject', 'responseObject'] as const;
   const kind = kindOfResource(event.objectRef.resource);
@@ -152,11 +170,15 @@ function hasOnlyCutObjects(given: UnvalidatedAuditEvent, event: AuditEvent): boo
   return isCut && isLockWrite(event);
 }
 
-/** LIMIT: less than any time zone's distance from UTC, and more than any request takes. */
+/**
+ * LIMIT: an audit timestamp that differs from the managedFields times by more than this is taken to be in another time zone. The value is
+ * less than any zone's offset from UTC, and more than any request takes.
+ */
 const zoneMsMin = 10 * 60_000;
 
 /**
- * Whether an event's time is in another zone than UTC. An update that changes an object sets a time in managedFields, which is always UTC.
+ * Whether an audit timestamp without a UTC offset is evidently in local time. It is compared with the managedFields times of the updated
+ * object, which are always in UTC.
  */
 function contradictsStamps(event: AuditEvent, time: string): boolean {
   const [sent, stored] = [metadataOf(event.requestObject), metadataOf(event.responseObject)];

@@ -1,29 +1,36 @@
 /**
- * Finds out how far the lines of audit logs are from the order of time, without parsing them. An API server writes them nearly in order,
- * and such files need not be sorted on disk.
+ * Measures how far the lines of audit logs are out of time order, without parsing their JSON. An API server writes lines nearly in order,
+ * and such files can be sorted in memory instead of on disk.
  */
 import { open } from 'node:fs/promises';
 
-/** LIMIT: that many events are held in memory. A busy API server writes them in about a second, and delays a line by far less. */
+/**
+ * LIMIT: a log is sorted in memory only if no event is more than this many lines out of order, because that many events must be buffered. A
+ * busy API server writes that many in about a second, and delays a line by far less.
+ */
 const reachMax = 4_096;
-/** LIMIT: a line may hold a ConfigMap of a mebibyte twice. A file with a longer line is sorted on disk. */
+/**
+ * LIMIT: audit logs are scanned in blocks of this many bytes, enough for a line with a 1 MiB ConfigMap as both request and response. A file
+ * with a longer line is sorted on disk.
+ */
 const blockBytes = 4 * 2 ** 20;
 
 export interface FilePathAndSize {
   readonly path: string;
-  /** The size in bytes; NaN for what can be read only once, such as a pipe. */
+  /** The file's size in bytes. NaN for input that can be read only once, such as a pipe. */
   readonly size: number;
 }
 
 /**
- * The most lines that an event may have to be moved back by, in the first `size` bytes of each file. Null if that is too many, or if a line
- * is not in the API server's own layout.
+ * Scans audit log files, and returns the largest number of lines by which an event must move back to be in time order. Only the first
+ * `size` bytes of each file count. Null if that number is too large for sorting in memory, or if a line is not in the API server's own
+ * format.
  */
 export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]): Promise<number | null> {
   if (!files.every(({ size }) => size > 0)) return null;
   const [times, block] = [new Disorder(), Buffer.allocUnsafe(blockBytes)];
   for (const file of files) {
-    // The reader meets the same error, and explains it.
+    // A read error is ignored during this scan, because the main pass over the audit log meets the same error, and reports it.
     if (!(await scan(file, block, times).catch(() => false))) return null;
   }
   return times.reach;
@@ -31,11 +38,14 @@ export async function maxLinesOutOfTimeOrder(files: readonly FilePathAndSize[]):
 
 class Disorder {
   reach = 0;
-  /** A ring with the latest time up to each event. */
+  /** A ring buffer with an item for each recent audit event: the latest timestamp that was seen up to that event. */
   readonly #latest: string[] = [];
   #count = 0;
 
-  /** Events with equal times may change places too. Returns whether the reach is still within its limit. */
+  /**
+   * Takes the timestamp of the next audit event, and updates the largest number of lines by which an event is out of order. Equal
+   * timestamps count as out of order, because sorting may swap such events. Returns false once that number is too large.
+   */
   add(time: string): boolean {
     while (this.reach < reachMax && this.#latestBefore(this.reach) >= time) this.reach += 1;
     const latest = this.#latestBefore(0);
@@ -68,18 +78,21 @@ async function scan({ path, size }: FilePathAndSize, block: Buffer, times: Disor
 const [lineFeed, closingBrace] = [0x0a, 0x7d];
 const lineStart = '{"kind":"Event","apiVersion":"audit.k8s.io/v1",';
 const timeKey = Buffer.from('stageTimestamp":"');
-/** Matches a time with its closing quote, which does not change the sort order. */
+/** Matches an audit timestamp together with its closing quote. The quote does not change how timestamps compare. */
 const quotedTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z"$/;
 const quotedTimeBytes = 28;
 
-/** Takes every time in a line, because it may hold several events. One that a client has put into its object can only raise the reach. */
+/**
+ * Passes every `stageTimestamp` in a block of audit log lines to `times`, because a line may hold several events. A fake timestamp inside a
+ * client's object is harmless: it can only make the log seem less sorted.
+ */
 function scanLines(bytes: Buffer, times: Disorder): boolean {
   let keyAt = bytes.indexOf(timeKey);
   for (let start = 0; start < bytes.length;) {
     const lineEnd = bytes.indexOf(lineFeed, start);
     const end = lineEnd === -1 ? bytes.length : lineEnd;
     if (bytes.toString('latin1', start, start + lineStart.length) !== lineStart) return false;
-    // Only a last line that is still being written may lack its time.
+    // A line without a `stageTimestamp` ends the scan with a failure, unless it is the file's last line and is still being written.
     if (keyAt === -1 || keyAt > end) return lineEnd === -1 && bytes.at(-1) !== closingBrace;
     while (keyAt !== -1 && keyAt < end) {
       const timeAt = keyAt + timeKey.length;

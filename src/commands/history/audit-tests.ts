@@ -1,18 +1,27 @@
-/** Recognises the requests of policy tests in an audit log, by the annotation with which the webhook has answered them. */
+/**
+ * Recognises the requests that `lockwarden test --cluster` has made in an audit log, so that reports can skip those deliberate thefts. The
+ * webhook marks such requests with an audit annotation.
+ */
 import { asText } from '../../core/locks/json.ts';
 import { policyTestAuditAnnotationKey } from '../../enforcement/judge/handler.ts';
 import { lockKindOfAuditEvent } from './audit-event.ts';
 import type { AuditEvent } from './audit-check.ts';
 
-/** The API server puts the webhook's name before each key. */
+/** The end of the prefix of lockwarden's audit annotations. The API server puts the webhook's name before the key of each annotation. */
 const ofWebhook = '.lockwarden.dev/';
 const markEnd = ofWebhook + policyTestAuditAnnotationKey;
 
 export class PolicyTestRequestDetector {
-  /** When the mark of each tested lock expires, in Unix milliseconds. Renewals do not reach the webhook, so they have no annotation. */
+  /**
+   * For each lock that a policy test uses, the time until which its writes belong to the test, in Unix milliseconds. It must be remembered,
+   * because renewals do not reach the webhook, and so get no audit annotation.
+   */
   readonly #untilMs = new Map<string, number>();
 
-  /** Takes every event, in the order of time. */
+  /**
+   * Whether an audit event belongs to a policy test. Call this method for every event, in time order, because it remembers which locks are
+   * being tested.
+   */
   includes(event: AuditEvent): boolean {
     const annotations = Object.keys(event.annotations);
     const mark = annotations.find((key) => key.endsWith(markEnd));
@@ -24,7 +33,8 @@ export class PolicyTestRequestDetector {
       this.#untilMs.set(lock, Date.parse(asText(event.annotations[mark])));
       return true;
     }
-    // The test is over once the lock is created or checked without its mark.
+    // A policy test on a lock is over once the lock is created again, or the webhook answers a write to it without the test's audit
+    // annotation.
     const isOver =
       (event.verb === 'create' && event.stage === 'ResponseComplete') ||
       annotations.some((key) => key.includes(ofWebhook));

@@ -1,13 +1,19 @@
-/** Caveats for reports: which input was missing or skipped, and how that limits the result. */
+/**
+ * Builds the caveats in the reports of `preflight` and `replay`: sentences on which input was missing or skipped, and how that limits the
+ * result.
+ */
 import { countWithNoun } from '../../text/print/words.ts';
 import { printable } from '../../text/print/text.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
 import type { PastWriteChecker } from './history.ts';
 
-/** LIMIT: the audit level comes from the log, so it may be any text. */
+/** LIMIT: the name of an audit level is cut to this many characters in messages, because it comes from the log, and may be any text. */
 const levelMax = 256;
 
-/** Caveats for any source, such as exceeded size limits and facts that cannot be checked afterwards. */
+/**
+ * Returns the report's caveats that apply to both a watch and an audit log: for example, that there were too many locks to track, or that
+ * nobody can tell any more whether a holder's pod was running.
+ */
 export function caveatsOfWriteChecking({
   counts,
   locks,
@@ -25,7 +31,7 @@ export function caveatsOfWriteChecking({
   ].filter((caveat) => caveat !== false);
 }
 
-/** Caveats about files and lines that could not be read. */
+/** Returns the report's caveats about audit log files and lines that could not be read. */
 export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly string[] {
   const { tooLong, cut } = read.skipped;
   const notEvents = read.skipped.notEvents - read.damaged.count;
@@ -38,7 +44,10 @@ export function caveatsOfUnreadableInput(read: AuditLogReadStatistics): readonly
   ].filter((caveat) => caveat !== false);
 }
 
-/** The caveats of `caveatsOf`, plus those about unusable parts of an audit log. */
+/**
+ * Returns all caveats for a report that is based on an audit log: unreadable lines, writes logged with too little detail, missing writes,
+ * and the caveats that apply to any source.
+ */
 export function caveatsOfAuditLog(
   read: AuditLogReadStatistics,
   history: PastWriteChecker,
@@ -68,7 +77,7 @@ const leftOutReasons = {
   unguarded: 'to locks that are excluded',
 } as const;
 
-/** The words that follow the number of writes that were not judged. */
+/** For each reason why writes were not checked, the words that follow their number in a report, as in "3 that were logged out of order". */
 export const uncheckedWriteReasonTexts = {
   ...leftOutReasons,
   withoutObjects: 'that were logged without their objects (locks or not)',
@@ -77,7 +86,10 @@ export const uncheckedWriteReasonTexts = {
   refusedByOthers: 'that the API server or another webhook had rejected',
 } as const;
 
-/** How many writes were stored but not judged, and why; null if there were none. Failed writes changed nothing, and do not count. */
+/**
+ * Returns a sentence on how many successful writes in the audit log could not be checked, and why; null if all were checked. Failed writes
+ * do not count, because they changed nothing.
+ */
 export function describeUncheckedWrites(
   read: AuditLogReadStatistics,
   { notJudged }: PastWriteChecker,
@@ -100,7 +112,7 @@ const policyAdvice =
 export const managedClusterAuditLogAdvice =
   'GKE, EKS and AKS log Leases without their objects, by a policy that cannot be changed. There, `lockwarden diagnose --audit-log` still finds failed renewals in this log, `lockwarden preflight` watches the cluster, and manifests/overlays/audit-only checks every write without rejecting any';
 
-/** Why an audit log is of no use, and what to do; null if it is usable. */
+/** Returns why an audit log is of no use for checking writes to locks, and what the user can do about it. Null if the log is usable. */
 export function whyAuditLogIsUnusable(
   read: AuditLogReadStatistics,
   { counts, notJudged }: PastWriteChecker,
@@ -114,7 +126,10 @@ export function whyAuditLogIsUnusable(
   return `it contains no write to a lock; ${policyAdvice}. ${managedClusterAuditLogAdvice}`;
 }
 
-/** Why a check in CI must not pass; null if it may. An export damages all events of one kind, so the other events prove nothing. */
+/**
+ * Returns why an audit log is too incomplete for `--fail-on` to pass in CI; null if it is good enough. One damaged event is enough to fail,
+ * because a faulty export tends to damage all events of one kind, which may be the thefts.
+ */
 export function whyAuditLogCannotPassCiCheck(
   read: AuditLogReadStatistics,
   history: PastWriteChecker,

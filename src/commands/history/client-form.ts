@@ -1,6 +1,6 @@
 /**
- * Identifies the client library of a lock by its user agent and the form of its records. Used only for reports, never for decisions.
- * The forms are those of the recordings in test/fixtures/wire.
+ * Identifies the leader-election library that writes a lock, by its user agent and by the format of the lock's fields. The result is used
+ * only in reports, never to admit or reject a write. The known formats come from the recorded client traffic in test/fixtures/wire.
  */
 import { asText, parseJson, asUnchecked, type JsonObject, type Unchecked } from '../../core/locks/json.ts';
 import { nodeLeaseNamespace } from '../../policy/built-in.ts';
@@ -8,40 +8,52 @@ import type { LockRecord, LockRef } from '../../core/lock.ts';
 import { leaderAnnotation } from '../../core/locks/annotation.ts';
 import { annotationOf, labelOf, specOf, type ElectionRecordFields } from '../../core/locks/fields.ts';
 
-/** How a client's candidates decide that a lease has expired; null if unknown. */
+/**
+ * How a client library decides that a lease has expired: by the time since it observed the last change, as client-go does; by comparing
+ * `renewTime` with its own clock; or by other rules. Null if unknown.
+ */
 type JudgesBy = 'what it observed' | 'the recorded time' | 'other rules' | null;
 
 export interface DetectedElectionClient {
   readonly name: string;
-  /** `name`: identified by user agent or field manager. `form`: guessed from the record, which other clients may write alike. */
+  /**
+   * How the client library was identified. `name`: by its user agent or field manager. `form`: guessed from the format of the lock's
+   * fields, which other libraries may write alike.
+   */
   readonly by: 'name' | 'form';
   readonly judgesBy: JudgesBy;
 }
 
-/** The evidence for identifying a client. */
+/** The observations from which a lock's leader-election library is identified. */
 export interface ElectionClientEvidence {
   readonly lock: LockRef;
-  /** The lock's object while it was held. */
+  /** The lock's Kubernetes object, as last seen while the lock had a holder. */
   readonly object: JsonObject;
   readonly record: LockRecord;
-  /** User agents and field managers of those who took or renewed it. */
+  /** The user agents and field managers of the clients that took or renewed the lock. */
   readonly agents: Iterable<string>;
-  /** Whether at least three renew times were seen, all with only millisecond precision. */
+  /**
+   * Whether at least three `renewTime` values were seen, all with only millisecond precision, which is typical of the official Java client.
+   */
   readonly onlyMilliseconds: boolean;
 }
 
-/** Patterns for user agents and field managers. The API server derives a field manager from the user agent, up to the first slash. */
+/**
+ * Patterns that recognise leader-election libraries by user agent or field manager. One pattern can match both, because the API server
+ * derives the default field manager from the user agent, up to the first slash.
+ */
 const knownAgents: readonly { agent: RegExp; name: string; judgesBy: JudgesBy }[] = [
   { agent: /^fabric8-kubernetes-client/, name: 'fabric8 (Java)', judgesBy: 'the recorded time' },
   { agent: /^Kubernetes Java Client/, name: 'official Java client', judgesBy: 'what it observed' },
   { agent: /^OpenAPI-Generator/, name: 'official Python client', judgesBy: 'what it observed' },
   { agent: /^kube-lease-manager-/, name: 'kube-lease-manager (Rust)', judgesBy: 'the recorded time' },
   { agent: /^controller-runtime(\/|$)/, name: 'controller-runtime', judgesBy: 'what it observed' },
-  // SOURCE: https://github.com/kubernetes/client-go/blob/master/rest/config.go (buildUserAgent)
+  // SOURCE: the format of client-go's default user agent is in https://github.com/kubernetes/client-go/blob/master/rest/config.go
+  // (buildUserAgent)
   { agent: /^[^/]+\/\S+ \([^)]*\) kubernetes\/\S+/, name: 'client-go', judgesBy: 'what it observed' },
 ];
 
-/** The client library that a lock's traits point to. Null if they match no known client. */
+/** Identifies the leader-election library that writes a lock. Null if the observations match no known library. */
 export function detectElectionClientLibrary(traits: ElectionClientEvidence): DetectedElectionClient | null {
   const special = specialForm(traits);
   if (special !== null) return special;
@@ -52,7 +64,10 @@ export function detectElectionClientLibrary(traits: ElectionClientEvidence): Det
   return byRecord(traits);
 }
 
-/** Whether a Lease has Apache Camel's label. Anybody who may write the lock can set it, so it only leads to advice. */
+/**
+ * Whether a Lease has the label that Apache Camel sets. Anybody who may write the Lease can set that label, so it is used only for advice,
+ * never to allow a takeover.
+ */
 export function hasApacheCamelLabel(object: unknown): boolean {
   return labelOf(object, 'provider') === 'camel';
 }
@@ -61,7 +76,10 @@ function form(name: string, judgesBy: JudgesBy = 'other rules'): DetectedElectio
   return { name, by: 'form', judgesBy };
 }
 
-/** Clients with their own election rules, regardless of the library that they use. */
+/**
+ * Recognises programs that use locks by their own rules, whichever client library they are built on: for example Istio, Apache Camel and
+ * the kubelet. Null for other programs.
+ */
 function specialForm({ lock, object, record }: ElectionClientEvidence): DetectedElectionClient | null {
   if (asText(specOf(object).strategy) !== '') return form('coordinated leader election', 'the recorded time');
   const istio =
@@ -71,7 +89,8 @@ function specialForm({ lock, object, record }: ElectionClientEvidence): Detected
   if (hasApacheCamelLabel(object)) return form('Apache Camel');
   if (lock.namespace === nodeLeaseNamespace && record.holder === lock.name)
     return form('kubelet heartbeat', null);
-  // SOURCE: https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
+  // SOURCE: the label of the API servers' identity Leases is in
+  // https://github.com/kubernetes/kubernetes/blob/master/pkg/controlplane/instance.go (IdentityLeaseComponentLabelKey)
   if (labelOf(object, 'apiserver.kubernetes.io/identity') !== '') return form('API server heartbeat', null);
   return null;
 }

@@ -1,18 +1,19 @@
 /**
- * Estimates the offset of a holder's clock from the API server's. The holder reads its clock for the renew time shortly before the
- * API server stamps the write (in whole seconds) or logs the request. So one renewal bounds the offset to about a second, and
- * several consistent renewals narrow it further.
+ * Estimates how far a holder's clock is off from the API server's. The holder reads its clock for `renewTime` shortly before the API server
+ * dates the write in managedFields (in whole seconds) or in the audit log. So one renewal bounds the offset to about a second, and several
+ * consistent renewals narrow it further.
  */
 import type { ClientWrittenTime } from '../../core/lock.ts';
 import { enclosingInterval, intersect, type Interval } from '../../core/time.ts';
 
-/** Times in annotations have no fraction, which adds a second of uncertainty. */
+/** The extra uncertainty of a renew time without a fraction of a second, as in the leader annotation of ConfigMap and Endpoints locks. */
 const wholeSecondMs = 1_000;
 
 /**
- * Bounds on the holder's clock minus the API server's, in milliseconds, from one renewal. Null if the renew time cannot be parsed.
+ * Computes from one renewal the lower and upper bound of the holder's clock minus the API server's clock, in milliseconds. Null if
+ * `renewTime` cannot be parsed.
  *
- * @param readAt bounds on the API server's time at which the holder read its clock
+ * @param readAt the earliest and latest time, by the API server's clock, at which the holder read its own clock
  */
 export function clockOffsetFromOneRenewal(renewTime: ClientWrittenTime, readAt: Interval): Interval | null {
   if (renewTime.at === null) return null;
@@ -20,11 +21,14 @@ export function clockOffsetFromOneRenewal(renewTime: ClientWrittenTime, readAt: 
   return { min: renewTime.at - readAt.max, max: renewTime.at + roundingMs - readAt.min };
 }
 
-/** Combines the offset samples from the renewals of one holder. */
+/** Narrows down how far one holder's clock is off from the API server's, by intersecting the bounds that each of its renewals gives. */
 export class HolderClockOffsetEstimator {
   #holder: string | null = null;
   #known: Interval | null = null;
-  /** A sample that contradicts `#known`, because a request was slow or the clock was set. The next renewal shows which. */
+  /**
+   * The latest measurement of the clock offset, if it contradicts the earlier ones. Either that request was slow or the holder's clock was
+   * adjusted, and the next renewal shows which.
+   */
   #outlier: Interval | null = null;
 
   renewed(holder: string, sample: Interval): void {
@@ -39,7 +43,10 @@ export class HolderClockOffsetEstimator {
     this.#outlier = agreed === null && confirmed === null ? sample : null;
   }
 
-  /** Bounds in milliseconds, positive if the holder's clock is ahead; null before the first renewal. */
+  /**
+   * Returns the bounds of the holder's clock offset in milliseconds, positive if that clock is ahead of the API server's. Null before the
+   * first renewal.
+   */
   bounds(): Interval | null {
     if (this.#known === null) return null;
     return this.#outlier === null ? this.#known : enclosingInterval(this.#known, this.#outlier);

@@ -1,4 +1,7 @@
-/** The smallest policy that lets the rejected writers of one lock pass. `preflight`, `review`, `locks` and `explain` print it. Pure. */
+/**
+ * Builds the narrowest policy that would let the rejected writers of one lock pass, without any I/O. The commands `preflight`, `review`,
+ * `locks` and `explain` suggest such policies.
+ */
 import { createHash } from 'node:crypto';
 import { isExempt } from '../../core/identity.ts';
 import type { LockRef, Requester } from '../../core/lock.ts';
@@ -21,11 +24,14 @@ export type PolicyExceptionSettings = Pick<ClusterLockPolicySpec, 'exempt' | 'ru
 export interface ExceptionPolicy {
   readonly ref: PolicyRef;
   readonly spec: ClusterLockPolicySpec;
-  /** Sentences for the person who applies it. */
+  /** Sentences that tell the user what the suggested policy allows. They are printed as YAML comments above the policy. */
   readonly comments: readonly string[];
 }
 
-/** The rules about the writer's own record. A write that breaks only these takes nothing from a holder. */
+/**
+ * The rules that only concern the values which a writer puts into the lock, such as a skewed `renewTime`. A write that breaks only these
+ * rules takes nothing from another holder.
+ */
 const harmless: readonly ViolationReason[] = [
   'StaleRenewTime',
   'RenewTimeSkewed',
@@ -44,10 +50,11 @@ function isServiceAccount(user: string): boolean {
 }
 
 /**
- * An exemption lets one user pass, and nobody else. But all candidates usually share one ServiceAccount, so exempting it ends the lock's
- * protection among them. If relaxing a harmless rule is enough, that is the smaller step.
+ * Returns the policy settings that let the given rejected writers pass, by exempting their users or by relaxing rules to warnings. All
+ * candidates usually share one ServiceAccount, so exempting it would let them steal the lock from each other. A ServiceAccount that breaks
+ * only harmless rules therefore gets those rules relaxed instead.
  *
- * @param kept the settings that the result must repeat, because it replaces them
+ * @param kept existing settings that the result must include, because the new policy replaces them
  */
 export function settingsToAllowRejectedWriters(
   writers: readonly RejectedWriter[],
@@ -68,7 +75,7 @@ export function settingsToAllowRejectedWriters(
   };
 }
 
-/** Says what the settings give up. */
+/** Returns sentences that tell the user which protection is lost through a suggested policy's exempt users and relaxed rules. */
 export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSettings): readonly string[] {
   const users = exempt?.users ?? [];
   const sentences = [];
@@ -83,17 +90,23 @@ export function describeExceptionRisks({ exempt, rules = [] }: PolicyExceptionSe
   return sentences;
 }
 
-/** LIMIT: a name has 253 characters, and ten are left for a hash. */
+/**
+ * LIMIT: the name of a suggested policy is cut to this length, because Kubernetes allows 253 characters, and ten are reserved for a hash
+ * suffix.
+ */
 const nameMax = 243;
 
-/** The name of a lock's exception policy. There is one of each kind, so that applying a later one replaces it. Two would conflict. */
+/**
+ * Returns the kind, namespace and name for a suggested policy that makes an exception for one lock. The name depends only on the lock and
+ * the purpose, so that applying a later suggestion replaces the earlier one instead of conflicting with it.
+ */
 export function exceptionPolicyRefForLock(
   kind: PolicyRef['kind'],
   lock: LockRef,
   purpose = 'allow',
 ): PolicyRef {
   const isLocal = kind === 'LockPolicy';
-  // Namespaces have no dots, so no two locks share a name.
+  // A dot separates the namespace from the lock's name. Namespace names have no dots, so two locks never get the same policy name.
   const name = `${purpose}-${lock.kind.toLowerCase()}-${isLocal ? '' : `${lock.namespace}.`}${lock.name}`;
   const hash = createHash('sha256').update(name).digest('hex').slice(0, 9);
   return {
@@ -117,14 +130,18 @@ export function exceptionPolicyForLock(
 }
 
 /**
- * Camel's new holder waits for a whole lease before it acts, so its early takeover is safe. No rule can allow it by default, because only a
- * label tells it from a theft.
+ * The sentence that explains why Apache Camel's locks need a policy. Camel takes a lock before the lease has expired, which is safe because
+ * its new holder waits for a whole lease before it acts. lockwarden cannot allow that by default, because only a label, which any writer
+ * can set, tells it from a theft.
  * SOURCE: https://github.com/apache/camel/tree/camel-4.18.0/components/camel-kubernetes (KubernetesLeadershipController.java)
  */
 export const apacheCamelTakeoverExplanation =
   'Apache Camel takes the lock as soon as its holder’s pod is not ready';
 
-/** The settings that only audit early takeovers, for a lock whose candidates are not known by name. */
+/**
+ * Policy settings that only audit early takeovers instead of rejecting them. They are suggested if the ServiceAccount of a lock's
+ * candidates is unknown, and so cannot be exempted.
+ */
 export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
   rules: [{ reason: 'PrematureTakeover', enforcement: 'Audit' }],
 };
@@ -132,7 +149,11 @@ export const auditOnlyTakeoverSettings: PolicyExceptionSettings = {
 export const unknownServiceAccountPolicyHint =
   'This applies to every writer, because the holder’s ServiceAccount is not known. While a holder’s pod runs, `lockwarden locks` prints a narrower policy.';
 
-/** @param holder null if it is not known. Any exempt ServiceAccount of the namespace then counts as the holder's */
+/**
+ * Whether a Lease belongs to Apache Camel, which takes locks early by design, and the lock's settings would reject such a takeover.
+ *
+ * @param holder the holder's user, or null if it is unknown. Any exempt ServiceAccount of the namespace then counts as the holder's
+ */
 export function wouldRejectApacheCamelTakeover(
   lock: LockRef,
   object: unknown,
@@ -152,7 +173,10 @@ export function wouldRejectApacheCamelTakeover(
   return !isExempt(anyAccount, exempt) && !exempt.usernames.some((each) => each.startsWith(accounts));
 }
 
-/** The policy that a lock needs before its program is rejected for the first time, as YAML. Null if it needs none. */
+/**
+ * Returns the YAML of a policy that allows Apache Camel's early takeovers of a lock. Null if the lock is not Camel's, or if those takeovers
+ * already pass.
+ */
 export function policyYamlForApacheCamelLock(
   lock: LockRef,
   object: unknown,
@@ -167,14 +191,15 @@ export function policyYamlForApacheCamelLock(
     holder === null
       ? auditOnlyTakeoverSettings
       : settingsToAllowRejectedWriters([{ user: holder.username, reasons: ['PrematureTakeover'] }], kept);
-  // A LockPolicy that covers the lock would override a ClusterLockPolicy.
+  // The suggested policy is a namespaced LockPolicy if one already covers the lock, because the existing LockPolicy would override a
+  // ClusterLockPolicy.
   const isLocal = effective.policies.some(({ kind }) => kind === 'LockPolicy');
   const exception = exceptionPolicyForLock(isLocal ? 'LockPolicy' : 'ClusterLockPolicy', lock, settings);
   const why = holder === null ? [unknownServiceAccountPolicyHint] : [];
   return formatPolicyAsYaml({ ...exception, comments: [...exception.comments, ...why] });
 }
 
-/** One YAML document, ready for `kubectl apply`. */
+/** Formats a suggested policy as one YAML document with explanatory comments, ready for `kubectl apply`. */
 export function formatPolicyAsYaml({
   ref: { kind, namespace, name },
   spec,

@@ -1,6 +1,9 @@
-/** The codes of findings. The help lists them, so this file imports nothing. */
+/**
+ * The short names of the problems that commands can find with a lock, such as `expired`. This file imports nothing, because `--help` lists
+ * these names and must load quickly.
+ */
 
-/** In the order in which findings are reported: the most severe first. */
+/** The names of all problems that can be found with a lock, in the order in which reports list them: the most severe first. */
 export const findingCodes = [
   'expired',
   'no-election',
@@ -26,7 +29,10 @@ export const findingCodes = [
 
 export type FindingCode = (typeof findingCodes)[number];
 
-/** Whether a finding needs attention. Nothing is wrong with a lock that nobody needs, and every cluster has excluded locks. */
+/**
+ * Whether something that was found with a lock needs the user's attention. `abandoned` (no program uses the lock) and `unguarded`
+ * (lockwarden excludes it, as with node Leases) are only informational.
+ */
 export function findingNeedsAttention(code: string): boolean {
   return code !== 'abandoned' && code !== 'unguarded';
 }

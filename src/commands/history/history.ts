@@ -1,9 +1,9 @@
 /**
- * The engine of `preflight` and `replay`. It judges past writes from a watch or an audit log with the webhook's own decision and
- * memory code. It has no clock and does no I/O: all times come from the writes.
+ * The engine of `lockwarden preflight` and `lockwarden replay`. It checks past writes to locks, from a watch or an audit log, with the same
+ * code that the webhook uses to decide and to remember locks. It has no clock and does no I/O: all times come from the writes.
  *
- * INVARIANT: every judged write really happened, whatever the verdict. So a write that would have been denied is remembered as stored,
- * and later writes are judged on the state that lockwarden would have with `enforcement: Audit`.
+ * INVARIANT: every checked write really happened, even if lockwarden would have rejected it. So such a write still updates the lock's
+ * state, and later writes are checked against the state that lockwarden would have with `enforcement: Audit`.
  */
 import { decide } from '../../core/decide.ts';
 import type { Decision } from '../../core/decision.ts';
@@ -41,31 +41,46 @@ import { dryRunHolderIdentity } from '../../core/canary.ts';
 import { specOf } from '../../core/locks/fields.ts';
 
 export interface PastWriteCheckerOptions {
-  /** The policies in force, and the labels of namespaces. */
+  /** The policies against which the writes are checked, and the namespace labels by which those policies select locks. */
   readonly store: PolicyStore;
   readonly ownNamespace: string;
-  /** Only writes in this namespace are judged; null: all namespaces. */
+  /** The only namespace whose writes are checked. Null means all namespaces. */
   readonly namespace: string | null;
-  /** Skips the work that only `preflight` needs, and takes the short way for routine renewals. Default: false. */
+  /**
+   * Whether only rule violations are wanted, as in `replay`. The statistics that `preflight` reports are then skipped, and repeated on-time
+   * renewals are not checked one by one. The default is false.
+   */
   readonly onlyViolations?: boolean;
   readonly locksMax?: number;
   readonly recordsMax?: number;
 }
 
-/** LIMIT: evaluating the match conditions takes milliseconds per renewal, and the renewals of one lock are all alike. */
+/**
+ * LIMIT: only this many renewals of each lock are tested against the webhook's `matchConditions`, because each test takes milliseconds, and
+ * the renewals of one lock are all alike.
+ */
 const sampledRenewalsMax = 16;
-/** LIMIT: about 8 KiB each. A cluster of 5,000 nodes has 5,000 heartbeat Leases and far fewer elections. */
+/**
+ * LIMIT: by default at most this many locks are tracked, at about 8 KiB each. Even a cluster of 5,000 nodes has only 5,000 node Leases, and
+ * far fewer leader elections.
+ */
 const locksMaxDefault = 20_000;
-/** LIMIT: about 2 KiB each. Nobody reads more records than this. */
+/** LIMIT: by default at most this many distinct rule violations are kept for the report, at about 2 KiB each. Nobody reads more. */
 const recordsMaxDefault = 10_000;
-/** LIMIT: a user agent is a program name, version and platform. Longer ones are not meant to be read. */
+/**
+ * LIMIT: user agents and field managers are cut to this many characters in reports, which is enough for a program's name, version and
+ * platform.
+ */
 const agentMax = 256;
 
 const auditAll = Object.fromEntries(
   Object.keys(strictEnforcementProfile).map((reason) => [reason, 'Audit']),
 ) as Settings['enforcement'];
 
-/** Turns off the rules about requesters. A watch does not show the requester, so every write would violate them. */
+/**
+ * Settings that turn off the rules about who may write a lock. They are used for writes from a watch, which does not show the requesting
+ * user, so every write would violate those rules.
+ */
 const anyRequester: Partial<Settings> = {
   deletion: 'Tombstone',
   candidates: { usernames: null, holder: 'Any', holderCondition: null },
@@ -84,23 +99,29 @@ export class PastWriteChecker {
   readonly locks: LockHistoryStore;
   readonly records: PastViolationRecords;
   readonly counts = {
-    /** The number of writes to locks, checked or not. */
+    /** The number of writes to locks that were seen, whether or not they could be checked. */
     writes: 0,
-    /** Writes to locks outside the requested namespace. */
+    /** The number of writes to locks that were ignored, because they are outside the namespace that the user asked for. */
     elsewhere: 0,
-    /** The number of writes that were checked, plain renewals and dry runs included. */
+    /** The number of writes that were checked against the policies, including ordinary renewals and dry runs. */
     judged: 0,
     dryRuns: 0,
-    /** Checked writes whose object had no managedFields in the log. */
+    /** The number of checked writes whose object had no managedFields in the audit log. */
     withoutStamps: 0,
-    /** Judged writes for which the log has only the request body. */
+    /** The number of checked writes for which the audit log has only the request body, and not the stored object. */
     sentOnly: 0,
-    /** How often lockwarden would have asked whether a holder's pod still runs. */
+    /** The number of writes for which the webhook would have looked up whether the holder's pod was still running. */
     podLookups: 0,
   };
-  /** `firstSeen` and `gap`: the state before the write is unknown. `late`: a newer state came first. `unguarded`: the lock has no settings. */
+  /**
+   * The number of writes that could not be checked, by reason.
+   * - `firstSeen`: it is the first write seen for its lock, so the state before it is unknown.
+   * - `gap`: the write before it is missing.
+   * - `late`: a newer state of the lock was seen first.
+   * - `unguarded`: lockwarden excludes the lock from its checks.
+   */
   readonly notJudged = { firstSeen: 0, gap: 0, late: 0, unguarded: 0 };
-  /** The times of the first and last write of an audit log, in Unix milliseconds. */
+  /** The times of the first and the last write to a lock in the audit log, in Unix milliseconds. Null before the first write. */
   readonly span: { from: number | null; to: number | null } = { from: null, to: null };
   readonly #webhooks: ReturnType<typeof webhooksForPolicies>;
 
@@ -111,7 +132,7 @@ export class PastWriteChecker {
     this.#webhooks = webhooksForPolicies(options.store, options.ownNamespace);
   }
 
-  /** Processes a write from an audit log, and uses its time as a sample of the API server's clock. */
+  /** Checks a write to a lock from an audit log. The event's timestamp also serves as a reading of the API server's clock. */
   logged(write: AuditLoggedLockWrite): void {
     if (write.shows !== 'nothing') {
       const at = write.arrivedAt;
@@ -120,10 +141,13 @@ export class PastWriteChecker {
     } else if (write.lock !== null) this.locks.missedWrite(write.lock);
   }
 
-  /** Processes a write. Writes should come in storage order, as far as the source knows it. */
+  /**
+   * Checks a write to a lock against the policies, and updates the lock's history. Writes should come in the order in which they were
+   * stored, as far as the watch or the audit log shows it.
+   */
   wrote(seen: ObservedLockWrite): void {
     const { lock, object, shows, request } = seen;
-    // `suspend` and `resume` try thefts on purpose.
+    // The dry-run thefts with which `lockwarden suspend` and `lockwarden resume` test the webhook are ignored, because they are deliberate.
     if (request?.dryRun === true && specOf(object).holderIdentity === dryRunHolderIdentity) return;
     const followed = this.locks.get(lock);
     const known = followed?.last ?? null;
@@ -155,7 +179,8 @@ export class PastWriteChecker {
     if (isWriteOlderThanKnownState(seen, known))
       return store.effectiveFor(lock)?.settings == null ? 'unguarded' : 'late';
     const isStored = request?.dryRun !== true;
-    // If a known lock is created again, its deletion was missed.
+    // If a lock that is believed to exist is created again, the watch or the audit log has missed its deletion, so that deletion is
+    // recorded now.
     if (isStored && operation === 'CREATE' && known !== null) this.locks.vanished(lock, arrivedAt);
     const before = lockStateBeforeWrite(seen, known);
     const after = lockStateAfterWrite(seen, known);
@@ -173,7 +198,10 @@ export class PastWriteChecker {
     return known === null ? 'firstSeen' : 'gap';
   }
 
-  /** Remembers a punctual renewal by the same requester, which needs no new decision. Returns false for any other write. */
+  /**
+   * The fast path for an on-time renewal by the same client as the previous renewal: it updates the lock's state without evaluating the
+   * rules again. Returns false for any other write, which needs a full check.
+   */
   #takeRoutine(seen: ObservedLockWrite, change: LockStateChange, earlier: OnTimeRenewal | null): boolean {
     const routine = nextOnTimeRenewalBySameWriter(earlier, seen, change);
     if (routine === null) return false;
@@ -205,7 +233,8 @@ export class PastWriteChecker {
     const isPlain = isNotable && this.#isPlainRenewal(write, change);
     this.#count(seen, write);
 
-    // Remember the requester, because later decisions depend on it.
+    // The lock's memory is told who sent this write, as in the webhook, because the decisions about later writes depend on which pod holds
+    // the lock.
     if (seen.request !== null) {
       const { effect } =
         isDenied && !isPlain
@@ -221,14 +250,18 @@ export class PastWriteChecker {
     if (decision.violations.length > 0) this.#recordViolations(seen, write, decision);
   }
 
-  /** Counts what other settings would have done with a write, and whether a renewal would reach the webhook. */
+  /**
+   * Collects statistics for `preflight`: whether the Strict profile or the built-in defaults would have rejected a write, and whether a
+   * renewal would reach the webhook.
+   */
   #compare({ write, change, facts, settings }: Case, decision: Decision, isPlain: boolean): void {
     const { verdicts } = this.locks.open(write.lock);
     if (decision.transition === 'renew' && !write.dryRun && verdicts.calls.renewals < sampledRenewalsMax) {
       verdicts.calls.renewals += 1;
       if (this.#reachesWebhook(write.lock, change)) verdicts.calls.asked += 1;
     }
-    // Plain renewals count here: a policy may turn on their inspection, and Strict is proposed only if it denies nothing.
+    // Even renewals that normally never reach the webhook are tested against the Strict profile. A policy may turn on `inspectRenewals`,
+    // and Strict is recommended only if it would reject nothing.
     if (
       decision.outcome !== 'Deny' &&
       decide(write, facts, { ...settings, enforcement: strictEnforcementProfile }).outcome === 'Deny'
@@ -262,19 +295,26 @@ export class PastWriteChecker {
     this.records.add({ ...record, agent: printable(agent, agentMax), manager: printable(manager, agentMax) });
   }
 
-  /** Whether the API server would have let the write pass without calling lockwarden, so that the decision does not count. */
+  /**
+   * Whether a write is an ordinary renewal that the webhook's `matchConditions` filter out. The API server would not have called lockwarden
+   * for it, so its rule violations are not reported.
+   */
   #isPlainRenewal(write: LockWrite, change: LockStateChange): boolean {
     const { lock, before, after } = write;
     if (before === null || after === null || !['renew', 'unchanged'].includes(lockWriteKindOf(write)))
       return false;
     if (after.stamps.count > 0) return !this.#reachesWebhook(lock, change);
-    // The API server saw managedFields even if the audit log omits them, so compare the records instead.
+    // The `matchConditions` cannot be evaluated if the audit log omits managedFields, which the API server did see. So the old and new
+    // renew time and lease duration are compared instead.
     const [previous, next] = [lockRecordOf(before), lockRecordOf(after)];
     const [from, to] = [previous?.renewTime?.at ?? null, next?.renewTime?.at ?? null];
     return from !== null && to !== null && to >= from && previous?.leaseDurationMs === next?.leaseDurationMs;
   }
 
-  /** Evaluates the webhook's match conditions for an update. LIMIT: this takes milliseconds, so call it only if the result matters. */
+  /**
+   * Whether the API server would send an update of a lock to the webhook, according to the webhook's `matchConditions`.
+   * LIMIT: evaluating the conditions takes milliseconds, so call this method only if the result matters.
+   */
   #reachesWebhook({ kind, namespace, name }: LockRef, { before, after }: LockStateChange): boolean {
     const { group, version, resource } = lockKindApiInfo[kind];
     const request = {
@@ -291,8 +331,9 @@ export class PastWriteChecker {
 }
 
 /**
- * The webhook's decision for a past write. If it depends on whether the holder's pod was running, assume that it was, and keep the
- * `question` to show that. This finds every write that might have been denied.
+ * Returns the decision that the webhook would have made about a past write. If that depends on whether the holder's pod was running, the
+ * pod is assumed to have run, so that every write which might have been rejected is found. The decision's `question` field then marks that
+ * assumption.
  */
 function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Settings): Decision {
   const decision = decide(write, facts, settings);
@@ -301,7 +342,10 @@ function decideAfterwards(write: LockWrite, facts: DecisionFacts, settings: Sett
   return { ...decide(write, { ...facts, bindings }, settings), question: decision.question };
 }
 
-/** A replica releases a lock only where a policy asks for it, and then lets that write pass. Its account may have any name. */
+/**
+ * Whether a write came from a lockwarden replica, which releases a lock early where a policy asks for it; the webhook lets such writes
+ * pass. Any ServiceAccount in lockwarden's namespace counts, because its name is configurable.
+ */
 function isOfReplica({ request }: ObservedLockWrite, ownNamespace: string): boolean {
   return (
     request?.agent === 'lockwarden' &&

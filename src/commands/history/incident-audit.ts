@@ -1,4 +1,7 @@
-/** Feeds the events of an audit log to a diagnosis. They must come in time order. Never throws. */
+/**
+ * Collects evidence from an audit log on why leaders lost their locks: writes to locks, failed requests, and deleted pods and workloads.
+ * The events must come in time order. It never throws.
+ */
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { asText } from '../../core/locks/json.ts';
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
@@ -12,12 +15,12 @@ import type { AuditEvent } from './audit-check.ts';
 import { lockKindOfAuditEvent, extractLockWritesFromAuditEvent } from './audit-event.ts';
 import { clientOfAuditEvent, AuditLogLockHistories, apiServerLatencyOfStageMs } from './audit-history.ts';
 
-/** LIMIT: as many locks as `replay` follows. */
+/** LIMIT: at most this many locks are remembered as having writes missing from the audit log, as many as `lockwarden replay` tracks. */
 const locksMax = 20_000;
 
 export class AuditLogDiagnosisCollector {
   readonly locks: AuditLogEvidenceCollector;
-  /** The locks of which the log misses some writes. */
+  /** The names of the locks for which the audit log lacks some writes, for example those that went to another API server. */
   readonly incomplete = new Set<string>();
   readonly #history: AuditLogLockHistories;
   #lastMs = 0;
@@ -39,14 +42,18 @@ export class AuditLogDiagnosisCollector {
     else if (typeof extractLockWritesFromAuditEvent(event) !== 'string') this.#wrote(event, doneMs);
   }
 
-  /** Returns all evidence at the end of the log. `endMs` is the time of its last event of any kind. */
+  /**
+   * Returns the collected evidence on why leaders lost their locks. Call it at the end of the audit log, with the time of the log's last
+   * event of any kind as `endMs`.
+   */
   evidence(endMs = 0): DiagnosisEvidence {
     return this.locks.evidence(Math.max(this.#lastMs, endMs));
   }
 
   #wrote(event: AuditEvent, doneMs: number): void {
     const steps = this.#history.read(event);
-    // Heartbeats have no history, but they also show that the API server works.
+    // Writes to the Leases of nodes and API servers are not tracked as elections, but they still count as evidence that the API server was
+    // working at that time.
     if (steps.length > 0 || lockKindOfAuditEvent(event) === 'Lease')
       this.locks.stored(timesOf(event, doneMs));
     for (const { followed, write } of steps) {

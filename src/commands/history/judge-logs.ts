@@ -1,4 +1,7 @@
-/** Judges the writes in audit logs for `replay` and `preflight`, and finds the incidents in the same pass. */
+/**
+ * Checks the writes in audit logs against policies for `replay` and `preflight`, and finds out in the same pass why leaders lost their
+ * locks.
+ */
 import { parseLockRef } from '../../core/lock.ts';
 import { lockLossIncidentsInEvidence, type LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { lockWriteAndPodDeletionFilter } from './audit-filters.ts';
@@ -11,8 +14,10 @@ import { AuditLogDiagnosisCollector } from './incident-audit.ts';
 import type { AuditEvent } from './audit-check.ts';
 
 /**
- * Checks the writes in the logs, and finds their incidents. Orderly handovers are left out. @throws LockwardenError if the logs cannot be
- * read, or contain nothing that can be judged
+ * Checks the writes in audit logs against the policies, and returns the occasions on which leaders lost their locks, without voluntary
+ * handovers.
+ *
+ * @throws LockwardenError if the logs cannot be read, or contain no write that can be checked
  */
 export async function checkAndDiagnoseAuditLogs(
   source: AuditLogSource,
@@ -39,8 +44,9 @@ export async function checkAndDiagnoseAuditLogs(
 }
 
 /**
- * Fails on logs that prove nothing, for commands whose exit code is a gate. @throws LockwardenError if no write was judged, or events were
- * damaged
+ * Throws if the audit logs prove nothing, so that a CI check with `--fail-on` cannot pass by mistake.
+ *
+ * @throws LockwardenError if no write could be checked, or if audit events were damaged
  */
 export function throwIfAuditLogIsInconclusive(
   files: readonly string[],

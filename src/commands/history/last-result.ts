@@ -1,4 +1,7 @@
-/** Keeps the result for the latest argument. `replay` gives each event to two readers, which would both work it out. */
+/**
+ * Wraps a function so that it caches the result for its most recent argument. `replay` passes each audit event to two consumers in a row,
+ * which would otherwise both compute the same result.
+ */
 export function memoizeLast<Argument extends object, Result>(
   compute: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

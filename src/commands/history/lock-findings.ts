@@ -1,4 +1,7 @@
-/** The findings about a lock with their remedies, and those that its history foresees. Pure. */
+/**
+ * Builds findings: the problems that commands report about a lock, each with advice on how to fix it. That includes early signs that the
+ * lock's election may fail. It does no I/O.
+ */
 import { mayBeElectionLock } from '../../reports/diagnosis/elections.ts';
 import { twoWorkloadsOneLockAdvice } from '../../reports/diagnosis/rivals.ts';
 import { nearlyLostLockAdvice } from '../../reports/records/near-miss.ts';
@@ -12,11 +15,11 @@ import type { TimestampedFindingMessage } from './lock-renewals.ts';
 
 export interface LockFinding {
   readonly code: FindingCode;
-  /** The evidence for the finding. */
+  /** A sentence that describes what was observed about the lock's problem. */
   readonly message: string;
-  /** The remedy, unless the message has it. */
+  /** Advice on how to fix the lock's problem. Absent if the problem's message already includes the advice. */
   readonly remedy?: string;
-  /** The policy that the remedy refers to, as YAML. */
+  /** The YAML of a policy that fixes the lock's problem, if the advice is to apply one. */
   readonly policy?: string;
 }
 
@@ -31,7 +34,10 @@ type HazardCode =
   | 'near-miss'
   | 'webhook';
 
-/** The evidence for findings that comes from other objects than the lock: webhooks, pods and Events. */
+/**
+ * Messages about risks to a lock's election, keyed by the kind of problem. They come from other objects than the lock itself: admission
+ * webhooks, pods and Events.
+ */
 export type ElectionRiskMessages = Readonly<Partial<Record<HazardCode, string | undefined>>>;
 
 const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
@@ -50,10 +56,16 @@ const remedies: Readonly<Partial<Record<FindingCode, string>>> = {
     'Exclude locks from that webhook’s rules, or give it `failurePolicy: Ignore` and a timeout below a third of the lease.',
 };
 
-/** LIMIT: as long as the Event of a near miss is kept. */
+/**
+ * LIMIT: a renewal that came so late that the leader nearly lost its lock is reported for this long, which is as long as Kubernetes keeps
+ * the Event about it.
+ */
 const nearMissShownMs = 3_600_000;
 
-/** The findings that warn of a failing election, in all that a history has seen. */
+/**
+ * Returns the problems that put a lock's election at risk, such as dangerously late renewals or two pods with one identity, however long
+ * ago they were observed.
+ */
 export function electionRiskFindings(
   history: LockHistory,
   ownNamespace: string,
@@ -64,7 +76,10 @@ export function electionRiskFindings(
 
 type Messages = Readonly<Partial<Record<FindingCode, string | null | undefined>>>;
 
-/** The messages of the findings that warn of a failing election, without those that are old at `atMs`. */
+/**
+ * Returns a message for each problem that puts a lock's election at risk, such as dangerously late renewals. Problems that were last
+ * observed long before the time `atMs` are left out.
+ */
 export function recentElectionRiskMessages(
   { lock, renewals, record }: LockHistory,
   ownNamespace: string,
@@ -76,10 +91,12 @@ export function recentElectionRiskMessages(
     seen !== null && atMs - seen.atMs < shownMs ? seen.message : null;
   return {
     ...hazards,
-    // The lock may have been taken since the pods were read.
+    // The problem that no pod tries to take the lock is dropped if the lock has a holder, because it may have been taken since the pods
+    // were read.
     'no-candidate': record?.holder == null ? hazards['no-candidate'] : null,
     'near-miss': ifRecent(renewals.nearMiss, nearMissShownMs) ?? hazards['near-miss'],
-    // A replica may have seen the tokens of the pods.
+    // A lockwarden replica's report that two pods share one holder identity is preferred to a guess from the timing of renewals, because
+    // the replica may have seen the pods' ServiceAccount tokens.
     'shared-identity':
       hazards['shared-identity'] ?? ifRecent(renewals.sharedIdentity, sharedIdentityEvidenceMaxAgeMs),
   };

@@ -1,6 +1,6 @@
 /**
- * The history of one lock: its last state, what a lockwarden replica would remember, its present term, and statistics about its clients. Its size
- * does not grow with the number of writes.
+ * Tracks one lock for the commands: its last state, what a lockwarden replica would remember about it, its current leadership term, and
+ * statistics about its clients. Memory use does not grow with the number of writes.
  */
 import type { PodRef } from '../../core/facts.ts';
 import {
@@ -35,13 +35,24 @@ import type { OnTimeRenewal } from './routine.ts';
 import type { AuditedRequest, KnownLockState, ObservedLockWrite } from './seen-write.ts';
 import { ViolationCounts } from './verdicts.ts';
 
-/** LIMIT: the replicas of a program share a user agent, and few programs share a lock. */
+/**
+ * LIMIT: at most this many user agents are kept for each lock. That is enough, because the replicas of a program share a user agent, and
+ * few programs share a lock.
+ */
 const agentsMax = 8;
-/** LIMIT: microseconds end in 000 once in a thousand times. Three in a row indicate a millisecond clock. */
+/**
+ * LIMIT: a client counts as having a millisecond clock only after this many `renewTime` values that all end in 000 microseconds. A single
+ * value does so by chance once in a thousand times.
+ */
 const renewTimesMin = 3;
-/** LIMIT: more than enough to detect flapping. */
+/**
+ * LIMIT: the times of at most this many changes of holder are kept for each lock, which is more than enough to detect flapping leadership.
+ */
 const changesMax = 64;
-/** LIMIT: a client reads its clock for the renew time before it connects; on a healthy path that is far less than a second. */
+/**
+ * LIMIT: a client is assumed to read its clock for `renewTime` at most this long before its request reaches the API server. On a healthy
+ * network, the delay is far less than a second.
+ */
 const latencyMs = 1_000;
 
 export class LockHistory {
@@ -49,26 +60,38 @@ export class LockHistory {
   readonly renewals = new LockRenewalStatistics();
   readonly offset = new HolderClockOffsetEstimator();
   readonly verdicts = new ViolationCounts();
-  /** User agents and field managers of its holders. */
+  /** The user agents and field managers of the lock's holders, by which their client library is identified. */
   readonly agents = new Set<string>();
-  /** The lock's last state. Null if the lock is gone, or its state is not known. */
+  /** The lock's last observed state. Null if the lock was deleted, or if its last write was missed. */
   last: KnownLockState | null = null;
-  /** The last punctual renewal, as long as the next ones need no decision of their own. */
+  /**
+   * The lock's last renewal, if it came on time and broke no rule. Further on-time renewals by the same client then skip the evaluation of
+   * the rules.
+   */
   routine: OnTimeRenewal | null = null;
-  /** The same, if the lock's memory knows who renews, so that further renewals add nothing to it. */
+  /**
+   * The lock's last on-time renewal, if the remembered state of the lock already names the pod that renews it. Further renewals then only
+   * need to update the time.
+   */
   settled: OnTimeRenewal | null = null;
-  /** The last state with a holder. It identifies the client and the lease duration. */
+  /**
+   * The lock's last state in which it had a holder. Reports take the client library and the lease duration from that state, even if the
+   * lock is free now.
+   */
   lastHeld: Pick<ElectionClientEvidence, 'object' | 'record'> | null = null;
   writes = 0;
   deletions = 0;
   holderChanges = 0;
-  /** The times of the latest changes of holder. */
+  /** The times of the lock's most recent changes of holder, for detecting flapping leadership. */
   changedAt: readonly MonotonicMs[] = [];
-  /** How often the source missed writes, or may have. */
+  /** How many times the watch or the audit log has missed writes to this lock, or may have. */
   unseen = 0;
-  /** The terms of the lock. Null if no report needs them. */
+  /** The lock's leadership terms: who held it when. Null if the command reports only rule violations, and so does not track terms. */
   #terms;
-  /** Whether the source has shown the holder's last write as it happened, so that the time until the next one is a gap. */
+  /**
+   * Whether the holder's last write was observed as it happened, and not merely found in a list. Only then is the time until its next write
+   * a true interval between renewals.
+   */
   #isFollowed = false;
   #renewTimes = 0;
   #onlyMilliseconds = true;
@@ -90,7 +113,10 @@ export class LockHistory {
     return this.last && lockRecordOf(this.last.state);
   }
 
-  /** Records a state from a list, or from `request`. Any number of writes may have been missed before it. */
+  /**
+   * Records a state of the lock whose predecessor is unknown, because it comes from a list call or follows writes that were missed.
+   * `request` is the audited request that wrote the state, if that is known.
+   */
   found(listed: KnownLockState, at: MonotonicMs, request: AuditedRequest | null = null): void {
     const { state } = listed;
     const { before, after } = this.entry.apply({ kind: 'shown', state, source: 'list', at, serverNow: null });
@@ -141,7 +167,7 @@ export class LockHistory {
     this.#follow({ did: 'deleted', record: null, atMs, isNext: true, client: null, pod: null }, at);
   }
 
-  /** Forgets the last state, after a write whose content the source does not show. */
+  /** Forgets the lock's last state, after a write whose content the watch or the audit log does not show. */
   missedWrite(): void {
     if (this.last !== null) this.unseen += 1;
     this.last = null;
@@ -156,8 +182,9 @@ export class LockHistory {
   }
 
   /**
-   * Bounds on the holder's clock minus the API server's. If no renewal was seen, they come from the field manager's last stamp. If that
-   * write was not the renewal, the clock wrongly appears to be behind.
+   * Returns the bounds of the holder's clock minus the API server's clock. If no renewal was observed, the lock's `renewTime` is compared
+   * with the holder's last managedFields timestamp. If that timestamp is from a later write than the renewal, the holder's clock wrongly
+   * appears to be behind.
    */
   clockOffset(): Interval | null {
     const { last, record } = this;
@@ -169,13 +196,19 @@ export class LockHistory {
       : record.renewTime && clockOffsetFromOneRenewal(record.renewTime, oneSecondIntervalFrom(stamp));
   }
 
-  /** The pod that lockwarden saw take the lock for its current holder, according to the facts that replicas share. */
+  /**
+   * Returns the pod of the lock's current holder, if a lockwarden replica saw that pod take the lock and has published this knowledge.
+   * Otherwise null.
+   */
   holderPod(): PodRef | null {
     const { stored, known } = this.memory;
     return stored && holderPodOf(stored, known.asserted);
   }
 
-  /** Returns the term that the write has begun or renewed. Null for a release, and for an edit such as a label. */
+  /**
+   * Adds a write to the lock's leadership terms, and returns the term that the write has begun or renewed. Null for a release, and for an
+   * unrelated edit such as a new label.
+   */
   #follow(event: LockWriteEvent | null, at: MonotonicMs): LeadershipTerm | null {
     if (event === null || this.#terms === null) return null;
     const earlier = mostRecentlyRenewedTerm(this.#terms);
@@ -198,7 +231,8 @@ export class LockHistory {
 
   #recordHolder({ object, state }: KnownLockState, agent: string): void {
     const record = lockRecordOf(state);
-    // Some clients release a lock by shortening its lease, without clearing the holder.
+    // A released lock is not recorded as held, even if it still names a holder. Some clients release a lock by shortening its lease,
+    // without clearing the holder.
     if (record?.holder == null || this.#terms?.term?.release !== null) return;
     if (agent !== '' && this.agents.size < agentsMax) this.agents.add(agent);
     this.lastHeld = { object, record };
@@ -212,7 +246,10 @@ export class LockHistory {
   }
 }
 
-/** A watch may lag, so a write without a stamp is dated by its holder's clock. Only the gaps are read, and a clock that is off has them right. */
+/**
+ * Converts a change that a watch has shown into an event for the lock's history. A watch may lag, so a write without a managedFields
+ * timestamp is dated by its `renewTime`. A wrong clock of the holder does no harm, because only the intervals between renewals are used.
+ */
 function watchedEvent(
   { stored: before }: LockMemory,
   { stored: after }: LockMemory,

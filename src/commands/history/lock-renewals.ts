@@ -1,4 +1,7 @@
-/** Counts the renewals of one lock, and finds near misses and shared identities in them. Its size does not grow with their number. */
+/**
+ * Collects statistics on the renewals of one lock, and detects dangerously late renewals and pods that share one holder identity. Memory
+ * use does not grow with the number of renewals.
+ */
 import type { LockState } from '../../core/lock.ts';
 import type { LeadershipTermChange } from '../../reports/history/change.ts';
 import { medianRenewalIntervalMs, type LeadershipTerm } from '../../reports/history/term.ts';
@@ -15,7 +18,7 @@ import {
   evidenceOfPodsRenewingInTurn,
 } from '../../reports/records/shared-identity.ts';
 
-/** Something that was found, and when it was last seen. */
+/** The description of a problem that a lock's renewals have shown, and the time at which it was last observed. */
 export interface TimestampedFindingMessage {
   readonly message: string;
   readonly atMs: number;
@@ -23,13 +26,22 @@ export interface TimestampedFindingMessage {
 
 export class LockRenewalStatistics {
   count = 0;
-  /** The longest time between two renewals. Gaps that may contain unseen writes are left out. */
+  /**
+   * The longest interval between two renewals of the lock, in milliseconds. Intervals in which writes may have been missed are ignored.
+   * Null if none was measured.
+   */
   longestMs: number | null = null;
   nearMiss: TimestampedFindingMessage | null = null;
   sharedIdentity: TimestampedFindingMessage | null = null;
-  /** The term that shows the rhythm. A new one needs a few gaps first, because its first renewal may come at once. */
+  /**
+   * The leadership term from which the lock's usual renewal interval is computed. A new term replaces it only after a few renewals, because
+   * a new holder's first renewal may come immediately.
+   */
   #paced: Pick<LeadershipTerm, 'gapsMs'> = { gapsMs: [] };
-  /** A long gap that cannot be compared with the holder's rhythm yet. */
+  /**
+   * An interval between two renewals that used up most of the lease. It is kept until enough renewals were seen to tell whether it is
+   * unusual for this holder.
+   */
   #suspect: IntervalBetweenRenewals | null = null;
   #lastAtMs: number | null = null;
   #sharing = new SharedIdentityDetector();
@@ -38,14 +50,17 @@ export class LockRenewalStatistics {
     return medianRenewalIntervalMs(this.#paced);
   }
 
-  /** Begins a new series, because the holder has changed at `atMs`, or renewals were missed. */
+  /**
+   * Restarts the measurement of renewal intervals, because the lock's holder has changed at the time `atMs`, or because renewals were
+   * missed.
+   */
   restart(atMs: number | null = null): void {
     this.#suspect = null;
     this.#lastAtMs = atMs;
     this.#sharing = new SharedIdentityDetector();
   }
 
-  /** Records a write that has renewed `term`. */
+  /** Records one renewal of the lock, and checks whether it came dangerously late or suggests that two pods share the holder's identity. */
   renewed(before: LockState, after: LockState, term: LeadershipTerm, atMs: number): void {
     const { gapsMs, client } = term;
     this.count += 1;
@@ -59,7 +74,8 @@ export class LockRenewalStatistics {
     );
     this.#lastAtMs = atMs;
     if (gap !== null) this.#addGap(gap, term, atMs);
-    // A known pod is better evidence than any rhythm. Only an audit log shows it.
+    // The timing of renewals is used to guess that two pods share an identity only if the writing pod is unknown. An audit log may name
+    // that pod, which is better evidence.
     const sign = client?.pod == null ? this.#sharing.stored(before, after, atMs) : null;
     if (sign !== null) this.sharedIdentity = { message: sign.message, atMs };
   }

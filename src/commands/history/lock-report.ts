@@ -1,4 +1,4 @@
-/** The part of a preflight report that is about one lock. Pure. */
+/** Builds the part of the `lockwarden preflight` report that is about one lock, without any I/O. */
 import { isSecondPodWithIdentityViolation } from '../../reports/records/shared-identity.ts';
 import type { LockRef } from '../../core/lock.ts';
 import { formatDurationInSeconds } from '../../core/message.ts';
@@ -22,11 +22,11 @@ import {
 } from './remarks.ts';
 import type { ViolationCounts } from './verdicts.ts';
 
-/** Durations are in milliseconds. Values that were not observed are null. */
+/** The results of `lockwarden preflight` for one lock. Durations are in milliseconds, and values that were not observed are null. */
 export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCounts, 'add'>> {
   readonly exists: boolean;
   readonly holder: string | null;
-  /** Whether lockwarden would check writes to the lock, and why not. */
+  /** Whether lockwarden would check the writes to this lock. If it would not, `unguardedWhy` gives the reason. */
   readonly guarded: boolean;
   readonly unguardedWhy: string | null;
   readonly policies: readonly string[];
@@ -39,16 +39,25 @@ export interface PreflightLockReport extends LockRef, Readonly<Omit<ViolationCou
   readonly longestGapMs: number | null;
   readonly holderChanges: number;
   readonly deletions: number;
-  /** How often the source missed writes, or may have. */
+  /** How many times the watch or the audit log has missed writes to this lock, or may have. */
   readonly unseen: number;
-  /** Bounds on the holder's clock minus the API server's; positive: ahead. */
+  /**
+   * The lower and upper bound of the holder's clock minus the API server's clock, in milliseconds. Positive means that the holder's clock
+   * is ahead.
+   */
   readonly clockOffsetMs: Interval | null;
-  /** The holder's clock is so far behind that its next takeover of a lock would be denied. */
+  /**
+   * Whether the holder's clock is so far behind that lockwarden would reject its next takeover, because the new lease would already look
+   * expired.
+   */
   readonly nextTakeoverDenied: boolean;
-  /** Whether the lock's program takes live locks by design, and would be rejected when it next does. */
+  /**
+   * Whether the lock belongs to Apache Camel, which by design takes locks before their lease has expired, and would be rejected unless a
+   * policy allows that.
+   */
   readonly needsPolicy: boolean;
   readonly remarks: readonly string[];
-  /** Signs that the lock's election is at risk, with or without lockwarden. */
+  /** Problems that put the lock's election at risk whether or not lockwarden is installed, such as dangerously late renewals. */
   readonly findings: readonly LockFinding[];
 }
 
@@ -100,8 +109,8 @@ function leaseMsOf({ lastHeld }: LockHistory): number | null {
 }
 
 /**
- * Whether the holder's clock is so far behind that a new lease would already look expired, which violates S1. That rule does not apply
- * to renewals, so the problem shows only when the holder next takes a lock.
+ * Whether the holder's clock is so far behind that a new lease of that client would already look expired, so that lockwarden rejects it as
+ * `StaleRenewTime`. That rule does not apply to renewals, so the problem shows only when the client next takes a lock.
  */
 function isNextTakeoverDenied(history: LockHistory, { enforcement, toleranceMs }: Settings): boolean {
   const offset = history.clockOffset();

@@ -1,4 +1,7 @@
-/** The table of locks as the commands fill it, from lists, watches and audit logs. It keeps deleted locks, because they have a history. */
+/**
+ * The in-memory table of locks and their histories that commands fill from list calls, watches and audit logs. Deleted locks stay in the
+ * table, because reports still need their history.
+ */
 import { describeLock, type LockKind, type LockRef } from '../../core/lock.ts';
 import type { SharedLockFacts } from '../../core/shared-facts.ts';
 import type { MonotonicMs } from '../../core/time.ts';
@@ -12,17 +15,26 @@ import {
   type ObservedLockWrite,
 } from './seen-write.ts';
 
-/** LIMIT: as many locks as a replica remembers, which is more than a cluster of 5,000 nodes has. */
+/**
+ * LIMIT: by default a command tracks at most this many locks, as many as a lockwarden replica remembers. A cluster of 5,000 nodes has
+ * fewer.
+ */
 const locksMaxDefault = 100_000;
 
 export class LockHistoryStore extends LockTable<LockHistory> {
-  /** How often a lock was evicted because there are too many. */
+  /** How many times an existing lock was evicted from this table, because the table was full. */
   evictions = 0;
-  /** The keys seen so far in lists that are still in progress. */
+  /**
+   * The names of the locks that list calls have returned so far. When the list of a kind is complete, known locks that are not in this set
+   * count as deleted.
+   */
   readonly #found = new Set<string>();
   readonly #hasTerms: boolean;
 
-  /** Without `hasTerms`, no terms and statistics are kept. `replay` reports only violations, and saves that time. */
+  /**
+   * If `hasTerms` is false, the store tracks no leadership terms and no renewal statistics. `lockwarden replay` reports only rule
+   * violations, and saves time that way.
+   */
   constructor(locksMax = locksMaxDefault, hasTerms = true) {
     super(locksMax);
     this.#hasTerms = hasTerms;
@@ -36,25 +48,31 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     return this.entryOf(lock)?.notes ?? null;
   }
 
-  /** Applies the facts that lockwarden's replicas share about a lock. */
+  /**
+   * Adds what lockwarden's replicas have published about a lock, such as the pod of its holder, to this command's own knowledge of the
+   * lock.
+   */
   applyFacts(lock: LockRef, facts: SharedLockFacts, at: MonotonicMs): void {
     this.entryOf(lock)?.apply({ kind: 'shared', facts, at });
   }
 
-  /** Records a lock from a list. */
+  /** Records a lock that a list call to the API server has returned. */
   found(lock: LockRef, object: JsonObject, at: MonotonicMs): void {
     this.#found.add(describeLock(lock));
     this.open(lock).found(lockStateFromStoredObject(lock, object), at);
   }
 
-  /** Ends the list of a kind. Known locks that were not in it are marked as gone. */
+  /**
+   * Call this method when all locks of one kind have been listed. Known locks of that kind that the list did not contain are marked as
+   * deleted.
+   */
   listed(kind: LockKind, at: MonotonicMs): void {
     for (const { lock, last } of this.all())
       if (lock.kind === kind && !this.#found.delete(describeLock(lock)) && last !== null)
         this.vanished(lock, at);
   }
 
-  /** Records that a lock is gone, although its deletion was not seen. */
+  /** Records that a lock has been deleted, although the watch or the audit log did not show the deletion itself. */
   vanished(lock: LockRef, at: MonotonicMs): void {
     const history = this.get(lock);
     if (history === null) return;
@@ -62,7 +80,10 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     history.gone(null, at, this.serverTimeAt(at));
   }
 
-  /** Records a write. A caller that has computed the new state passes it as `after`, so that the object is parsed only once. */
+  /**
+   * Records a write in the history of its lock. A caller that has already computed the lock's new state passes it as `after`, so that the
+   * object is parsed only once.
+   */
   wrote(seen: ObservedLockWrite, after = lockStateAfterWrite(seen, this.get(seen.lock)?.last ?? null)): void {
     const { lock, shows, storedAt } = seen;
     const history = this.open(lock);
@@ -78,14 +99,20 @@ export class LockHistoryStore extends LockTable<LockHistory> {
     else history.wrote(previous, after, seen);
   }
 
-  /** Records a write whose content is unknown. An empty name means every lock of the kind in the namespace. */
+  /**
+   * Records that a lock was written with unknown content, so that its last known state is forgotten. An empty lock name, as for
+   * `deletecollection`, means every lock of that kind in the namespace.
+   */
   missedWrite(lock: LockRef): void {
     for (const history of lock.name === '' ? this.all() : [this.get(lock)])
       if (history?.lock.kind === lock.kind && history.lock.namespace === lock.namespace)
         history.missedWrite();
   }
 
-  /** Gets or creates a lock's history and marks it as recently used. Evicts the least recently used one if there are too many. */
+  /**
+   * Returns a lock's history, creates it if needed, and marks it as recently used. If the table is full, the least recently used lock is
+   * evicted.
+   */
   open(lock: LockRef): LockHistory {
     const entry = this.touch(lock);
     const quietest = this.surplus();

@@ -1,4 +1,7 @@
-/** The policy that leaves one leader among the pods that share an identity. Pure. */
+/**
+ * Builds the suggested policy for a lock whose pods share one holder identity: it lets only one of those pods renew, so that only one
+ * leads. It does no I/O.
+ */
 import type { LockRef } from '../../core/lock.ts';
 import { addOnNamespace, isControlPlaneLock, kubeSystemWebhookWarning } from '../../policy/add-ons.ts';
 import type { ClusterLockPolicySpec } from '../../policy/api.ts';
@@ -17,9 +20,13 @@ const comments = [
   'One pod keeps the lock, and the others are rejected. Every renewal of this lock then goes through lockwarden.',
 ];
 
-/** YAML for `kubectl apply`. Null if the policy is in force already, or would have no effect. */
+/**
+ * Returns the YAML of a policy that rejects a second pod which renews the lock under the holder's identity. Null if such a policy already
+ * applies, or would have no effect.
+ */
 export function onePodPerIdentityPolicyYaml(lock: LockRef, store: PolicyStore): string | null {
-  // The control plane does not write with the tokens of pods.
+  // No policy is suggested for the control plane's locks, because its components do not write with pod-bound tokens, so lockwarden cannot
+  // tell their instances apart.
   if (isControlPlaneLock(lock) || rejectsSecondPod(store.effectiveFor(lock))) return null;
   for (const kind of ['LockPolicy', 'ClusterLockPolicy'] as const) {
     const ref = exceptionPolicyRefForLock(kind, lock, 'one-pod');

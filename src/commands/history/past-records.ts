@@ -1,23 +1,29 @@
-/** Records of past writes that break a rule, as in lockwarden's own log. Repeated writes are grouped into one record. */
+/**
+ * Collects the rule violations that are found in past writes, in the same format as lockwarden's own log. Repetitions of one violation are
+ * merged into one record.
+ */
 import type { Enforcement } from '../../core/reasons.ts';
 import { mergeRecordCountsAndTimes } from '../../reports/records/record.ts';
 import type { RejectionRecord } from '../../reports/records/record-schema.ts';
 import { setInLruMap } from '../../reports/records/lru.ts';
 
 export type PastViolationRecord = RejectionRecord & {
-  /** The user agent; empty if there is none. */
+  /** The user agent of the client that sent the violating write; empty if it is unknown. */
   readonly agent: string;
-  /** The field manager of the write; empty if unknown. */
+  /** The field manager of the violating write, taken from managedFields; empty if it is unknown. */
   readonly manager: string;
 };
 
-/** The replica name in the records of a replay. */
+/**
+ * The value that violations found in past writes have in the log field for the replica's name, because no real replica checked those
+ * writes.
+ */
 export const replicaNameInReplayRecords = 'replay';
 
 export class PastViolationRecords {
-  /** The number of writes, by the enforcement of their most severe violation. */
+  /** The number of writes that broke a rule, by the enforcement level (Deny, Warn or Audit) of each write's most severe violation. */
   readonly writes: Record<Enforcement, number> = { Deny: 0, Warn: 0, Audit: 0 };
-  /** Records that were dropped because there were too many, and the writes that they stood for. */
+  /** How many violation records were dropped to bound memory use, and how many writes those records represented. */
   readonly dropped = { records: 0, writes: 0 };
   readonly #records = new Map<string, PastViolationRecord>();
   readonly #max: number;
@@ -37,7 +43,7 @@ export class PastViolationRecords {
     this.dropped.writes += evicted.count;
   }
 
-  /** The records, in the order of their first writes. */
+  /** Returns the collected violation records, sorted by the time at which each violation first occurred. */
   list(): readonly PastViolationRecord[] {
     return [...this.#records.values()].sort((a, b) => (a.firstSeen < b.firstSeen ? -1 : 1));
   }

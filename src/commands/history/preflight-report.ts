@@ -1,4 +1,7 @@
-/** Builds the data of a preflight report: results per lock, and a recommendation. Pure. */
+/**
+ * Builds the data of the `lockwarden preflight` report, without any I/O: the results for each lock, and a recommendation on how to install
+ * lockwarden.
+ */
 import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import type { Settings } from '../../core/settings.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
@@ -9,14 +12,17 @@ import { compareLocksByName } from './lock-store.ts';
 import { suggestExceptionPoliciesYaml, suggestStrictPoliciesYaml } from './suggested-policies.ts';
 import { countWarnings } from './verdicts.ts';
 
-/** `from` and `to` are Unix milliseconds, or null if no write was seen. */
+/**
+ * Where `lockwarden preflight` got its writes: from watching a cluster, or from an audit log. `from` and `to` are the times of the log's
+ * first and last write in Unix milliseconds, or null if it has none.
+ */
 export type PreflightDataSource =
   | {
       readonly kind: 'watch';
       readonly server: string;
       readonly namespace: string | null;
       readonly watchedMs: number;
-      /** The kinds of lock that could be watched. */
+      /** The kinds of lock (Lease, ConfigMap, Endpoints) that the command was able to watch. */
       readonly kinds: readonly string[];
     }
   | {
@@ -28,33 +34,43 @@ export type PreflightDataSource =
       readonly to: number | null;
     };
 
-/** `denied` counts writes, and `deniedLocks` the locks that they affect. */
+/**
+ * The overall result of `lockwarden preflight`. `denied` counts the writes that would be rejected, and `deniedLocks` the locks that those
+ * writes went to.
+ */
 interface Conclusion {
-  /** `audit-only`: install with the kustomize component that only records violations. `defaults`: install unchanged. */
+  /**
+   * The recommended way to install lockwarden. `audit-only`: with the kustomize component that only records violations. `defaults`:
+   * unchanged, so that thefts are rejected.
+   */
   readonly startWith: 'audit-only' | 'defaults';
-  /** The finding and the advice, in sentences. `sentence` has both. */
+  /**
+   * `verdict` says in words what `lockwarden preflight` has found, and `advice` says how to install lockwarden. `sentence` joins the two.
+   */
   readonly verdict: string;
   readonly advice: string;
   readonly sentence: string;
   readonly denied: number;
   readonly deniedLocks: number;
   readonly warned: number;
-  /** Holder changes of guarded locks. Without any, the takeover rules were not exercised. */
+  /**
+   * How many changes of holder were observed on locks that lockwarden would check. With none, the rules about takeovers were never tested.
+   */
   readonly holderChanges: number;
 }
 
 export interface PreflightReport {
   readonly source: PreflightDataSource;
   readonly conclusion: Conclusion;
-  /** Caveats about missing or skipped input. */
+  /** Sentences that warn the reader about input that was missing or skipped, and so limits what the report proves. */
   readonly limits: readonly string[];
   readonly policies: readonly string[];
   readonly locks: readonly PreflightLockReport[];
-  /** The leaders that were lost in that time, and why. */
+  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
   readonly incidents?: readonly LockLossIncident[];
-  /** Exceptions for clients that would be denied, as YAML that `lockwarden lint` accepts; empty: none is needed. */
+  /** The YAML of suggested policies that make exceptions for the clients which would be rejected. Empty if no exception is needed. */
   readonly suggestedPolicies: string;
-  /** Optional policies, as YAML, that set the Strict profile for the locks that it fits. */
+  /** The YAML of optional policies that turn on the stricter rule profile `Strict` for the locks whose clients would pass it. */
   readonly strictPolicies: string;
 }
 
@@ -65,7 +81,10 @@ const auditOnly = 'Install it audit-only first (docs/install.md)';
 
 type Finding = Pick<Conclusion, 'verdict' | 'advice'>;
 
-/** Reports what has been seen so far. `caveats` are about the source. */
+/**
+ * Builds the preflight report from the writes that were checked so far. `caveats` are warnings about what the watch or the audit log did
+ * not show.
+ */
 export function preflightReport(
   history: PastWriteChecker,
   source: PreflightDataSource,
@@ -147,7 +166,10 @@ function nothingJudged(lockCount: number, source: PreflightDataSource): Finding 
   };
 }
 
-/** Why lockwarden should be installed audit-only. Null if the defaults are known to fit. */
+/**
+ * Returns why lockwarden should first be installed in audit-only mode, with advice. Null if the observed writes show that the default
+ * settings would reject nobody.
+ */
 function whyAuditOnly(locks: readonly PreflightLockReport[], source: PreflightDataSource): Finding | null {
   const denied = locks.filter((lock) => lock.denied > 0);
   if (denied.length > 0)

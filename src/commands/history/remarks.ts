@@ -1,4 +1,7 @@
-/** Sentences about locks that cannot work as they should, for `preflight` and `locks`. Each is null if it does not apply. */
+/**
+ * Builds the warnings that `preflight` and `locks` print about misconfigured locks, such as a lease that is too short. Each function
+ * returns null if its warning does not apply.
+ */
 import { protectedLeaseDurationMaxMs, type LockRecord, type LockRef } from '../../core/lock.ts';
 import { releaseCommandLine, formatDurationInSeconds } from '../../core/message.ts';
 import { formatTimeSpan } from '../../core/span.ts';
@@ -6,7 +9,10 @@ import { serverTimestampResolutionMs } from '../../core/time.ts';
 import type { LockHistory } from './lock-history.ts';
 import type { LockRenewalStatistics } from './lock-renewals.ts';
 
-/** LIMIT: one renewal gives an interval of one second. Request latency does not explain another second beyond it. */
+/**
+ * LIMIT: a holder's clock is reported as wrong only if it is certainly off by more than this. The estimate from one renewal already allows
+ * for a second of uncertainty, and request latency cannot explain a further second.
+ */
 const clockOffMs = 1_000;
 
 export function unreadableLockWarning({ last }: LockHistory): string | null {
@@ -14,13 +20,16 @@ export function unreadableLockWarning({ last }: LockHistory): string | null {
   return `its record cannot be read (${last.state.reading.why}), so there is no promise to protect`;
 }
 
-/** Reports a lock that is held without a renew time or a duration. */
+/** Returns a warning if a lock is held without a renew time or without a lease duration, because lockwarden cannot protect such a lock. */
 export function missingLeaseTimingWarning(held: LockRecord | null): string | null {
   if (held === null || (held.renewTime !== null && held.leaseDurationMs !== null)) return null;
   return `it is held without ${held.leaseDurationMs === null ? 'a duration' : 'a renew time'}, so it promises no time: takeovers of it pass, and no setting of lockwarden changes that`;
 }
 
-/** A lease that is too short to be protected. */
+/**
+ * Returns a warning if a lock's lease is too short to be protected, because lockwarden always allows takeovers in the last moments of a
+ * lease (the tolerance).
+ */
 export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: number): string | null {
   const leaseDurationMs = held?.leaseDurationMs ?? null;
   if (held?.renewTime == null || leaseDurationMs === null) return null;
@@ -31,14 +40,14 @@ export function leaseTooShortWarning(held: LockRecord | null, toleranceMs: numbe
   return null;
 }
 
-/** A lease that is too long for a candidate to wait for its end. */
+/** Returns a warning if a lock's lease lasts more than a day, because candidates would wait that long to replace a dead holder. */
 export function leaseTooLongWarning(lock: LockRef, held: LockRecord | null): string | null {
   const leaseMs = held?.leaseDurationMs ?? 0;
   if (leaseMs <= protectedLeaseDurationMaxMs) return null;
   return `its lease lasts ${formatTimeSpan(leaseMs)}, and candidates wait that long for a holder that has died: make it shorter. If this one is dead: ${releaseCommandLine(lock)}`;
 }
 
-/** Reports a holder that renews only after its lease has expired. */
+/** Returns a warning if a holder has renewed its lock only after the lease had expired, either regularly or once. */
 export function renewalAfterExpiryWarning(
   { longestMs, everyMs }: LockRenewalStatistics,
   leaseMs: number | null,
@@ -49,7 +58,10 @@ export function renewalAfterExpiryWarning(
     : `once its holder did not renew for ${formatDurationInSeconds(longestMs)}, longer than its lease of ${formatDurationInSeconds(leaseMs)}: anybody might have taken it`;
 }
 
-/** Reports a clock that is off. `hint` is appended if only a watch could confirm that. */
+/**
+ * Returns a warning if the holder's clock is ahead of or behind the API server's. `hint` is appended if the estimate is uncertain, because
+ * no renewal was observed as it happened.
+ */
 export function holderClockSkewWarning(history: LockHistory, hint = ''): string | null {
   const { min, max } = history.clockOffset() ?? { min: 0, max: 0 };
   if (min > clockOffMs)

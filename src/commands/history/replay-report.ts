@@ -1,4 +1,4 @@
-/** Builds the data of a replay report. Pure. */
+/** Builds the data of the `lockwarden replay` report, which says which writes in an audit log would have been rejected. It does no I/O. */
 import type { LockLossIncident } from '../../reports/diagnosis/incident.ts';
 import { describePolicy } from '../../policy/policy-ref.ts';
 import type { AuditLogReadStatistics } from './audit-reader.ts';
@@ -10,29 +10,35 @@ export interface ReplayReport {
   readonly source: {
     readonly files: readonly string[];
     readonly lines: number;
-    /** The times of the first and last write to a lock, in RFC 3339; null if there were none. */
+    /** The times of the audit log's first and last write to a lock, in RFC 3339. Null if the log has no such write. */
     readonly from: string | null;
     readonly to: string | null;
   };
-  /** The policies used; empty: only the built-in defaults. */
+  /** The names of the policies against which the audit log was replayed. Empty if only the built-in defaults applied. */
   readonly policies: readonly string[];
-  /** The number of judged writes. `wouldBe` counts each violating write once, by its most severe violation. */
+  /**
+   * The number of writes that were checked. The next field, `wouldBe`, counts those that would be rejected, warned about or audited, each
+   * write once by its most severe violation.
+   */
   readonly judged: number;
   readonly wouldBe: { readonly refused: number; readonly warned: number; readonly recorded: number };
   readonly dryRuns: number;
-  /** Late writes of old leaders that fences rejected, warned about or recorded. */
+  /** The number of writes by former leaders that a fence has rejected, warned about or audited, according to the audit log. */
   readonly fenced: number;
-  /** Writes to locks that were not judged, by reason. */
+  /** The number of writes to locks that could not be checked against the policies, by reason. */
   readonly notJudged: PastWriteChecker['notJudged'] &
     AuditLogReadStatistics['failed'] & { readonly withoutObjects: number };
-  /** Skipped lines and events, by reason. */
+  /** The number of audit log lines and events that were skipped, by reason. */
   readonly left: AuditLogReadStatistics['skipped'];
-  /** Caveats about missing or skipped input. */
+  /** Sentences that warn the reader about input that was missing or skipped, and so limits what the report proves. */
   readonly limits: readonly string[];
-  /** Records dropped at the size limit. The counts above include their writes. */
+  /**
+   * The number of violation records that are missing from the report, because there were too many to keep. The report's totals still
+   * include their writes.
+   */
   readonly droppedRecords: number;
   readonly records: readonly PastViolationRecord[];
-  /** The leaders that were lost in that time, and why. */
+  /** The occasions in the audit log on which a leader lost its lock, each with its cause. */
   readonly incidents?: readonly LockLossIncident[];
 }
 

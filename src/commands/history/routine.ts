@@ -1,6 +1,7 @@
 /**
- * Recognises the renewals that need no decision of their own. The rules ask who renews a live lease, and whether the clocks agree. So a
- * punctual renewal gets the same decision as the one before it, if both come from the same requester. Pure.
+ * Recognises renewals for which `lockwarden replay` need not evaluate the rules again. For a renewal, the rules only ask who sends it and
+ * whether its clock is right. So an on-time renewal gets the same decision as the previous one, if both come from the same client. It does
+ * no I/O.
  */
 import type { Decision, WriteEffectOnLockMemory } from '../../core/decision.ts';
 import type { LockState, Requester } from '../../core/lock.ts';
@@ -10,17 +11,23 @@ import { serverTimeOfLastRenewal, lockRecordOf, managedFieldsEntryOfWrite } from
 import { isPlainRenewal } from '../../core/locks/renewal.ts';
 import type { LockStateChange, ObservedLockWrite } from './seen-write.ts';
 
-/** A punctual renewal that no rule had anything to say about. */
+/** A renewal that came well before the lease expired and broke no rule, with its sender and the lock's resulting state. */
 export interface OnTimeRenewal {
   readonly state: LockState;
   readonly requester: Requester;
   readonly effect: Extract<WriteEffectOnLockMemory, { kind: 'asserted' }>;
 }
 
-/** LIMIT: half of the clock error that causes a warning. */
+/**
+ * LIMIT: a renewal skips the rules only if its `renewTime` is within this many milliseconds of the API server's time. That is half of the
+ * clock skew at which lockwarden warns.
+ */
 const punctualMaxMs = 30_000;
 
-/** The routine that begins with a write, if it is a punctual renewal without any violation. */
+/**
+ * Returns a description of a checked write if it is an on-time renewal that broke no rule, so that the following renewals can skip the
+ * rules. Otherwise null.
+ */
 export function onTimeRenewalWithoutViolation(
   seen: ObservedLockWrite,
   change: LockStateChange,
@@ -31,7 +38,10 @@ export function onTimeRenewalWithoutViolation(
   return effect?.kind === 'asserted' ? punctual(seen, change, effect) : null;
 }
 
-/** The routine after a write that continues it. Null if the write must be decided. */
+/**
+ * Returns a description of a write if it is another on-time renewal by the same client as the previous one. Null if the write must be
+ * checked against the rules.
+ */
 export function nextOnTimeRenewalBySameWriter(
   routine: OnTimeRenewal | null,
   seen: ObservedLockWrite,
@@ -42,7 +52,10 @@ export function nextOnTimeRenewalBySameWriter(
   return next !== null && isSameRequester(next.requester, routine.requester) ? next : null;
 }
 
-/** Whether the memory knows the routine's author already, so that further renewals add no fact. */
+/**
+ * Whether the remembered state of a lock already names the pod that sends its renewals, so that further renewals by that pod add no
+ * information.
+ */
 export function isRenewingPodAlreadyKnown({ stored, known }: LockMemory, { effect }: OnTimeRenewal): boolean {
   if (stored === null || effect.renews !== true) return false;
   if (effect.pod === null) return true;

@@ -1,4 +1,7 @@
-/** One write as a watch or an audit log shows it, and the state of its lock before and after it. Pure. */
+/**
+ * Represents one write to a lock as a watch or an audit log shows it, and derives the lock's state before and after that write. It does no
+ * I/O.
+ */
 import {
   hasRecordInAnnotation,
   type LockRef,
@@ -18,15 +21,21 @@ export interface ObservedLockWrite {
   readonly lock: LockRef;
   readonly operation: LockWrite['operation'];
   /**
-   * What `object` is. `stored`: the result. `sent`: the request body, without the API server's additions. `patch`: only the changes.
-   * `deleted`: the object that was deleted, or null if the source does not show it.
+   * Says what the write's `object` field contains.
+   * - `stored`: the object as the API server stored it.
+   * - `sent`: the request body, without the API server's additions.
+   * - `patch`: only the changes.
+   * - `deleted`: the object that was deleted, or null if the watch or the audit log does not show it.
    */
   readonly shows: 'stored' | 'sent' | 'patch' | 'deleted';
   readonly object: JsonObject | null;
-  /** When the write reached the API server and when it was stored, on the same clock. A watch knows only the latter. */
+  /**
+   * `arrivedAt` is when the write reached the API server, and `storedAt` when it was stored, both on the same clock. A watch shows only the
+   * stored write, so it gives one time for both.
+   */
   readonly arrivedAt: MonotonicMs;
   readonly storedAt: MonotonicMs;
-  /** The request behind the write. Null for a watch, which shows only results. */
+  /** The API request that made the write, from the audit log. Null for a write seen by a watch, which shows only the resulting object. */
   readonly request: AuditedRequest | null;
 }
 
@@ -34,7 +43,7 @@ export interface AuditedRequest {
   readonly auditId: string;
   readonly requester: Requester;
   readonly agent: string;
-  /** The resource version that the writer gave as a precondition, or empty. */
+  /** The `resourceVersion` that the client sent as the precondition of its write. Empty if it sent none. */
   readonly basedOn: string;
   readonly dryRun: boolean;
 }
@@ -50,21 +59,27 @@ export function lockWriteFromWatchEvent(
 }
 
 export interface KnownLockState {
-  /** The parts of the object that a lock is read from. */
+  /** The lock's Kubernetes object, reduced to the parts that matter for leader election: its metadata and, for a Lease, its spec. */
   readonly object: JsonObject;
   readonly state: LockState;
-  /** Whether this state comes from a request body. It then has no managedFields and no resource version. */
+  /**
+   * Whether this state of the lock comes from a request body instead of a stored object. Such a state has no managedFields and no
+   * `resourceVersion`.
+   */
   readonly isSent: boolean;
 }
 
 export interface LockStateChange {
-  /** The state before the write. Null for a create. */
+  /** The lock's state before the write. Null if the write created the lock. */
   readonly before: KnownLockState | null;
-  /** The state after the write. Null if the lock was deleted or its new state is unknown. */
+  /** The lock's state after the write. Null if the lock was deleted or its new state is unknown. */
   readonly after: KnownLockState | null;
 }
 
-/** An annotated lock keeps only its metadata, because a ConfigMap may hold a mebibyte of data. */
+/**
+ * Reads a lock's state from its stored Kubernetes object. Of a ConfigMap or Endpoints lock only the metadata is kept, because a ConfigMap
+ * may hold a mebibyte of data.
+ */
 export function lockStateFromStoredObject({ kind }: LockRef, object: JsonObject): KnownLockState {
   if (kind === 'Lease') return leaseState(object);
   const { metadata, spec } = asUnchecked<LockObjectFields>(object);
@@ -78,7 +93,10 @@ const leaseState = memoizeLast((object: JsonObject): KnownLockState => {
   return { object: kept, state: readLock('Lease', object), isSent: false };
 });
 
-/** Whether a write is older than the known state. Merged logs of several API servers may be out of order. */
+/**
+ * Whether a write has a lower `resourceVersion` than the lock's last known state. That happens because the merged audit logs of several API
+ * servers may be out of order.
+ */
 export function isWriteOlderThanKnownState(
   { shows, object }: ObservedLockWrite,
   known: KnownLockState | null,
@@ -86,7 +104,10 @@ export function isWriteOlderThanKnownState(
   return shows === 'stored' && (readResourceVersion(object) ?? Infinity) < (known?.state.version ?? 0);
 }
 
-/** The state of a lock before a write, or `unknown` if the source has not shown it. `known` is the last known state. */
+/**
+ * Returns a lock's state before a write: null for a create, and `unknown` if the watch or the audit log has missed that state. `known` is
+ * the last state of the lock that was seen.
+ */
 export function lockStateBeforeWrite(
   seen: ObservedLockWrite,
   known: KnownLockState | null,
@@ -109,19 +130,21 @@ export function lockStateAfterWrite(
   const whole = shows === 'sent' ? object : known && mergePatch(known.object, object);
   if (whole === null) return null;
   const sent = lockStateFromStoredObject(lock, whole);
-  // Any stamps and version in a request body are those that the client had read, not those of this write.
+  // The managedFields and the `resourceVersion` of a request body are dropped, because they describe the object that the client had read,
+  // not the result of this write.
   const state = { ...withoutStamps(sent.state), uid: (known ?? sent).state.uid, version: null };
   return { ...sent, state, isSent: true };
 }
 
 export const unknownRequester: Requester = { username: '', groups: [], pod: null };
 
-/** The write as the webhook would have seen it. */
+/** Converts a write from a watch or an audit log into the form in which the webhook checks an admission request. */
 export function lockWriteAsWebhookWouldSee(
   { lock, operation, request }: ObservedLockWrite,
   { before, after }: LockStateChange,
 ): LockWrite {
-  // With managedFields on only one side, the writer would seem to have removed or forged them.
+  // If the old or the new state lacks managedFields because it comes from a request body, they are dropped from both. Otherwise the writer
+  // would seem to have removed or forged them.
   const lacksStamps = before?.isSent === true || after?.isSent === true;
   const stateOf = (known: KnownLockState | null): LockState | null =>
     known && (lacksStamps ? withoutStamps(known.state) : known.state);
@@ -129,7 +152,7 @@ export function lockWriteAsWebhookWouldSee(
     operation,
     lock,
     before: stateOf(before),
-    // An object with finalizers still exists after DELETE, but the webhook sees no new state.
+    // A DELETE never has a new state, because its admission request has none, even if finalizers keep the object in the cluster.
     after: operation === 'DELETE' ? null : stateOf(after),
     requester: request?.requester ?? unknownRequester,
     dryRun: request?.dryRun ?? false,

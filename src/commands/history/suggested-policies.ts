@@ -1,6 +1,7 @@
 /**
- * Suggests initial policies: exceptions for locks whose clients would have been denied, and the Strict profile for locks whose clients
- * behave like client-go. Each policy has a comment with its reason, and `lockwarden lint` accepts it.
+ * Builds the initial policies that `lockwarden preflight` suggests: exceptions for locks whose clients would have been rejected, and the
+ * stricter rule profile `Strict` for locks whose clients behave like client-go. Each policy has a comment with its reason, and passes
+ * `lockwarden lint`.
  */
 import { hasRecordInAnnotation } from '../../core/lock.ts';
 import { enforcementSeverity } from '../../core/reasons.ts';
@@ -22,11 +23,17 @@ interface Proposal {
   readonly settings: ClusterLockPolicySpec;
 }
 
-/** LIMIT: the maximum number of names in a policy. */
+/** LIMIT: a suggested policy lists at most this many lock names, the most that the policy API allows. */
 const namesMax = 64;
-/** LIMIT: a client that is earlier than this has a bug, not bad luck. The policy API itself allows 10 s. */
+/**
+ * LIMIT: a suggested policy lets takeovers come at most this long before the lease expires (the `tolerance`). A client that is even earlier
+ * has a bug, not bad luck. The policy API itself allows 10 s.
+ */
 const toleranceMaxMs = 3_000;
-/** LIMIT: a tolerance of a quarter of the lease leaves three quarters protected. */
+/**
+ * LIMIT: a suggested policy allows early takeovers in at most this fraction of the lease (the `tolerance`), so that three quarters of the
+ * lease stay protected.
+ */
 const toleranceShareMax = 0.25;
 const toleranceStepMs = 500;
 
@@ -35,15 +42,19 @@ const strictProfile: Proposal = {
   settings: { profile: 'Strict' },
 };
 
-/** Exceptions for the locks whose clients would be denied, as YAML; empty if none is needed. */
+/** Returns the YAML of policies that make exceptions for the locks whose clients would be rejected. Empty if no exception is needed. */
 export function suggestExceptionPoliciesYaml(locks: readonly PreflightLockReport[]): string {
   const denied = locks.filter((lock) => lock.guarded && (lock.denied > 0 || lock.needsPolicy));
   return policiesFor(denied, 'preflight', exceptionFor);
 }
 
-/** Policies that set the Strict profile for the locks that it fits, as YAML; empty if there are none. */
+/**
+ * Returns the YAML of policies that turn on the stricter rule profile `Strict` for the locks whose clients would pass it. Empty if there
+ * are no such locks.
+ */
 export function suggestStrictPoliciesYaml(locks: readonly PreflightLockReport[]): string {
-  // A dual lock copies its count of transitions from the older lock. Strict would reject every takeover once the two counts differ.
+  // A Lease with a ConfigMap or Endpoints lock of the same name, as with client-go's MultiLock, does not get the `Strict` profile. It
+  // copies its `leaseTransitions` from the other lock, and `Strict` would reject every takeover once the two counts differ.
   const nameOf = ({ namespace, name }: PreflightLockReport): string => `${namespace}/${name}`;
   const older = new Set(locks.filter(({ kind }) => hasRecordInAnnotation(kind)).map(nameOf));
   const suitable = locks.filter((lock) => suitsStrict(lock) && !older.has(nameOf(lock)));
@@ -63,7 +74,8 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
       ],
       settings: auditOnlyTakeoverSettings,
     };
-  // Camel's next takeover may be earlier than those that were seen.
+  // A longer `tolerance` for early takeovers is never suggested for Apache Camel's locks, because Camel's next takeover may come even
+  // earlier than those that were observed.
   const toleranceMs = lock.needsPolicy ? null : toleranceFor(lock, denials);
   if (toleranceMs !== null) {
     const tolerance = `${toleranceMs / 1_000}s`;
@@ -86,7 +98,10 @@ function exceptionFor(lock: PreflightLockReport): Proposal {
   return { comments, settings: { rules: reasons.map((reason) => ({ reason, enforcement: 'Audit' })) } };
 }
 
-/** The tolerance that would have allowed all denied writes; null if it would be too long or would not help. */
+/**
+ * Returns the `tolerance`, the time before a lease's expiry in which takeovers pass, that would have allowed all rejected writes to a lock.
+ * Null if it would be too long, or if writes were rejected for other reasons.
+ */
 function toleranceFor(
   { leaseDurationMs }: PreflightLockReport,
   denials: readonly RuleViolations[],
@@ -101,7 +116,10 @@ function toleranceFor(
   return denials.length > 0 && neededMs <= mostMs ? neededMs : null;
 }
 
-/** Whether Strict is known to fit: the client writes like client-go, and the lock has changed hands without warnings or denials. */
+/**
+ * Whether the stricter rule profile `Strict` is known to be safe for a lock: its client writes like client-go, and its holder has changed
+ * without any warning or rejection.
+ */
 function suitsStrict(lock: PreflightLockReport): boolean {
   const { kind, client, offences } = lock;
   const isClientGo = client?.name === 'client-go' || client?.name === 'controller-runtime';
@@ -111,7 +129,10 @@ function suitsStrict(lock: PreflightLockReport): boolean {
   return kind === 'Lease' && isClientGo && isClean && isQuiet && isDefault && lock.holderChanges > 0;
 }
 
-/** Locks of one namespace and kind that have the same proposal share a policy, up to `namesMax` of them. */
+/**
+ * Formats the suggested policies for the given locks as YAML. Locks of one namespace and kind that need the same settings share a policy,
+ * up to the number of names that a policy may list.
+ */
 function policiesFor(
   locks: readonly PreflightLockReport[],
   prefix: string,
@@ -133,7 +154,10 @@ function policiesFor(
   return [...documents.values()].join('---\n');
 }
 
-/** A LockPolicy that covers the lock would override a ClusterLockPolicy. */
+/**
+ * Whether the policy suggested for a lock must be a namespaced LockPolicy. That is so if a LockPolicy already covers the lock, because it
+ * would override a ClusterLockPolicy.
+ */
 function needsLockPolicy({ policies }: PreflightLockReport): boolean {
   return policies.some((policy) => policy.startsWith('lockpolicy/'));
 }

@@ -1,4 +1,7 @@
-/** Aggregates the violations of one lock by rule: their count, their writers and the first message. */
+/**
+ * Aggregates the rule violations in the past writes to one lock: for each rule, how often it was broken, by whom, and the first error
+ * message.
+ */
 import type { SpecClauseId, Decision } from '../../core/decision.ts';
 import { isLeaseWithDurationAndTime } from '../../core/expiry.ts';
 import { enforcementSeverity, type Enforcement, type ViolationReason } from '../../core/reasons.ts';
@@ -9,36 +12,60 @@ export interface RuleViolations {
   readonly rule: SpecClauseId;
   readonly reason: ViolationReason;
   readonly count: number;
-  /** The message of the first violation. */
+  /** The error message for the first write that broke this rule. */
   readonly message: string;
-  /** The writers, most frequent first: user and pod, or the field manager if the source does not show users. */
+  /**
+   * The clients that broke this rule, the most frequent first. Each is named by user and pod, or by field manager if the writes come from a
+   * watch, which shows no users.
+   */
   readonly by: readonly string[];
-  /** The user names of all writers; null if the source does not show them, or they are too many. */
+  /**
+   * The user names of all clients that broke this rule. Null if the writes come from a watch, which shows no users, or if there are too
+   * many.
+   */
   readonly users: readonly string[] | null;
-  /** The times of the first and the last violation, in RFC 3339. */
+  /** The times of the first and the last write that broke this rule, in RFC 3339. */
   readonly firstAt: string;
   readonly lastAt: string;
-  /** How many of the writes would have been denied only if the holder's pod was still running. */
+  /**
+   * How many of the writes that broke this rule would have been rejected only if the holder's pod was still running, which cannot be
+   * checked afterwards.
+   */
   readonly onlyIfPodRan: number;
-  /** The most that a premature takeover came before the end of the lease; null for other reasons. */
+  /**
+   * How many milliseconds before the lease's expiry the earliest of the premature takeovers came. Null for other rules than
+   * `PrematureTakeover`.
+   */
   readonly earlyMs: number | null;
 }
 
-/** LIMIT: a table has no room for more. Once lockwarden runs, its log shows the other writers. */
+/**
+ * LIMIT: at most this many clients are listed for each violated rule, because the report has no room for more. Once lockwarden is
+ * installed, its log shows the other clients.
+ */
 const writersMax = 5;
 
 export class ViolationCounts {
-  /** Writes that could not be judged, because the source missed the write before them. */
+  /**
+   * The number of writes to the lock that could not be checked, because the watch or the audit log missed the write before them, or showed
+   * them out of order.
+   */
   unjudged = 0;
-  /** The number of rejected writes, without those of a second pod with the holder's identity, which a policy asks for. */
+  /**
+   * The number of writes to the lock that would be rejected. Writes of a second pod with the holder's identity are not counted, because a
+   * policy has explicitly asked to reject those.
+   */
   denied = 0;
   deniedByDefaults = 0;
   deniedByStrict = 0;
-  /** Of the first `renewals` renewals, the number `asked` would be sent to the webhook. */
+  /**
+   * How often the lock's renewals would call the webhook: `renewals` is the number of sampled renewals, and `asked` is how many of them the
+   * API server would send to lockwarden.
+   */
   readonly calls = { renewals: 0, asked: 0 };
   readonly #offences = new Map<string, Omit<RuleViolations, 'by'> & { readonly by: Map<string, number> }>();
 
-  /** The violations by rule: the most severe first, then the most frequent. */
+  /** The lock's violations, grouped by rule: the most severe enforcement level first, then the most frequent rule. */
   get offences(): readonly RuleViolations[] {
     return [...this.#offences.values()]
       .map((each) => ({ ...each, by: [...each.by].sort(([, a], [, b]) => b - a).map(([who]) => who) }))
@@ -48,7 +75,10 @@ export class ViolationCounts {
       );
   }
 
-  /** Counts a decision. One that has a `question` assumes that the holder's pod was running. */
+  /**
+   * Counts the rule violations in the decision about one write. If the decision has a `question`, it was made on the assumption that the
+   * holder's pod was still running.
+   */
   add(
     { outcome, violations, expiry, question }: Decision,
     writer: string,
@@ -65,7 +95,8 @@ export class ViolationCounts {
       const by = known?.by ?? new Map<string, number>();
       if (by.has(writer) || by.size < writersMax) by.set(writer, (by.get(writer) ?? 0) + 1);
       const isConditional = outcome === 'Deny' && enforcement === 'Deny' && question !== null;
-      // Use the lower bound of the lease's age, because a tolerance must cover the worst case.
+      // How early the takeover came is computed from the lowest possible age of the lease, because the `tolerance` that is suggested from
+      // this value must cover the worst case.
       const earlyMs =
         reason === 'PrematureTakeover' && isLeaseWithDurationAndTime(expiry)
           ? expiry.leaseDurationMs - expiry.ageMs.min

@@ -4,13 +4,13 @@ import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress, gunzipSync, zstdDecompressSync } from 'node:zlib';
 
 /**
- * LIMIT: a file that is read whole may be ten times the size of five thousand typical policies.
- * Logs are streamed and may have any size.
+ * LIMIT: a file that is read into memory whole, such as a policy file, must be smaller than this many bytes, which is ten times the size of
+ * 5,000 typical policies. Logs are streamed, and may have any size.
  */
 export const wholeFileBytesMax = 16 * 2 ** 20;
 export const fileTooLargeMessage = 'it has 16 MiB or more; split it';
 
-/** SOURCE: RFC 1952 (gzip) and RFC 8878 (zstd). */
+/** The supported compression formats, with the magic bytes that identify them. SOURCE: RFC 1952 (gzip) and RFC 8878 (zstd). */
 const compressions = [
   { signature: '\x1f\x8b', decompress: gunzipSync, createStream: createGunzip },
   { signature: '\x28\xb5\x2f\xfd', decompress: zstdDecompressSync, createStream: createZstdDecompress },
@@ -25,26 +25,36 @@ const archives = [
 ] as const;
 
 const utf8Mark = '\xef\xbb\xbf';
-/** LIMIT: no file signature is longer, and the first line of a followed log must not wait for more bytes. */
+/**
+ * LIMIT: a stream's compression and encoding are detected from this many leading bytes. No magic number at the start of a file is longer,
+ * and the first line of a live log must not be delayed by waiting for more.
+ */
 const signatureLength = 6;
 
-/** The text of a whole file, with LF line endings. @throws Error whose message is a clause: `it is …; what to do` */
+/**
+ * Decompresses and decodes the bytes of a whole file into text with LF line endings.
+ * @throws Error whose message says what is wrong with the file and what to do, for use after "cannot be read:"
+ */
 export function decodeText(bytes: Buffer): string {
   const compression = compressions.find(({ signature }) => hasSignature(bytes, signature));
   const plain = compression?.decompress(bytes, { maxOutputLength: wholeFileBytesMax }) ?? bytes;
   if (plain.length >= wholeFileBytesMax) throw new Error(fileTooLargeMessage);
   const encoding = encodingOf(plain);
-  // Invalid UTF-8 is an error, because guessing a code page could silently change a name.
+  // Invalid UTF-8 is an error, because guessing another encoding could silently change a name in the file.
   if (encoding === 'utf-8' && !isUtf8(plain))
     throw new Error('it is neither UTF-8 nor UTF-16; save it as UTF-8');
   return new TextDecoder(encoding).decode(plain).replaceAll(/\r\n?/g, '\n');
 }
 
-/** Streaming version of `decodeText` for files of any size. Keeps line endings and accepts invalid characters, which logs may have. */
+/**
+ * Decompresses a stream of any size and converts it to UTF-8. Unlike `decodeText`, it keeps line endings and accepts invalid characters,
+ * which logs may have.
+ */
 export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, void, void> {
   let input = await peek(chunks);
   const compression = compressions.find(({ signature }) => hasSignature(input.start, signature));
-  // An error in either stream destroys the other and is thrown to the reader.
+  // The callback of `pipeline` can ignore errors, because a read or decompression error destroys both streams, and is thrown to the code
+  // that reads the output.
   if (compression !== undefined)
     input = await peek(pipeline(Readable.from(input.all), compression.createStream(), () => undefined));
   const decoder = new TextDecoder(encodingOf(input.start));
@@ -56,7 +66,7 @@ export async function* decodeStream(chunks: AsyncIterable<Buffer>): AsyncGenerat
   }
 }
 
-/** Reads the first bytes. `all` still yields the whole stream. */
+/** Reads the first bytes of a stream without consuming them: the returned `all` still yields the whole stream. */
 async function peek(chunks: AsyncIterable<Buffer>): Promise<{ start: Buffer; all: AsyncIterable<Buffer> }> {
   const source = chunks[Symbol.asyncIterator]();
   let start = Buffer.alloc(0);
@@ -77,14 +87,15 @@ async function* prepend(start: Buffer, rest: AsyncIterator<Buffer>): AsyncGenera
   }
 }
 
-/** Detects the encoding from a file's first bytes. @throws Error if the file is an archive */
+/** Detects from a file's first bytes whether it is UTF-8 or UTF-16. @throws Error if the file is an archive, such as zip or tar */
 function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const archive = archives.find(({ signature, at }) => hasSignature(start, signature, at));
   if (archive !== undefined) throw new Error(`it is ${archive.name}; unpack it first`);
   const [first, second] = start;
   if (first === 0xff && second === 0xfe) return 'utf-16le';
   if (first === 0xfe && second === 0xff) return 'utf-16be';
-  // No byte-order mark. Our inputs begin with an ASCII character, which has one zero byte in UTF-16.
+  // Without a byte-order mark, UTF-16 is recognised by a zero in one of the first two bytes, because all supported inputs begin with an
+  // ASCII character.
   if (first !== undefined && second !== undefined && (first === 0) !== (second === 0))
     return first === 0 ? 'utf-16be' : 'utf-16le';
   return 'utf-8';

@@ -1,7 +1,10 @@
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The files below a folder, sorted by name, except in hidden folders and node_modules. Links are followed; a broken one counts as a file. */
+/**
+ * Yields the paths of all files below a folder, sorted by name, and skips hidden folders and node_modules. Symbolic links are followed, and
+ * a broken link counts as a file.
+ */
 export function* filesBelow(folder: string, visited = new Set<string>()): Generator<string> {
   const real = realpathSync(folder);
   if (visited.has(real)) return;
@@ -13,7 +16,7 @@ export function* filesBelow(folder: string, visited = new Set<string>()): Genera
     const isHidden = entry.name.startsWith('.');
     if (isLink ? leadsToFolder(path) : entry.isDirectory()) {
       if (!isHidden && entry.name !== 'node_modules') yield* filesBelow(path, visited);
-      // Editors mark an open file with a hidden link that leads nowhere.
+      // Hidden symbolic links are skipped, because some editors mark an open file with a hidden link that leads nowhere.
     } else if (entry.isFile() || (isLink && !isHidden)) yield path;
   }
 }
@@ -26,7 +29,7 @@ function leadsToFolder(link: string): boolean {
   }
 }
 
-/** Whether kubectl would read this file of a folder. */
+/** Whether a file name ends in .yaml, .yml or .json, like the files that `kubectl apply -f FOLDER` reads. */
 export function hasYamlOrJsonExtension(path: string): boolean {
   return /\.(?:ya?ml|json)$/i.test(path);
 }

@@ -1,10 +1,11 @@
 /**
- * Cuts JSON of any size and layout into its records: the objects at the top, in lists, or in the list of a wrapper object. A streaming
- * parser would stop at the first error. This one gives up the damaged record and continues with the next line.
+ * Splits a JSON export of any size and formatting into its log records: the objects at the top level, in arrays, or in the array of a
+ * wrapper such as `{"items": […]}`. A streaming JSON parser would stop at the first error, whereas this splitter gives up only the damaged
+ * record, and continues with the next line.
  */
 import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
-/** The keys under which APIs and their tools put a list of records. */
+/** The keys under which log APIs and their tools put the array of log records in a JSON export, as in `{"items": […]}`. */
 const listKeys: ReadonlySet<string> = new Set([
   'items',
   'events',
@@ -13,9 +14,15 @@ const listKeys: ReadonlySet<string> = new Set([
   'entries',
   'value',
 ]);
-/** LIMIT: none of the `listKeys` is longer. */
+/**
+ * LIMIT: only this many characters of a JSON key are kept, which is enough to recognise every key that holds an array of log records, such
+ * as `logEvents`.
+ */
 const keyMax = 16;
-/** LIMIT: the API server's JSON decoder accepts no deeper nesting. */
+/**
+ * LIMIT: JSON that is nested deeper than this is treated as plain text, because the API server's JSON decoder accepts no deeper nesting
+ * either.
+ */
 const depthMax = 10_000;
 
 const space = 0x20;
@@ -24,17 +31,30 @@ const lineEnd = Buffer.from('\n');
 export class JsonSplitter {
   readonly #emit: (piece: LogLineOrJsonObject) => void;
   readonly #piece: LineOrObjectByteBuffer;
-  /** `between`: outside any record. `text`: the rest of the line is not an object. `wrapper`: the fields after a list of records. */
+  /**
+   * The splitter's current position in the input.
+   * - `between`: outside any log record.
+   * - `record`: inside a record.
+   * - `text`: in a line whose remainder is not a JSON object.
+   * - `wrapper`: in the fields of a wrapper object that follow its array of records.
+   */
   #place: 'between' | 'record' | 'text' | 'wrapper' = 'between';
-  /** The open brackets of the record. */
+  /** The stack of the brackets, `{` and `[`, that are still open in the current JSON record. */
   #open: string[] = [];
-  /** The last character outside strings that is not whitespace. */
+  /**
+   * The last JSON character that was read, ignoring whitespace and the content of strings. It tells which characters may validly come next.
+   */
   #last = '';
   #inString = false;
   #isEscaped = false;
-  /** The start of the last string at the record's top level, which may be one of the `listKeys`. */
+  /**
+   * The first characters of the latest string at the top level of the current JSON object. They show whether an array that follows is a
+   * list of log records, as after the key `items`.
+   */
   #key = '';
-  /** How many lists are open in a wrapper; 0 outside one. */
+  /**
+   * The nesting depth of arrays inside a wrapper object such as `{"items": […]}`. Zero while the splitter is not in such a wrapper's array.
+   */
   #lists = 0;
   #isAtLineEnd = false;
   #spansLines = false;
@@ -44,7 +64,10 @@ export class JsonSplitter {
     this.#piece = new LineOrObjectByteBuffer(bytesMax);
   }
 
-  /** Whether a line belongs to the open record. If it cannot, the record was cut off, and is passed on as it is. */
+  /**
+   * Whether a line can be the continuation of the JSON record that is being read. If it cannot, that record was truncated, and is emitted
+   * as it is.
+   */
   continuesWith(line: Buffer): boolean {
     if (this.#place === 'between') return false;
     const indent = line.findIndex((byte) => byte > space);
@@ -53,7 +76,7 @@ export class JsonSplitter {
     return false;
   }
 
-  /** Takes a line, or a part of one. */
+  /** Feeds one line of input, or a part of a line, to the splitter, which emits each JSON record that it completes. */
   push(bytes: Buffer): void {
     if (this.#place === 'record' && this.#isAtLineEnd && bytes.length > 0) {
       this.#piece.add(lineEnd);
@@ -71,12 +94,15 @@ export class JsonSplitter {
   }
 
   endLine(): void {
-    // A string cannot span lines.
+    // A record whose line ends inside a string is damaged and ends here, because a JSON string cannot span lines.
     if (this.#place === 'text' || this.#inString) this.#finish(true);
     else if (this.#place !== 'between') this.#isAtLineEnd = true;
   }
 
-  /** Ends the input, and passes on an unfinished record. A record of one line is complete if that line is. */
+  /**
+   * Signals the end of the input, and emits the JSON record that is still unfinished. That record is marked as complete only if it is a
+   * single line whose line ending was seen.
+   */
   end(): void {
     if (this.#place !== 'between') this.#finish(this.#isAtLineEnd && !this.#spansLines);
   }
@@ -84,8 +110,8 @@ export class JsonSplitter {
   #mayFollow(next: string, indent: number): boolean {
     const last = this.#last;
     if (last === '{' || (last === ',' && this.#open.at(-1) === '{')) return '"}'.includes(next);
-    // An unindented `{` after a one-line record starts a new record.
-    // If that line was cut before a value, the new record would otherwise pass for the value.
+    // An unindented `{` after an unfinished one-line record starts a new record. Otherwise, if the previous line was truncated just before
+    // a value, the new record would be mistaken for that value.
     if (next === '{' && indent === 0 && !this.#spansLines) return false;
     return (':,['.includes(last) ? '{["]-0123456789tfn' : ',:]}').includes(next);
   }
@@ -101,7 +127,10 @@ export class JsonSplitter {
     return start;
   }
 
-  /** Reads up to the end of the record, the start of its list of records, or the end of the bytes. */
+  /**
+   * Scans JSON bytes, and returns the offset at which it stopped: the end of the current record, the start of a wrapper object's array of
+   * records, or the end of the buffer.
+   */
   #scan(bytes: Buffer, start: number): number {
     const open = this.#open;
     for (let at = start; at < bytes.length; at += 1) {

@@ -1,16 +1,23 @@
-/** Splits a log into pieces: lines, or JSON objects that span or share lines. Memory use is bounded for any input. */
+/**
+ * Splits a log into the pieces that are parsed one at a time: lines, or JSON objects that span several lines or share one. Memory use is
+ * bounded for any input.
+ */
 import { JsonSplitter } from './json-splitter.ts';
 import { LineOrObjectByteBuffer, type LogLineOrJsonObject } from './piece.ts';
 
 export type { LogLineOrJsonObject };
 
 /**
- * LIMIT: an audit event holds the request object and the stored object, each at most 10 MiB. Real events are much smaller, and the
- * API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it is set.
+ * LIMIT: a log line or JSON object of more than this many bytes is skipped. An audit event holds the request object and the stored object,
+ * each at most 10 MiB. Real events are much smaller, and the API server's own limit (`--audit-log-truncate-max-event-size`) is 10 MiB if it
+ * is set.
  */
 export const logLineOrObjectBytesMax = 20 * 2 ** 20;
 
-/** Yields the pieces of each chunk together. Yielding them one by one would take much of the time when most are skipped. */
+/**
+ * Splits a stream into log lines or JSON objects, and yields them in one batch for each chunk of the stream. Yielding them one by one would
+ * dominate the run time when the caller skips most lines.
+ */
 export async function* splitLogIntoLinesOrObjects(
   chunks: AsyncIterable<Buffer>,
   bytesMax = logLineOrObjectBytesMax,
@@ -27,15 +34,23 @@ export async function* splitLogIntoLinesOrObjects(
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-/** LIMIT: a longer line of JSON is probably a whole export, so it is split while it arrives. */
+/**
+ * LIMIT: a JSON line of more than this many bytes is split into its objects while it is still being read, because it is probably a whole
+ * exported log on one line.
+ */
 const wholeLineMax = 2 ** 20;
 
-/** Most lines are pieces as they are. Only the others go through the JSON splitter, which looks at every token. */
+/**
+ * Splits a log into lines, and emits most lines unchanged. Only JSON that spans several lines or is very long goes through the slower JSON
+ * splitter, which looks at every character.
+ */
 class LineSplitter {
   readonly #emit: (piece: LogLineOrJsonObject) => void;
   readonly #line: LineOrObjectByteBuffer;
   readonly #json: JsonSplitter;
-  /** What the current line holds. It is `unknown` until the line has ended or has become long. */
+  /**
+   * Whether the line that is being read is JSON or plain text. It is `unknown` until the line has ended, or has become too long to buffer.
+   */
   #kind: 'unknown' | 'json' | 'text' = 'unknown';
 
   constructor(bytesMax: number, emit: (piece: LogLineOrJsonObject) => void) {
@@ -45,7 +60,8 @@ class LineSplitter {
   }
 
   push(chunk: Buffer): void {
-    // JSON strings have no raw carriage return, so each one ends a line. CRLF adds an empty line, which is ignored later.
+    // Every carriage return is treated as a line ending, which is safe because JSON strings cannot contain a raw one. CRLF thus adds an
+    // empty line, which is ignored later.
     for (let at = chunk.indexOf(carriageReturn); at !== -1; at = chunk.indexOf(carriageReturn, at + 1))
       chunk[at] = lineFeed;
     let start = 0;
@@ -88,14 +104,14 @@ class LineSplitter {
 }
 
 /**
- * LIMIT: this many bytes of a line show whether it is JSON: enough for the indentation and the brackets before the
- * first key.
+ * LIMIT: only this many bytes at the start of a line are examined to tell whether it is JSON. That is enough for the indentation and the
+ * brackets before the first key.
  */
 const startMax = 256;
 
 /**
- * Whether a line starts like JSON: brackets and commas, then nothing or the first key of an object.
- * A prefix such as `[pod/x]` does not match.
+ * Whether a log line starts like JSON: brackets and commas, followed by nothing or by the first key of an object. A prefix such as
+ * `[pod/x]` of `kubectl logs --prefix` does not match.
  */
 function beginsJson(line: Buffer): boolean {
   return /^\s*(?:[[\]},][\s[\]},]*(?:$|\{\s*(?:"|$))|\{\s*(?:"|$))/.test(
@@ -108,7 +124,7 @@ const closers: ReadonlyMap<number | undefined, number> = new Map([
   [0x5b, 0x5d],
 ]);
 
-/** Whether a line is `{…}` or `[…]`. */
+/** Whether a line starts with `{` and ends with `}`, or starts with `[` and ends with `]`, so that it is probably a complete JSON value. */
 function isClosed(line: Buffer): boolean {
   return line.length > 2 && closers.get(line[0]) === line.at(-1);
 }

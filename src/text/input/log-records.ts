@@ -1,20 +1,30 @@
 /**
- * Finds JSON records in a piece of a log. Terminals, log shippers and cloud services wrap them in prefixes, colours, objects, lists or
- * quotes. The search is generic, so it needs no list of products. It never throws, because a log may contain anything.
+ * Finds the JSON log records in a line of a log. Terminals, log shippers and cloud services wrap records in prefixes, colour codes, other
+ * objects, arrays or quotes. The search is generic, so it needs no list of such products. It never throws, because a log may contain
+ * anything.
  */
 import { stripVTControlCharacters } from 'node:util';
 import { isObject, parseJson, type JsonObject } from '../../core/locks/json.ts';
 
 export interface JsonLogRecord {
   readonly value: JsonObject;
-  /** The nearest timestamp outside the record, in RFC 3339; empty if there is none. */
+  /**
+   * The timestamp that a log shipper or container runtime has put nearest to the JSON record, outside of it, in RFC 3339. Empty if there is
+   * none.
+   */
   readonly writtenAt: string;
 }
 
-/** `torn`: the text has truncated JSON. `none`: it has no matching record. */
+/**
+ * The result of searching a text for JSON log records: the records, or `torn` if the text has only truncated JSON, or `none` if it has no
+ * matching record.
+ */
 export type JsonRecordSearchResult = readonly JsonLogRecord[] | 'torn' | 'none';
 
-/** Finds the objects that `isRecord` accepts. `onSkipped` gets the text around embedded objects, which may be the rest of another record. */
+/**
+ * Finds the JSON objects in a text that the predicate `isRecord` accepts, however deeply they are wrapped. `onSkipped` receives the text
+ * around embedded objects, which may be the remainder of a damaged record.
+ */
 export function findJsonRecordsInText(
   text: string,
   isRecord: (value: JsonObject) => boolean,
@@ -24,11 +34,14 @@ export function findJsonRecordsInText(
 }
 
 /**
- * LIMIT: the search goes this deep.
- * A record in a container log line, in a message, in a list of search results is ten levels deep.
+ * LIMIT: the search for log records descends at most this many levels into nested JSON. A record inside a container log line, inside a
+ * message, inside a list of search results is ten levels deep.
  */
 const depthMax = 12;
-/** LIMIT: enough failed parses to skip labels and the like before a record. A line with more is another program's text. */
+/**
+ * LIMIT: the search for JSON in a log line gives up after this many failed attempts to parse. That is enough to skip labels in braces
+ * before a record, and a line with more failures is another program's text.
+ */
 const failuresMax = 4;
 
 interface Search {
@@ -69,10 +82,13 @@ function searchText(coloured: string, search: Search): JsonRecordSearchResult {
   return isTorn ? 'torn' : 'none';
 }
 
-/** An object inside a string has escaped quotes (JSON) or doubled quotes (CSV). */
+/** Matches the start of a JSON object that is itself inside a string, so that its quotes are escaped (in JSON) or doubled (in CSV). */
 const quotedObject = /^\{\s*(\\+"|"")/;
 
-/** The end of the object at `start`, or of the enclosing string if the object is quoted. Null if it is unterminated. */
+/**
+ * Returns the index at which the JSON object that begins at `start` ends. For an object inside a quoted string, that is the end of the
+ * string. Null if the text ends first.
+ */
 function endOf(text: string, start: number): number | null {
   const quotes = quotedObject.exec(text.slice(start, start + 64))?.[1];
   if (quotes !== undefined) return quotes === '""' ? endOfCell(text, start) : endOfString(text, start);
@@ -87,7 +103,7 @@ function endOf(text: string, start: number): number | null {
   return null;
 }
 
-/** The index of the closing quote of a JSON string. */
+/** Returns the index of the unescaped quote that closes a JSON string, searching from `start`. Null if the string is not closed. */
 function endOfString(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 1)) {
     let before = at;
@@ -97,14 +113,17 @@ function endOfString(text: string, start: number): number | null {
   return null;
 }
 
-/** The index of the closing quote of a CSV cell. */
+/** Returns the index of the quote that closes a quoted CSV cell, and skips doubled quotes. Null if the cell is not closed. */
 function endOfCell(text: string, start: number): number | null {
   for (let at = text.indexOf('"', start); at !== -1; at = text.indexOf('"', at + 2))
     if (text[at + 1] !== '"') return at;
   return null;
 }
 
-/** Parses an object. For a quoted object, returns the unescaped string. */
+/**
+ * Parses a JSON object that was found inside a log line. If the object is itself inside a quoted string, returns the unescaped string
+ * instead, for the caller to search again.
+ */
 function parseEmbedded(text: string): unknown {
   const quotes = quotedObject.exec(text)?.[1];
   if (quotes === undefined) return parseLeniently(text);
@@ -116,7 +135,8 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   if (typeof value !== 'object' || value === null || search.depth === 0) return 'none';
   if (isObject(value) && search.isRecord(value)) return [{ value, writtenAt: search.writtenAt }];
   const children: readonly unknown[] = Object.values(value);
-  // SOURCE: https://systemd.io/JOURNAL_EXPORT_FORMATS (JSON): text with control characters is a list of its bytes
+  // An array of bytes is decoded as text, because journald exports a message with control characters in that form.
+  // SOURCE: https://systemd.io/JOURNAL_EXPORT_FORMATS (JSON)
   if (Array.isArray(value) && children.length > 0 && children.every(isByte))
     return searchText(Buffer.from(children).toString('utf8'), search);
   const sibling = children.find((each) => typeof each === 'string' && time.test(each.slice(0, timeMax)));
@@ -124,18 +144,22 @@ function searchValue(value: unknown, search: Search): JsonRecordSearchResult {
   const found = children.map((each) => searchValue(each, { ...search, writtenAt, depth: search.depth - 1 }));
   const records = found.filter((each) => typeof each !== 'string');
   if (records.length === 0) return found.includes('torn') ? 'torn' : 'none';
-  // Some shippers keep both the raw text and the parsed record, so only an object's first match counts.
+  // Only the first field of a wrapper object that contains log records counts, because some log shippers keep both the raw text and the
+  // parsed copy of the same record.
   return Array.isArray(value) ? records.flat() : (records[0] ?? 'none');
 }
 
-/** LIMIT: the longest timestamp, with nanoseconds and an offset. */
+/**
+ * LIMIT: only this many characters at the start of a string are searched for a timestamp, which fits the longest one, with nanoseconds and
+ * a UTC offset.
+ */
 const timeMax = 36;
 
 function isByte(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < 256;
 }
 
-/** Parses text as JSON; undefined if it is not an object, array or string. */
+/** Parses text as JSON, and ignores a trailing comma. Undefined if the text is not a valid JSON object, array or string. */
 function parseLeniently(text: string): unknown {
   if (!/^\s*[[{"]/.test(text)) return undefined;
   const whole = text.trimEnd();

@@ -1,9 +1,9 @@
-/** Guesses the format of an input that a command cannot use, for the error message. */
+/** Guesses what kind of file a user has passed if a command cannot use it, so that the error message can say what to do instead. */
 import { stripVTControlCharacters } from 'node:util';
 import { usageError } from '../../runtime/errors.ts';
 import type { SourceFile } from './manifests.ts';
 
-/** The kind of log that a command expects. */
+/** The kind of log that a command expects as its input, in the words that error messages use for it. */
 export type ExpectedLogKind = 'an audit log of an API server' | 'a log of lockwarden';
 
 interface Format {
@@ -12,7 +12,9 @@ interface Format {
   readonly advice: string;
 }
 
-/** The formats that can be recognised. The first match wins. */
+/**
+ * The file formats that users may pass by mistake, each with a pattern that recognises it and with advice. The first matching pattern wins.
+ */
 const formats: readonly Format[] = [
   {
     pattern: /audit\.k8s\.io\//,
@@ -54,17 +56,19 @@ const formats: readonly Format[] = [
   },
 ];
 
-/** LIMIT: the first lines are enough to recognise a format. */
+/** LIMIT: only this many characters at the start of a file are examined, because the first lines are enough to recognise its format. */
 const textMax = 4_096;
 
 export const emptyInputMessage = 'it is empty; check how it was saved';
 
-/** Tracks whether an input has any record of the expected kind. */
+/**
+ * Tracks whether an input file contains any log record of the expected kind. If it has none, this class guesses what the file is instead.
+ */
 export class FormatDetector {
   readonly #expected: ExpectedLogKind;
   #hasRecords = false;
   #hasLongLines = false;
-  /** The first lines in which no record was found. */
+  /** The first lines of the input in which no log record was found, kept for guessing the file's format. */
   #sample = '';
 
   constructor(expected: ExpectedLogKind) {
@@ -75,7 +79,7 @@ export class FormatDetector {
     return this.#hasRecords;
   }
 
-  /** Why nothing was recognised, and what to do; null if a record was found. */
+  /** A message that says why the file has no usable log records, and what the user can do. Null if a record was found. */
   get whyNothing(): string | null {
     if (this.#hasRecords) return null;
     if (this.#sample !== '') return looksLike(this.#sample, this.#expected);
@@ -97,11 +101,11 @@ export class FormatDetector {
   }
 }
 
-/** kubectl's output for a cluster without policies. */
+/** Matches the empty `items` list that `kubectl get -o yaml` or `-o json` prints for a cluster without policies. */
 const emptyList = /\bitems"?\s*:\s*\[\]/;
 
 /**
- * Rejects files in which no policy was found, unless they come from a cluster that has none.
+ * Throws a helpful error for input files in which no policy was found, unless they are kubectl's export of a cluster that has no policies.
  * @throws LockwardenError `UsageInvalid`
  */
 export function throwUnlessEmptyPolicyList(files: readonly SourceFile[]): void {
@@ -120,7 +124,10 @@ function formatOf(text: string): Format | undefined {
   return formats.find(({ pattern }) => pattern.test(plain));
 }
 
-/** A clause such as `it looks like X; do Y`. */
+/**
+ * Guesses the format of an unusable file from its first lines, and returns a part of an error message, such as "it looks like a web page;
+ * download the file again".
+ */
 function looksLike(text: string, expected: ExpectedLogKind): string {
   const format = formatOf(text);
   if (format?.is === expected)

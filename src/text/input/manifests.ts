@@ -1,4 +1,4 @@
-/** Kubernetes objects in files, as kubectl reads them. */
+/** Reads the Kubernetes objects in YAML and JSON files in the same way as kubectl. */
 import { describeFirstLookalikeSpace } from './odd-spaces.ts';
 import {
   readYaml,
@@ -14,7 +14,7 @@ export interface SourceFile {
   readonly text: string;
 }
 
-/** A Kubernetes object in a file. */
+/** A Kubernetes object that was read from a file, with a function that finds the line and column of each of its fields. */
 export interface Manifest {
   readonly file: string;
   readonly value: Readonly<Record<string, unknown>>;
@@ -23,7 +23,10 @@ export interface Manifest {
 
 type ListFields = Record<'apiVersion' | 'kind' | 'items', unknown>;
 
-/** The objects of a file, with Lists flattened. */
+/**
+ * Parses the Kubernetes objects in a YAML or JSON file, and replaces each List by its items. Returns the errors instead if the file is
+ * invalid.
+ */
 export function readManifests(
   file: SourceFile,
 ): { manifests: Manifest[] } | { faults: readonly YamlErrorAtPosition[] } {
@@ -38,20 +41,24 @@ export function readManifests(
 }
 
 /**
- * Whether an object is a Namespace with a misspelled `kind`. Skipping it would lose labels by which policies select.
- * Apart from Node, no other kind of the core group begins with N.
+ * Whether an object is a Namespace with a misspelled `kind`. Silently skipping it would lose the labels by which policies select
+ * namespaces. Apart from Node, no other kind of the core API group begins with N.
  */
 function isMisspelledNamespace({ value }: Manifest): boolean {
   const { apiVersion, kind } = stringFieldsOf(value, ['apiVersion', 'kind']);
   return apiVersion === 'v1' && !/^Namespace(?:List)?$/.test(kind) && /^n(?!ode)/i.test(kind);
 }
 
-/** The object of a document, or the items of a List. Items inherit a missing `apiVersion` and `kind` from a typed List. */
+/**
+ * Returns the Kubernetes object in a YAML document, or its items if it is a List. Items inherit a missing `apiVersion` and `kind` from a
+ * typed list such as NamespaceList.
+ */
 function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Manifest[] {
   if (!isObject(value)) return [];
   const { apiVersion, kind, items } = asUnchecked<ListFields>(value);
   const [, itemKind = ''] = /^(.*)List$/.exec(asText(kind)) ?? [];
-  // kubectl takes anything with `items` for a list, whatever its kind.
+  // An object with an `items` array and no `spec` is treated as a list whatever its `kind`, because kubectl also ignores the kind of a
+  // list.
   if (!Array.isArray(items) || 'spec' in value) return [{ file, value, placeOf }];
   const shared = itemKind === '' ? {} : { apiVersion, kind: itemKind };
   return (items as readonly unknown[]).flatMap((item, index) =>
@@ -62,7 +69,7 @@ function objectsOf(file: string, { value, placeOf }: YamlDocument): readonly Man
   );
 }
 
-/** The value at a path; undefined if there is none. */
+/** Returns the nested value that a path of keys and array indices leads to. Undefined if the path does not exist. */
 export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
   let current = value;
   for (const key of path)
@@ -70,10 +77,13 @@ export function valueAtFieldPath(value: unknown, path: YamlFieldPath): unknown {
   return current;
 }
 
-/** LIMIT: a value in a message is cut to this length, which is enough to recognize it. */
+/** LIMIT: a value that an error message quotes is cut to this many characters, which is enough to recognise it. */
 const quotedLength = 64;
 
-/** Quotes and truncates a value for a message. Names a space that the reader could not tell from an ordinary one. */
+/**
+ * Puts a value in backticks for an error message, and truncates it if it is long. If the value contains a Unicode space that looks like an
+ * ordinary one, such as a no-break space, the result says so.
+ */
 export function quoteValueForMessage(value: unknown): string {
   const text = typeof value === 'string' ? value : JSON.stringify(value ?? null);
   const space = describeFirstLookalikeSpace(text);

@@ -1,12 +1,21 @@
-/** Finds characters that look like a space, where YAML needs a real one. They come with text from web pages and chats. */
+/**
+ * Finds Unicode characters that look like a space, such as the no-break space, in places where YAML needs a real space. They get into files
+ * with text that is copied from web pages and chats.
+ */
 import { visit } from 'yaml';
 import type { Document } from 'yaml';
 
 const oddSpace = /[\u00a0\u2000-\u200b\u202f\u205f\u3000]/;
-/** Matches the indentation of a line with the dashes of lists, and its key with the character after the colon. */
+/**
+ * Matches the start of a YAML line, where only real spaces are valid: the indentation with any list dashes, then the key, its colon and the
+ * character after that.
+ */
 const lineStart = /^([\s\u200b-]*)(?:[a-z][\w./-]*:[\s\u200b])?/;
 
-/** Names the first character of a text that only looks like a space; null if there is none. */
+/**
+ * Describes the first Unicode character in a text that only looks like a space, for example as "a no-break space (U+00A0)". Null if there
+ * is none.
+ */
 export function describeFirstLookalikeSpace(text: string): string | null {
   const found = oddSpace.exec(text)?.[0];
   if (found === undefined) return null;
@@ -15,8 +24,8 @@ export function describeFirstLookalikeSpace(text: string): string | null {
 }
 
 /**
- * Reports characters that only look like a space.
- * The YAML parser takes them for letters, and then reports another error or silently reads another structure.
+ * Returns an error for each line of YAML that is indented with a tab, or has a Unicode look-alike where a real space is needed. The YAML
+ * parser takes such look-alikes for letters, and then reports a misleading error or silently reads another structure.
  */
 export function findYamlWhitespaceErrors(
   text: string,
@@ -44,12 +53,17 @@ export function findYamlWhitespaceErrors(
 }
 
 /**
- * Where a character stands. `content` is in quotes or a block of text, where anything is allowed.
- * `flow` is in brackets, where tabs are.
+ * The contexts in which a character of a YAML text can stand, which decide what whitespace is allowed there.
+ * - `flow`: inside `[]` or `{}`, where tabs are allowed.
+ * - `misread`: in an unquoted scalar that has swallowed a look-alike space.
+ * - `content`: in quotes or a block scalar, where anything is allowed.
  */
 const role = { none: 0, flow: 1, misread: 2, content: 3 } as const;
 
-/** The `role` of each character of a YAML text. */
+/**
+ * Returns the context of each character of a YAML text, such as inside quotes or inside brackets, which decides what whitespace is allowed
+ * there.
+ */
 function rolesOf(text: string, documents: readonly Document[]): Uint8Array {
   const roles = new Uint8Array(text.length);
   for (const document of documents)
@@ -69,8 +83,8 @@ function rolesOf(text: string, documents: readonly Document[]): Uint8Array {
 }
 
 /**
- * Whether a scalar has an odd space that was meant to separate: one next to a bracket, a comma or the colon of a key.
- * Between words, it is just text.
+ * Whether an unquoted YAML scalar contains a look-alike of a space that was meant as a separator: next to a bracket, a comma or the colon
+ * of a key. Between words, such a character is just text.
  */
 function isMisread(scalar: string, isKey: boolean, isInBrackets: boolean): boolean {
   const isAtEdge = oddSpace.test(scalar.slice(0, 1) + scalar.slice(-1));

@@ -1,15 +1,15 @@
-/** A part of a log that is parsed as a whole. */
+/** Defines the unit in which logs are parsed, a line or a JSON object, and a size-limited buffer that collects its bytes. */
 
 /**
- * A line without its line ending, or a JSON object. `complete`: its end was seen. The content of a piece that is too long is
- * discarded.
+ * One unit of a log to parse: a line without its line ending, or a JSON object. `complete` is false if the input broke off before its end.
+ * Of a unit that exceeds the size limit, only the flag `tooLong` is kept.
  */
 export type LogLineOrJsonObject =
   { readonly bytes: Buffer; readonly complete: boolean } | { readonly tooLong: true };
 
-/** Collects the bytes of one piece after another. */
+/** Collects the bytes of one log line or JSON object at a time, and discards them if they exceed a size limit. */
 export class LineOrObjectByteBuffer {
-  /** The length of the current piece, including bytes that were discarded. */
+  /** The number of bytes in the current log line or JSON object, including those that were discarded for exceeding the size limit. */
   length = 0;
   readonly #bytesMax: number;
   #parts: Buffer[] = [];

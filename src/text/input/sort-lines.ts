@@ -6,22 +6,32 @@ import { join } from 'node:path';
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { LockwardenError, messageOf } from '../../runtime/errors.ts';
 
-/** LIMIT: this much is sorted in memory, so that a log with up to 5,000 writes to locks never touches the disk. */
+/**
+ * LIMIT: up to this many characters are sorted in memory at once, so that an audit log with up to 5,000 writes to locks needs no temporary
+ * file.
+ */
 const runLengthDefault = 16 * 2 ** 20;
 /**
- * LIMIT: the merge holds one block of each run that overlaps the current line. These are a few for a log that is sorted, reversed or
- * joined from sorted parts. Only for shuffled lines are they all runs, which is a 256th of the input.
+ * LIMIT: each sorted run in the temporary file is split into this many blocks, because the merge keeps one block in memory for each run
+ * that overlaps the current line. Few runs overlap if the log is sorted, reversed or joined from sorted parts. For shuffled lines all runs
+ * do, and the merge then holds a 256th of the input.
  */
 const blocksPerRun = 256;
 
-/** A sequence of sorted lines in the temporary file. Each of its blocks starts with its length. */
+/**
+ * One run of the merge sort: a sequence of sorted lines in the temporary file. It is stored as compressed blocks, each of which starts with
+ * its length.
+ */
 interface Run {
   readonly first: string;
   readonly start: number;
   readonly end: number;
 }
 
-/** Yields the lines in ascending order, in batches. They must not contain line feeds. @throws LockwardenError `StorageFailed` */
+/**
+ * Sorts any number of lines, and yields them in ascending order, in batches. The lines must not contain line feeds.
+ * @throws LockwardenError `StorageFailed` if a temporary file is needed and cannot be used
+ */
 export async function* sortLines(
   batches: AsyncIterable<readonly string[]>,
   runLength = runLengthDefault,
@@ -49,8 +59,9 @@ export async function* sortLines(
 }
 
 /**
- * Like `sortLines`, but needs no disk, and yields lines while it still reads. No line may follow more than `reach` lines that sort after it.
- * @throws LockwardenError `StorageFailed` if a line comes too late for its place
+ * Sorts lines that are already nearly in order, without a temporary file, and yields them while it still reads. No line may be more than
+ * `reach` positions later than its sorted place.
+ * @throws LockwardenError `StorageFailed` if a line is further out of order
  */
 export async function* sortNearlySorted(
   batches: AsyncIterable<readonly string[]>,
@@ -72,9 +83,11 @@ const changedWhileRead =
   'the log was replaced or rotated while it was read; try again, or give it on standard input';
 
 async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, void> {
-  // `lines` is the unread part of a run's current block, in descending order. `line` does not sort after any unread line of the run.
+  // The merge keeps a cursor for each sorted run. Its `lines` are the unread lines of the run's current block, in descending order, and its
+  // `line` is a lower bound for all unread lines of the run.
   const heads = file.runs.map((run) => ({ line: run.first, lines: [] as string[], blocks: file.read(run) }));
-  // The runs are sorted in descending order, so that the next line comes from the last entry, which is usually put back there.
+  // The cursors of the runs are kept in descending order, so that the smallest line comes from the end of the array. That is cheap, because
+  // the same cursor usually goes back to the end.
   heads.sort((a, b) => (a.line < b.line ? 1 : -1));
   const merged: string[] = [];
   for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
@@ -93,7 +106,10 @@ async function* merge(file: RunFile): AsyncGenerator<readonly string[], void, vo
 
 const fastest = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 const headerBytes = 4;
-/** LIMIT: this much of a run's first line is kept, which is enough to order the runs. A prefix never sorts after its line. */
+/**
+ * LIMIT: only this many characters of each sorted run's first line stay in memory, which is enough to order the runs for the merge. A
+ * prefix is a safe lower bound, because it never sorts after the whole line.
+ */
 const firstMax = 128;
 
 class RunFile {
@@ -121,7 +137,7 @@ class RunFile {
     const bytes = Buffer.concat(parts);
     await this.#use((handle) => handle.appendFile(bytes));
     const start = this.runs.at(-1)?.end ?? 0;
-    // A slice would keep the whole line alive, so the prefix is copied.
+    // The prefix of the run's first line is copied, because a V8 string slice would keep the whole line in memory.
     this.runs.push({
       first: structuredClone(sorted[0].slice(0, firstMax)),
       start,
@@ -132,7 +148,8 @@ class RunFile {
   async *read({ start, end }: Run): AsyncGenerator<string[], undefined, void> {
     let length = (await this.#bytesAt(start, headerBytes)).readUInt32BE();
     for (let position = start + headerBytes; position < end;) {
-      // One read gets a block and the length of the next.
+      // Each read from the temporary file fetches one compressed block together with the length header of the next block, which saves a
+      // second read.
       const bytes = await this.#bytesAt(position, length + headerBytes);
       const block = bytes.subarray(0, length);
       position += bytes.length;
@@ -156,7 +173,7 @@ class RunFile {
       if (this.#handle === null) {
         const path = join(tmpdir(), `lockwarden-${randomUUID()}`);
         this.#handle = await open(path, 'ax+', 0o600);
-        // The open file is unlinked, so that it disappears with the process, however that ends.
+        // The temporary file is unlinked as soon as it is open, so that it disappears with the process, even after a crash.
         await unlink(path);
       }
       return await action(this.#handle);

@@ -1,26 +1,35 @@
-/** Numbers and times as log shippers, databases and cloud consoles write them. */
+/** Parses numbers and timestamps in the many formats in which log shippers, databases and cloud consoles write them. */
 import { parseTimestampMs } from '../../core/locks/recorded-time.ts';
 
-/** A number, also if it is written as text. Null for anything else. */
+/** Returns a value as a number if it is a finite number or a decimal string such as "15". Null for anything else. */
 export function parseNumberOrNumericText(value: unknown): number | null {
   const number = typeof value === 'string' && /^-?\d+(?:\.\d+)?$/.test(value) ? Number(value) : value;
   return typeof number === 'number' && Number.isFinite(number) ? number : null;
 }
 
 export interface NormalizedTimestamp {
-  /** The time as the API server writes it: in UTC, with six digits. Such texts sort by time. */
+  /**
+   * The timestamp in the format of the API server's audit log: RFC 3339 in UTC, with six fractional digits. Such strings sort in time
+   * order.
+   */
   readonly text: string;
-  /** Whether the input had no offset, and was taken as UTC. */
+  /** Whether the original timestamp had no time zone, so that UTC was assumed. */
   readonly isAssumed: boolean;
 }
 
 const microTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z$/;
 const yearFirst =
   /^(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(?:(Z|UTC|GMT)|(?:UTC|GMT)?([+-]\d\d):?(\d\d)?(?: [A-Z]{2,5})?)?$/i;
-/** Matches times of the Azure portal in American English. Other dates with slashes are ambiguous, and are not read. */
+/**
+ * Matches timestamps as the Azure portal exports them in American English, such as `3/1/2026, 1:05:09 PM`. Other dates that end with the
+ * year are not parsed, because their order of day and month is ambiguous.
+ */
 const american = /^(\d\d?)\/(\d\d?)\/(\d{4}),? (\d\d?)(:\d\d:\d\d(?:\.\d+)?)\s([AP])M$/;
 
-/** Reads a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for anything else. */
+/**
+ * Parses a timestamp from a log: a date with a time, or a Unix time in seconds, milliseconds, microseconds or nanoseconds. Null for
+ * anything else.
+ */
 export function parseTimestampInAnyFormat(value: unknown): NormalizedTimestamp | null {
   if (typeof value !== 'string' && typeof value !== 'number') return null;
   const text = String(value).trim();
@@ -39,7 +48,7 @@ function fromAmerican(text: string): string {
   return `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}T${hours.padStart(2, '0')}${rest}`;
 }
 
-/** Reads a Unix time. From 2001 to 2286 the seconds have ten digits, so the unit follows from the length. */
+/** Parses a Unix time, and infers its unit from the number of digits: from the year 2001 to 2286, a time in seconds has exactly ten. */
 function fromUnix(text: string): NormalizedTimestamp | null {
   const [, seconds, smaller = '', fraction = ''] =
     /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/.exec(text) ?? [];

@@ -1,15 +1,18 @@
-/** Fields that a JSON Schema does not have. */
+/** Finds the fields of a parsed file that its JSON Schema does not define, which are usually typos. */
 import type { JsonSchema } from './json-schema.ts';
 import { didYouMean } from './nearest.ts';
 import type { YamlFieldPath, ErrorAtFieldPath } from './yaml.ts';
 
 export interface UnknownField {
   readonly path: YamlFieldPath;
-  /** The schema's fields that the parent object does not set. */
+  /**
+   * The names that the schema allows beside the unknown field and that the object does not use yet. They are the candidates for a "did you
+   * mean" hint.
+   */
   readonly free: readonly string[];
 }
 
-/** The fields of `value` that are not in `schema`. Values of a wrong type are skipped. */
+/** Yields the fields of a value, at any depth, that its JSON Schema does not define. Values of the wrong type are skipped. */
 export function* unknownFields(
   value: unknown,
   schema: JsonSchema,
@@ -26,7 +29,8 @@ export function* unknownFields(
   const known = propertiesOf(schema);
   const { additionalProperties } = schema;
   for (const [key, child] of Object.entries(value) as [string, unknown][]) {
-    // Every object inherits `constructor`, which is not a field.
+    // Only the schema's own properties count, because every JavaScript object inherits keys such as `constructor`, which are not valid
+    // fields.
     const property = known !== undefined && Object.hasOwn(known, key) ? known[key] : undefined;
     const inner = property ?? (typeof additionalProperties === 'object' ? additionalProperties : undefined);
     if (inner !== undefined) yield* unknownFields(child, inner, [...path, key]);
@@ -38,7 +42,7 @@ export function* unknownFields(
   }
 }
 
-/** The properties of a schema, merged over its `anyOf` alternatives; undefined if it lists none. */
+/** Returns the properties that a JSON Schema defines, merged over its `anyOf` alternatives. Undefined if it defines none. */
 function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> | undefined {
   if (schema.properties !== undefined) return schema.properties;
   const forms = ((schema['anyOf'] ?? []) as readonly JsonSchema[])
@@ -47,7 +51,10 @@ function propertiesOf(schema: JsonSchema): Readonly<Record<string, JsonSchema>> 
   return forms.length === 0 ? undefined : (Object.assign({}, ...forms) as Record<string, JsonSchema>);
 }
 
-/** The unknown fields as error messages, with a suggestion if an unset field has a similar name. */
+/**
+ * Returns an error for each field that a JSON Schema does not define, with a "did you mean" hint if an unused field of the schema has a
+ * similar name.
+ */
 export function unknownFieldErrors(value: unknown, schema: JsonSchema): readonly ErrorAtFieldPath[] {
   return Array.from(unknownFields(value, schema), ({ path, free }) => {
     const field = String(path.at(-1));

@@ -1,30 +1,44 @@
-/** Converts parsed YAML to values in one pass. The library's own conversion searches the document again for every alias. */
+/**
+ * Converts a parsed YAML syntax tree to JavaScript values in one pass. The `yaml` library's own conversion is slow, because it searches the
+ * document again for every alias.
+ */
 import { isAlias, isMap, isScalar, isSeq, type Alias, type Node, type Scalar, type YAMLMap } from 'yaml';
 import { isObject } from '../../core/locks/json.ts';
 import { parseYamlScalarLikeKubectl } from './kubectl-scalars.ts';
 
-/** The rules for scalars without quotes and for `<<`: kubectl's, or those of YAML 1.2. */
+/** Chooses how unquoted scalars such as `yes`, and the merge key `<<`, are interpreted: as kubectl does, or as YAML 1.2 specifies. */
 export type YamlDialect = 'kubectl' | 'yaml-1.2';
 
-/** LIMIT: kubectl lets aliases add at most 1.2 million values. More is an attack or a mistake. */
+/**
+ * LIMIT: expanding YAML aliases may add at most this many values to a file, as in kubectl. More indicates a "billion laughs" attack or a
+ * mistake.
+ */
 const aliasedMax = 1_200_000;
-/** LIMIT: a long text counts as several values, so that aliases cannot multiply it without bound. */
+/**
+ * LIMIT: for the cap on the expansion of YAML aliases, a long string counts as one more value per this many characters, so that aliases
+ * cannot multiply it without bound.
+ */
 const charactersPerValue = 64;
 
 interface Anchored {
   readonly node: Node;
-  /** The value of the anchored node; null until that node has been converted. */
+  /**
+   * The converted value of a YAML node that has an `&anchor`, and the number of values in it. Null while that node is still being
+   * converted.
+   */
   result: { readonly value: unknown; readonly size: number } | null;
 }
 
-/** Converts the documents of one file. */
+/** Converts the parsed YAML documents of one file to JavaScript values, and limits how far their aliases may expand. */
 export class YamlToValueConverter {
-  /** The node that each alias refers to. */
+  /** Maps each YAML alias (`*name`) to the node that it refers to, so that errors can be located through aliases. */
   readonly targets = new Map<Alias, Node>();
   readonly #dialect: YamlDialect;
   readonly #anchors = new Map<string, Anchored>();
   #errors: [node: unknown, message: string][] = [];
-  /** Counts the values so far, with aliases expanded, and those among them that aliases have added. */
+  /**
+   * `#size` counts the values that were converted so far, with YAML aliases expanded. `#aliased` counts only those that aliases have added.
+   */
   #size = 0;
   #aliased = 0;
 
@@ -32,7 +46,10 @@ export class YamlToValueConverter {
     this.#dialect = dialect;
   }
 
-  /** Converts one document. Its errors are duplicate keys and wrong aliases. @throws Error if aliases expand too far */
+  /**
+   * Converts one YAML document to a JavaScript value, and returns errors for duplicate keys and invalid aliases. @throws Error if aliases
+   * expand to too many values
+   */
   convert(contents: unknown): { value: unknown; errors: readonly [node: unknown, message: string][] } {
     this.#anchors.clear();
     this.#errors = [];
@@ -84,7 +101,8 @@ export class YamlToValueConverter {
     for (const pair of items) {
       const [key, value] = [this.#valueOf(pair.key), this.#valueOf(pair.value)];
       if (key === '<<' && isScalar(pair.key) && pair.key.type === 'PLAIN') {
-        // kubectl lets merged fields replace those before them.
+        // In kubectl, the fields of a YAML merge key (`<<`) override fields that come earlier in the map. In standard YAML, the map's own
+        // fields win.
         for (const [name, each] of this.#merged(pair.key, value))
           if (this.#dialect === 'kubectl' || !own.has(name)) fields.set(name, each);
         continue;
@@ -97,7 +115,10 @@ export class YamlToValueConverter {
     return Object.fromEntries(fields);
   }
 
-  /** The fields of a map or a list of maps. Those of the first map come last, because they win. */
+  /**
+   * Returns the fields that a YAML merge key (`<<`) adds from a map or a list of maps. The fields of the first map come last, because they
+   * must override those of later maps.
+   */
   #merged(key: Scalar, value: unknown): readonly [string, unknown][] {
     const maps: readonly unknown[] = Array.isArray(value) ? value : [value];
     if (maps.every(isObject)) return maps.toReversed().flatMap((map) => Object.entries(map));

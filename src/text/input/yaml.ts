@@ -11,34 +11,47 @@ export interface LineAndColumn {
   readonly column: number;
 }
 
-/** An error in a file. The message is a lower-case clause. */
+/**
+ * An error in a YAML or JSON file, with its line and column. The message begins in lower case, because it is printed after that position.
+ */
 export interface YamlErrorAtPosition extends LineAndColumn {
   readonly message: string;
 }
 
-/** Keys and indices from the root. */
+/** The path to a value in a YAML document: the keys and array indices that lead to it from the root. */
 export type YamlFieldPath = readonly PropertyKey[];
 
-/** An error at a path. The message is a lower-case clause. */
+/**
+ * An error about one field of a YAML document, with the path to that field. The message begins in lower case, because it is printed after
+ * the field's position.
+ */
 export interface ErrorAtFieldPath {
   readonly path: YamlFieldPath;
   readonly message: string;
 }
 
-/** One document of a file. */
+/** One parsed document of a YAML file, with a function that finds the line and column of each of its fields. */
 export interface YamlDocument {
   readonly value: unknown;
-  /** The position of a path's key or list item. For a missing path, the position of its nearest existing parent. */
+  /**
+   * Returns the line and column of the key or list item that a field path leads to. If the field is missing, returns the position of its
+   * nearest existing parent.
+   */
   readonly placeOf: (path: YamlFieldPath) => LineAndColumn;
 }
 
-/** LIMIT: at most this many errors are reported. Many errors usually have one cause, and the first few show it. */
+/** LIMIT: at most this many errors are reported for one file. Many errors usually have one cause, and the first few show it. */
 export const reportedYamlErrorsMax = 20;
 
-/** `uniqueKeys` is off because the library's check is quadratic: it takes minutes for a megabyte of keys. */
+/**
+ * The options for the `yaml` library's parser. Its check for duplicate keys (`uniqueKeys`) is off, because it is quadratic and takes
+ * minutes for a megabyte of keys. Duplicates are detected later instead.
+ */
 const options = { prettyErrors: false, uniqueKeys: false, schema: 'core', merge: false } as const;
 
-/** Reads all non-empty documents of a file. Never throws: any text gives documents or faults. */
+/**
+ * Parses all non-empty YAML documents in a text. It never throws: it returns either the documents, or errors with their line and column.
+ */
 export function readYaml(
   text: string,
   dialect: YamlDialect = 'yaml-1.2',
@@ -54,7 +67,8 @@ export function readYaml(
       const parsed: readonly Document[] = parseAllDocuments(part, options);
       const spaces = findYamlWhitespaceErrors(part, parsed);
       for (const [offset, message] of spaces) faults.push({ ...place(offset), message });
-      // The parser's own errors are skipped, because they would only be consequences of the odd spaces.
+      // If the text has invalid whitespace, such as no-break spaces, the YAML parser's own errors are not reported, because they would only
+      // be misleading consequences of it.
       if (spaces.length > 0) continue;
       for (const document of parsed) {
         for (const { pos, message } of document.errors)
@@ -71,7 +85,10 @@ export function readYaml(
   return faults.length > 0 ? { faults: faults.slice(0, reportedYamlErrorsMax) } : { documents };
 }
 
-/** Splits concatenated JSON documents, as `jq` and `kubectl` write them. Any other text is one part. */
+/**
+ * Splits a text of concatenated JSON documents, as `jq` and `kubectl` write them, into one part for each document. Any other text is
+ * returned as a single part.
+ */
 function partsOf(text: string): readonly { readonly start: number; readonly part: string }[] {
   const starts = [0];
   if (/^\s*\{/.test(text)) {
@@ -93,7 +110,10 @@ function offsetAt(document: Document, path: YamlFieldPath, { targets }: YamlToVa
   return offset;
 }
 
-/** The key and the value at one step of a path. A list item is its own key. */
+/**
+ * Returns the key node and the value node for one key or index in a YAML map or list. A list item has no key, so the item is returned as
+ * both.
+ */
 function childOf(node: unknown, step: PropertyKey): { key: unknown; value: unknown } | undefined {
   if (isMap(node)) return node.items.find(({ key }) => isScalar(key) && String(key.value) === String(step));
   const item = isSeq(node) && typeof step === 'number' ? node.items[step] : undefined;
@@ -109,7 +129,7 @@ function placeAt(lineCounter: LineCounter, offset: number): LineAndColumn {
   return { line: Math.max(1, line), column: Math.max(1, col) };
 }
 
-/** The first line of a library's message, beginning in lower case. */
+/** Returns the first line of a library's error message with its first letter in lower case, so that it fits into a longer message. */
 export function firstLineUncapitalised(message: string): string {
   const first = message.split('\n')[0] ?? message;
   return `${first.charAt(0).toLowerCase()}${first.slice(1)}`;

@@ -1,26 +1,32 @@
-/** Cells of tables. */
+/** Formats the values that the commands' tables show in their cells: holders, durations and clock offsets. */
 import { formatDurationInSeconds } from '../../core/message.ts';
 import { hostInIdentity } from '../../core/pod-names.ts';
 import type { Interval } from '../../core/time.ts';
 
-/** LIMIT: the maximum width of a column. */
+/** LIMIT: a value such as a file name is cut to this many characters in reports, which is the maximum width of a table column. */
 export const tableCellLengthMax = 60;
 export const emptyCell = '-';
 
-/** Shortens a holder's identity for narrow tables. A host name says more than the UUID after it. */
+/** Shortens a holder identity of the form `HOST_UUID` to the host name for narrow tables, because the host name says more than the UUID. */
 export function shortenHolderIdentity(holder: string): string {
   return hostInIdentity(holder) ?? holder;
 }
 
-/** Formats a duration, such as `1.5s`. */
+/** Formats milliseconds for a table cell, such as `1.5s`, or as `-` for null. */
 export function durationCell(ms: number | null): string {
   return ms === null ? emptyCell : formatDurationInSeconds(ms).replace(' ', '');
 }
 
-/** LIMIT: a smaller clock offset counts as none, because it could be request latency. */
+/**
+ * LIMIT: a holder's clock that may be within this many milliseconds of the API server's is shown as "in step", because such a small offset
+ * could be request latency.
+ */
 const inStepMs = 100;
 
-/** Formats a clock offset, such as `+3.2s ±0.5s`. Positive means ahead of the API server. */
+/**
+ * Formats the offset of a holder's clock for a table cell, such as `+3.2s ±0.5s`. Positive means that the clock is ahead of the API
+ * server's.
+ */
 export function clockOffsetCell(bounds: Interval | null): string {
   if (bounds === null) return emptyCell;
   if (bounds.min <= inStepMs && bounds.max >= -inStepMs) return 'in step';

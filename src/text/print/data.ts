@@ -1,20 +1,26 @@
-/** Prints JSON and YAML. Terminal control characters are escaped in the format's own syntax, so parsers get the same data. */
+/**
+ * Formats the JSON and YAML output of commands. Terminal control characters in the data are escaped in the format's own syntax, so they
+ * cannot affect a terminal, and parsers still get the same data.
+ */
 import { Document, visit } from 'yaml';
 import { parseYamlScalarLikeKubectl } from '../input/kubectl-scalars.ts';
 
 export type DataFormat = 'json' | 'yaml';
 
-/** Formats one object, with a final newline. */
+/** Formats a value as indented JSON or as a YAML document, with a final newline. */
 export function formatAsJsonOrYaml(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data, 2)}\n` : printYaml(data);
 }
 
-/** Formats one object of a stream: as a line of JSON, or as a YAML document. */
+/** Formats one item of streamed output, as with `--watch`: as a single line of JSON, or as a YAML document that starts with `---`. */
 export function formatJsonOrYamlStreamItem(data: unknown, format: DataFormat): string {
   return format === 'json' ? `${json(data)}\n` : `---\n${printYaml(data)}`;
 }
 
-/** The characters that `printable` escapes, except line feeds and tabs, which the formats themselves use. */
+/**
+ * Matches the control and other invisible characters that must be escaped in JSON and YAML output. Line feeds and tabs are not matched,
+ * because the formats themselves use them.
+ */
 const unreadable = /[^\P{C}\n\t]|[\u2028\u2029]/gu;
 
 function json(data: unknown, indent = 0): string {
@@ -24,8 +30,9 @@ function json(data: unknown, indent = 0): string {
 }
 
 /**
- * Whether a YAML string needs double quotes. Only they can hold escapes. Also, kubectl reads YAML 1.1, in which `yes`
- * and `1_000` are not text, `<<` merges maps, and a block cannot start with a tab.
+ * Whether a string must be double-quoted in YAML output. Unprintable characters need it, because only double quotes allow escapes. So do
+ * strings that kubectl would misread as YAML 1.1, in which `yes` and `1_000` are not text, `<<` merges maps, and a block cannot start with
+ * a tab.
  */
 function needsQuotes(text: string): boolean {
   return (
@@ -35,7 +42,10 @@ function needsQuotes(text: string): boolean {
   );
 }
 
-/** One YAML document, with a final newline. All YAML is printed here, so that kubectl reads it back unchanged. */
+/**
+ * Formats a value as one YAML document, with a final newline. All commands format their YAML with this function, which makes sure that
+ * kubectl reads the same values back.
+ */
 export function printYaml(data: unknown, { lineWidth = 0, aliasDuplicateObjects = true } = {}): string {
   const document = new Document(data, { aliasDuplicateObjects });
   visit(document, {

@@ -1,30 +1,36 @@
-/** Shows the progress of long work, on a terminal or in a log. */
+/** Shows progress messages for long tasks, on a terminal or in redirected output such as a CI log. */
 import { systemClock } from '../../runtime/clock.ts';
 import { printable } from './text.ts';
 
-/** Receives one progress line, without a line ending. */
+/** A function that displays one progress message, which is passed without a line ending. */
 export type ProgressSink = (line: string) => void;
 
-/** The part of an output stream that progress needs. */
+/** The members of an output stream, such as `process.stderr`, that are needed to show progress. */
 export interface ProgressStream {
   readonly isTTY?: boolean | undefined;
   write(text: string): unknown;
 }
 
-/** LIMIT: in a log, a line every 15 s shows that a build of five minutes is alive, without filling a screen. */
+/**
+ * LIMIT: if the output is not a terminal, a progress line is printed at this interval. That shows that a task of five minutes is alive,
+ * without filling a screen.
+ */
 const logIntervalMs = 15_000;
 
-/** LIMIT: on a terminal one line is rewritten, so that each second can be shown. */
+/** LIMIT: on a terminal, progress is updated every second, because each update overwrites the same line and takes no space. */
 const terminalIntervalMs = 1_000;
 
-/** A progress printer and its update interval. `done` ends the last line. */
+/** A display for progress messages: `progress` shows a message, `intervalMs` says how often to update it, and `done` ends the last line. */
 export interface ProgressPrinter {
   readonly progress: ProgressSink;
   readonly intervalMs: number;
   readonly done: () => void;
 }
 
-/** Prints plain lines to a log. On a terminal, a line that starts with the current line's original text overwrites it. */
+/**
+ * Creates a progress display for an output stream. On a terminal, a message that extends the current line's first message overwrites that
+ * line, for example to add the elapsed time. Elsewhere, each message gets its own line.
+ */
 export function showProgress(stream: ProgressStream): ProgressPrinter {
   if (stream.isTTY !== true) {
     return {
@@ -50,10 +56,13 @@ export function showProgress(stream: ProgressStream): ProgressPrinter {
   };
 }
 
-/** By default, no progress is shown. */
+/** The options with which a long task is given a progress display. If `progress` is omitted, the task shows no progress. */
 export type ProgressOptions = Partial<Pick<ProgressPrinter, 'progress' | 'intervalMs'>>;
 
-/** Prints `line` now, then with the elapsed time every `intervalMs` while `work` runs, and finally with the total time. */
+/**
+ * Runs `work` and shows its progress: the message `line` at the start, again with the elapsed time every `intervalMs`, and finally with the
+ * total time.
+ */
 export async function runShowingElapsedTime<T>(
   line: string,
   { progress, intervalMs = logIntervalMs }: ProgressOptions,

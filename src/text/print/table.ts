@@ -1,8 +1,11 @@
-/** The table printer of all commands. */
+/** Formats rows as a text table with aligned columns that fits the terminal. All commands use it for their tables. */
 import { printable } from './text.ts';
 import { createTextStyler, type TextStyler, type TerminalTextStyle } from './terminal.ts';
 
-/** A column: its title, the text of a row's cell, and the colour of that cell. */
+/**
+ * The definition of a table column: its title, a function that gives the cell's text for a row, and optionally a function that gives the
+ * cell's colour.
+ */
 export type Column<Row> = readonly [
   title: string,
   text: (row: Row) => string,
@@ -10,22 +13,25 @@ export type Column<Row> = readonly [
 ];
 
 export interface TableOptions {
-  /** Whether titles and cells may be coloured. */
+  /** Whether the table's titles and cells may be styled with terminal colours. */
   readonly colour?: boolean;
-  /** The text of a cell is cut to this length. */
+  /** The maximum number of characters in a table cell. Longer text is cut off with an ellipsis. */
   readonly textMax?: number;
   readonly fit?: Fit | undefined;
 }
 
 /**
- * Says which columns may be shortened or omitted, by their titles, to fit lines into `width`.
- * Columns with names that a user must copy belong in neither list.
+ * Says how a table is made to fit the terminal's width: which columns, given by their titles, may be shortened, and which may be omitted.
+ * Columns with names that a user must be able to copy belong in neither list.
  */
 interface Fit {
-  /** The width of a line. With Infinity, no cell is shortened or cut. */
+  /** The maximum number of characters in a line of the table. With Infinity, no cell is shortened or cut. */
   readonly width: number;
   readonly shorten: readonly string[];
-  /** The columns to omit, in this order, if shortening is not enough for the first rows. */
+  /**
+   * The titles of the columns that are dropped, in this order, if the table is still too wide after its cells are shortened. Only the first
+   * batch of rows decides that.
+   */
   readonly omit?: readonly string[];
 }
 
@@ -34,19 +40,25 @@ interface Cell {
   readonly style: TerminalTextStyle | null;
 }
 
-/** LIMIT: a wider column would push the next one off the screen. */
+/** LIMIT: a table column is at most this many characters wide by default, because a wider one would push the next column off the screen. */
 const widthMax = 60;
-/** LIMIT: a shortened cell keeps the start of a pod's name, and the five characters that tell it from its siblings. */
+/**
+ * LIMIT: a table cell is never shortened below this many characters, so that it keeps the start of a pod's name, and the five final
+ * characters that tell the pod from its siblings.
+ */
 const shortenedMin = 14;
 const gap = '  ';
 
-/** Prints rows in aligned columns. Cells are escaped here, so they may contain untrusted text. */
+/** Formats rows as a text table with aligned columns. The table escapes control characters itself, so cells may contain untrusted text. */
 export class Table<Row> {
   #columns: readonly Column<Row>[];
   readonly #textMax: number;
   readonly #paint: TextStyler;
   readonly #fit: TableOptions['fit'];
-  /** The widths of the columns; empty until the titles are printed. They only grow, unless the lines must fit a width. */
+  /**
+   * The current width of each column; empty until the header is printed. Later rows can only widen a column, unless the table must fit a
+   * maximum width.
+   */
   readonly #widths: number[] = [];
 
   constructor(
@@ -60,7 +72,10 @@ export class Table<Row> {
     this.#fit = isUnlimited ? undefined : fit;
   }
 
-  /** Prints rows, each with a final newline. The first rows come with the titles; later ones stay in the same columns. */
+  /**
+   * Formats a batch of rows, each with a final newline. The first batch includes the header, and later batches, as with `--watch`, continue
+   * in the same columns.
+   */
   print(rows: readonly Row[]): string {
     if (rows.length === 0) return '';
     const isFirst = this.#widths.length === 0;
@@ -84,8 +99,8 @@ export class Table<Row> {
   }
 
   /**
-   * Shortens the widest of the columns that allow it, until the lines fit or none can shrink further.
-   * Returns whether the lines fit.
+   * Narrows the widest of the columns that may be shortened, one character at a time, until the table fits the terminal or no column can
+   * shrink further. Returns whether the table fits.
    */
   #narrow(): boolean {
     const widths = this.#widths;
@@ -102,7 +117,7 @@ export class Table<Row> {
     return true;
   }
 
-  /** Omits the next optional column. Returns false if there is none. */
+  /** Drops the next column that may be omitted, to make the table narrower. Returns false if no such column is left. */
   #omitColumn(): boolean {
     const omitted = this.#fit?.omit?.find((each) => this.#columns.some(([title]) => title === each));
     if (omitted === undefined) return false;
@@ -115,7 +130,7 @@ export class Table<Row> {
     const padded = cells.map(({ text: whole, style }, column) => {
       const width = this.#widths[column] ?? 0;
       const text = this.#mayShorten(this.#columns[column]?.[0]) ? truncateMiddle(whole, width) : whole;
-      // Colour codes have no width, so the padding is computed from the plain text.
+      // A cell's padding is computed from its uncoloured text, because terminal colour codes take up characters but no width.
       const padding = ''.padEnd(width - text.length);
       return `${style === null ? text : this.#paint(style, text)}${padding}`;
     });
@@ -123,7 +138,10 @@ export class Table<Row> {
   }
 }
 
-/** Shortens a text by cutting out its middle, because generated names differ at their ends. */
+/**
+ * Shortens a text to `width` characters by replacing its middle with an ellipsis. The end is kept, because generated names, such as those
+ * of pods, differ there.
+ */
 export function truncateMiddle(text: string, width: number): string {
   if (text.length <= width) return text;
   const endLength = Math.floor((width - 1) / 2);

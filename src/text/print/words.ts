@@ -1,11 +1,11 @@
-/** Numbers, times and lists in sentences. */
+/** Formats counts, timestamps and lists for use in English sentences. */
 
 /** Formats Unix milliseconds as RFC 3339 with whole seconds, as Kubernetes does. */
 export function formatRfc3339Seconds(ms: number): string {
   return new Date(Math.floor(ms / 1_000) * 1_000).toISOString().replace('.000Z', 'Z');
 }
 
-/** A number with its noun: `1 lock`, `2 locks`. */
+/** Formats a count with the singular or plural of its noun, such as `1 lock` or `2 locks`. */
 export function countWithNoun(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }

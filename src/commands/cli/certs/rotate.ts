@@ -1,4 +1,4 @@
-/** `lockwarden certs rotate`: asks the leader for a new leaf or a new CA, and can wait for the result. */
+/** `lockwarden certs rotate`: asks lockwarden's leading replica for a new serving certificate or a new CA, and can wait for the result. */
 import { randomUUID } from 'node:crypto';
 import { kubeconfigOf, withKubeClient } from '../../inspect/cluster/connect.ts';
 import {
@@ -26,16 +26,21 @@ import type { CertsOptions } from './status.ts';
 
 interface CertsRotateOptions extends CertsOptions {
   readonly what: RotationRequest['what'];
-  /** Wait until the rotation is confirmed. */
+  /** `--wait`: whether the command waits until every replica serves the new certificate. */
   readonly wait: boolean;
-  /** The longest wait, such as `5m`. */
+  /** `--timeout`: how long `--wait` waits for the certificate rotation at most, as a duration such as `5m`. */
   readonly timeout: string;
 }
 
-/** LIMIT: a name or a reason from the cluster is cut to this length, because it is printed as one line. */
+/** LIMIT: replica names and progress messages from the cluster are cut to this many characters, because each is printed as one line. */
 const lineMax = 400;
 
-/** @throws LockwardenError `RotationFailed` if there is nothing to rotate, or it is not confirmed in time; KubeError */
+/**
+ * Requests a certificate rotation and, with `--wait`, follows its progress. Resolves to the exit code 0.
+ *
+ * @throws LockwardenError `RotationFailed` if there is nothing to rotate, or the rotation is not confirmed in time
+ * @throws KubeError if an API request fails
+ */
 export async function runCertsRotateCommand(
   options: CertsRotateOptions,
   io: CommandIo = processIo(),
@@ -81,7 +86,10 @@ function requireAuthority(
   if (secret.kind === 'missing') throw noAuthority(namespace);
 }
 
-/** `--wait` needs read access to all objects that show the progress. */
+/**
+ * Throws unless the user may read the Secret, the webhook configuration, the replicas' status and the Lease. `--wait` needs all of them to
+ * follow a rotation.
+ */
 function requireReadAccess({ secret, configuration, replicas, lease }: InstallationCertObjects): void {
   for (const each of [secret, configuration, replicas, lease]) {
     if (each.kind === 'unread')
@@ -113,7 +121,10 @@ function describeRotator({ leader }: InstallationCertsInfo): string {
   return leader === null ? 'the leader will issue it' : 'there is no leader; the next one will issue it';
 }
 
-/** Prints each step once. Resolves to null, or to what was still missing at the timeout. */
+/**
+ * Polls the cluster during a certificate rotation, and prints each completed step once. Resolves to null when the rotation is done, or at
+ * the timeout to a description of the pending step.
+ */
 function follow(
   request: RotationRequest,
   read: () => Promise<InstallationCertObjects>,

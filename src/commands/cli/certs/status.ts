@@ -1,4 +1,7 @@
-/** `lockwarden certs status`: shows the trusted CAs, the served certificates and the next rotation step. Read-only. */
+/**
+ * `lockwarden certs status`: shows which CAs the API server trusts for the webhook, which certificate each replica serves, and the next
+ * step of their rotation. It changes nothing in the cluster.
+ */
 import { findOtherInstallNamespace, readCertsStatus } from '../../inspect/certs/read-status.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { parseNamespace } from '../../../replica/config.ts';
@@ -10,7 +13,7 @@ import { processIo, type CommandIo } from '../io.ts';
 
 /** Options that the `certs` commands share. */
 export interface CertsOptions extends KubeconfigFlags {
-  /** lockwarden's own namespace. */
+  /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
 }
 
@@ -18,7 +21,7 @@ interface CertsStatusOptions extends CertsOptions {
   readonly output: 'table' | DataFormat;
 }
 
-/** Prints the status. Resolves to the exit code: 1 if there are findings, else 0. */
+/** Prints the status of lockwarden's certificates. Resolves to the exit code: 1 if a problem was found, else 0. */
 export async function runCertsStatusCommand(
   options: CertsStatusOptions,
   io: CommandIo = processIo(),

@@ -1,4 +1,4 @@
-/** Prints the report of `lockwarden certs status` as tables. Pure. */
+/** Formats the report of `lockwarden certs status` as tables, without any I/O. */
 import { rotationPhases } from '../../../certificates/plan.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import { emptyCell } from '../../../text/print/cells.ts';
@@ -10,7 +10,7 @@ import { capitalised, countWithNoun } from '../../../text/print/words.ts';
 import { wrapText } from '../shared/wrap.ts';
 import { shortFingerprint } from '../../inspect/certs/words.ts';
 
-/** LIMIT: cells are cut to this length, because the subject of an external certificate can be very long. */
+/** LIMIT: table cells are cut to this many characters, because the subject of an externally issued certificate can be very long. */
 const textMax = 400;
 
 export function renderCertsStatusTables(status: CertsStatus, colour: boolean, width = Infinity): string {
@@ -18,7 +18,7 @@ export function renderCertsStatusTables(status: CertsStatus, colour: boolean, wi
   const paint = createTextStyler(colour);
   const [verdict, next] = firstAndLastLine(status);
   const table = tablesIn(width);
-  // One finding is enough if objects could not be read, because all forbidden reads have the same cause.
+  // If objects could not be read, only the first problem is shown, because all Forbidden errors have the same cause.
   const shownFindings = state === 'Unread' ? findings.slice(0, 1) : findings;
   const head = [
     paint(ok ? 'green' : 'red', verdict),
@@ -50,7 +50,7 @@ export function renderCertsStatusTables(status: CertsStatus, colour: boolean, wi
   return blocks.filter((block) => block !== '').join('\n');
 }
 
-/** The report's first line, which is the verdict, and its last line, which is the next step. */
+/** Returns the first line of the certificate report, which sums up the state, and its last line, which tells the user what to do next. */
 function firstAndLastLine({ state, ok, namespace, findings }: CertsStatus): readonly [string, string] {
   const pods = `Look at its pods: kubectl -n ${shown(namespace)} get pods`;
   switch (state) {
@@ -103,7 +103,7 @@ function* summary({ leader, rotation, source, at }: CertsStatus): Generator<stri
   } else if (leader?.leads) yield 'The leader has not reported its plan yet';
 }
 
-/** The table of the webhook configuration's entries, with one row for each CA that an entry trusts. */
+/** Formats a table of the webhooks in the ValidatingWebhookConfiguration, with one row for each CA in a webhook's `caBundle`. */
 function entryTable({ entries, authorities, at }: CertsStatus, table: Tables): string {
   const rows = (entries ?? []).flatMap(({ name, trusts: [first, ...others], lacks }) => {
     const complete = lacks === null ? emptyCell : lacks.length === 0 ? 'yes' : `lacks ${lacks.join(', ')}`;

@@ -12,7 +12,8 @@ export function addCompletionCommands(program: CliCommand): void {
     .addHelpText('after', completionExamples)
     .action((shell: keyof typeof completionScripts) => void process.stdout.write(completionScripts[shell]));
 
-  // Nobody sees errors during completion, so all arguments are accepted as plain words.
+  // The hidden `complete` command accepts any arguments, even unknown flags, because nobody would see a usage error during shell
+  // completion.
   program
     .command('complete', { hidden: true })
     .description('Print the completions of the last word.')

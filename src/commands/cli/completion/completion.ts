@@ -5,16 +5,19 @@ import { allNamespacesFlags, wordCountOfLeadingFlag } from '../leading-flags.ts'
 
 interface Completions {
   readonly candidates: readonly (readonly [value: string, description?: string])[];
-  /** Whether the shell should complete file names if there is no candidate. */
+  /** Whether the shell should offer file names if there is no other completion for the word. */
   readonly isFile?: boolean;
 }
 
-/** Lists what the help shows. That includes `--help` and `help`, which commander generates. */
+/**
+ * Commander's help generator, used to list the commands and flags to complete. Its lists include the automatically added `--help` and
+ * `help`.
+ */
 const help = new Help();
 
 /**
- * Completes the last of `words`, which may be empty. The result is in cobra's format: one line per candidate, then a directive (0, or 4
- * for no file completion). Values for `--flag=` come without that prefix, which the shell scripts add.
+ * Returns the shell completions for the last word of a command line, which may be empty. The result is in cobra's format: one line per
+ * candidate, then a directive (0, or 4 for no file completion). Values for `--flag=` come without that prefix, which the shell scripts add.
  */
 export function completeCommandLine(program: Command, words: readonly string[]): string {
   const line = new CommandLine(program);
@@ -27,14 +30,17 @@ export function completeCommandLine(program: Command, words: readonly string[]):
 }
 
 /**
- * Parses an unfinished command line the way commander will, but skips the words that commander would reject.
- * LIMIT: it knows no aliases and no hidden flags. A test checks that lockwarden has none.
+ * Parses an unfinished command line for shell completion the way commander will, but skips the words that commander would reject.
+ * LIMIT: this parser knows no command aliases and no hidden flags. A test checks that lockwarden has none.
  */
 class CommandLine {
   #command: Command;
   #argumentCount = 0;
   readonly #usedOptions = new Set<Option>();
-  /** The option that is waiting for a value. An optional value cannot look like a flag. */
+  /**
+   * The flag whose value is expected as the next word; null if there is none. If the value is optional, a word that starts with `-` counts
+   * as a new flag.
+   */
   #pending: Option | null = null;
   #isAfterDoubleDash = false;
   #isAfterHelp = false;
@@ -58,7 +64,7 @@ class CommandLine {
     const pending = this.#pending;
     if (pending !== null && (pending.required || !isFlag)) return startingWith(word, valuesOf(pending));
     if (!isFlag) return startingWith(word, this.#operands());
-    // Only long flags take `=`: `-o=json` has the value `=json`.
+    // Only long flags are split at `=` to complete their value, as in `--output=js`.
     const [, flag, value = ''] = /^(--[^=]*)=(.*)$/s.exec(word) ?? [];
     const option = flag === undefined ? undefined : this.#option(flag);
     return option === undefined ? startingWith(word, this.#flags()) : startingWith(value, valuesOf(option));
@@ -77,7 +83,10 @@ class CommandLine {
     }
   }
 
-  /** Takes `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags such as `-Aw`. */
+  /**
+   * Records a flag that is already on the command line, in any form: `--output`, `--output=json`, `-o`, `-ojson`, or combined short flags
+   * such as `-Aw`.
+   */
   #addFlag(word: string): void {
     const isLong = word.startsWith('--');
     const flag = isLong ? word.replace(/=.*/s, '') : word.slice(0, 2);
@@ -114,12 +123,18 @@ class CommandLine {
   }
 }
 
-/** After its first value, a variadic flag takes further words until the next flag. */
+/**
+ * Returns a copy of a variadic flag with an optional value, because after its first value such a flag takes further words only until the
+ * next flag.
+ */
 function moreValuesOf({ flags }: Option): Option {
   return new Option(flags.replace('<', '[').replace('>', ']'));
 }
 
-/** Stands for a kubectl flag, such as `-n`, that is typed before the command which declares it. */
+/**
+ * Creates a temporary definition for a flag that is typed before the subcommand which declares it, such as `-n` in `lockwarden -n team
+ * locks`.
+ */
 function leadingOption(flag: string): Option {
   if (allNamespacesFlags.includes(flag)) return new Option(flag);
   return new Option(`${flag} <${flag === '--kubeconfig' ? 'file' : 'name'}>`);
@@ -133,7 +148,10 @@ function valuesOf({ argChoices, flags }: Option): Completions {
   return valuesFor(argChoices, /[<[]([^>\].]+)/.exec(flags)?.[1]);
 }
 
-/** `placeholder` is the name of the value in the help, such as `file` in `--kubeconfig <file>`. */
+/**
+ * Returns the completions for the value of a flag or argument: its fixed choices, `true` and `false`, or file names. `placeholder` is the
+ * value's name in the help, such as `file` in `--kubeconfig <file>`.
+ */
 function valuesFor(choices: readonly string[] | undefined, placeholder = ''): Completions {
   const values = choices ?? (placeholder === 'boolean' ? ['true', 'false'] : []);
   const isFile = values.length === 0 && /^(?:file|path|folder)s?$/.test(placeholder);

@@ -1,6 +1,6 @@
 /**
- * The completion scripts. Like cobra's scripts, they call the program (`lockwarden complete`). Unlike those and their derivatives, they
- * never evaluate the command line, so a Tab cannot run anything on it.
+ * The completion scripts for bash, zsh and fish. Like cobra's scripts, they call the program (`lockwarden complete`). Unlike cobra's, they
+ * never `eval` the command line, so pressing Tab cannot run a command that is typed on it.
  */
 
 const bash = `# bash completion for lockwarden. It needs no other package, such as bash-completion.

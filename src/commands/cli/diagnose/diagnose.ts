@@ -18,7 +18,7 @@ import { renderDiagnosisReport } from '../shared/diagnosis-text.ts';
 import { parseSince } from '../shared/review-io.ts';
 import { diagnoseNeedsCluster } from './sources.ts';
 
-/** The options of `lockwarden diagnose`. flags.ts describes each one. */
+/** The parsed flags and arguments of `lockwarden diagnose`. Their help texts in flags.ts describe each one. */
 export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lock?: string;
   readonly namespace?: string;
@@ -30,7 +30,12 @@ export interface DiagnoseOptions extends KubeconfigFlags {
   readonly lockwardenNamespace: string;
 }
 
-/** @throws LockwardenError if no file can be used; KubeError if no kind of lock can be listed */
+/**
+ * Prints why leaders lost their locks, based on a cluster or on log files. Resolves to the exit code 0.
+ *
+ * @throws LockwardenError if none of the given files can be used
+ * @throws KubeError if no kind of lock can be listed
+ */
 export async function runDiagnoseCommand(
   options: DiagnoseOptions,
   io: CommandIo = processIo(),
@@ -76,7 +81,7 @@ function scopeOf({
   return { ...named, kind: named.kind?.toLowerCase() ?? unknownLockName.kind };
 }
 
-/** The JSON output of `diagnose`. docs/diagnose.md describes its keys. */
+/** Builds the object that `lockwarden diagnose` prints as JSON or YAML. docs/diagnose.md describes its keys. */
 function dataOf({
   sinceMs,
   incidents,

@@ -30,7 +30,10 @@ export function addDiagnoseCommand(program: CliCommand): void {
     });
 }
 
-/** Finds the lock in `--log a.log lease/orders`, where the parser takes it for a second file. No file of that name exists. */
+/**
+ * `--log` takes several files, so in `--log a.log lease/orders` the parser mistakes the lock for a second file. This function moves such a
+ * word to the lock argument if no file of that name exists.
+ */
 export function separateLockNameFromLogFiles(options: DiagnoseOptions): DiagnoseOptions {
   const isLock = (word: string, index: number): boolean =>
     index > 0 &&

@@ -1,4 +1,4 @@
-/** The sources that the flags of `lockwarden diagnose` ask for. */
+/** Decides from the flags of `lockwarden diagnose` whether the command reads a cluster or only log files. */
 import type { KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 
 interface Sources extends KubeconfigFlags {
@@ -7,8 +7,8 @@ interface Sources extends KubeconfigFlags {
 }
 
 /**
- * Whether `diagnose` reads a cluster.
- * Log files may come from any cluster, so with files it reads one only if a flag names it.
+ * Whether `lockwarden diagnose` contacts a cluster. Log files may come from any cluster, so if files are given, a cluster is read only with
+ * an explicit `--kubeconfig` or `--context`.
  */
 export function diagnoseNeedsCluster({ log = [], auditLog = [], kubeconfig, context }: Sources): boolean {
   return log.length + auditLog.length === 0 || kubeconfig !== undefined || context !== undefined;

@@ -1,4 +1,4 @@
-/** `lockwarden explain`: shows the settings of a lock, their sources, and how a takeover would be judged now. */
+/** `lockwarden explain`: shows the settings of a lock, which policy each comes from, and whether a takeover would be rejected now. */
 import { withKubeClient } from '../../inspect/cluster/connect.ts';
 import { readLockExplanation } from '../../inspect/explain/read-explanation.ts';
 import { terminalWidthOrDefault } from '../../../text/print/terminal.ts';
@@ -7,12 +7,12 @@ import { parseLockAndLoadKubeconfig, type LockArgumentOptions } from '../lock-na
 import { renderExplanation, type OutputFormat } from './render.ts';
 
 export interface ExplainOptions extends LockArgumentOptions {
-  /** lockwarden's own namespace, which no policy covers. */
+  /** The namespace in which lockwarden is installed. Policies never apply to the locks in that namespace. */
   readonly lockwardenNamespace: string;
   readonly output: OutputFormat;
 }
 
-/** Prints the explanation. Resolves to the exit code. */
+/** Prints a lock's settings and how well the lock is protected. Resolves to the exit code 0. */
 export async function runExplainCommand(
   options: ExplainOptions,
   io: CommandIo = processIo(),

@@ -1,4 +1,4 @@
-/** Prints an explanation as a table, JSON or YAML. */
+/** Formats the report of `lockwarden explain` about one lock as text with tables, or as JSON or YAML. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { leaderAnnotation } from '../../../core/locks/annotation.ts';
 import { quoteUntrustedText, releaseCommandLine as commandFor } from '../../../core/message.ts';
@@ -40,7 +40,10 @@ const ruleColumns: readonly Column<RuleEnforcementWithSource>[] = [
   ['NEEDS', ({ needs = '' }) => needs.replaceAll('`', '')],
 ];
 
-/** Prints an explanation, with a final newline. Tables are fitted into `width`. */
+/**
+ * Formats the report of `lockwarden explain`, with a final newline. `width` is the number of terminal columns that its tables must fit
+ * into.
+ */
 export function renderExplanation(
   explanation: LockExplanation,
   format: OutputFormat,
@@ -98,7 +101,10 @@ export function renderExplanation(
   ].join('\n');
 }
 
-/** The whole report about an object to which no lease rule applies. Null for an ordinary lock. */
+/**
+ * Returns the short report for an object that lockwarden cannot protect, because it has no leader-election record or its lock has no lease
+ * duration. Null for an ordinary lock.
+ */
 function withoutLeaseLines(explanation: LockExplanation): readonly string[] | null {
   const { lock, exists, hasRecord, leaseless, protection } = explanation;
   if (leaseless === null && (hasRecord || !exists)) return null;
@@ -108,7 +114,8 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
       `It reads Leases, and the annotation ${leaderAnnotation}. Any other lock in this object is not protected either, and no setting changes that.`,
       'To see the locks that it knows: lockwarden locks -A',
     ];
-  // An object that fails closed gets the ordinary report, which names the policy that blocks its writes.
+  // If writes to the object are blocked while lockwarden is down (fail closed), the full report is printed, because it names the policy
+  // that blocks them.
   if (protection === 'FailingClosed') return null;
   const holders = leaseless.holders.map(({ identity, role, pod }) => {
     const inPod = pod === null || pod.name === identity ? '' : `, in the pod ${pod.name}`;
@@ -123,7 +130,10 @@ function withoutLeaseLines(explanation: LockExplanation): readonly string[] | nu
   ];
 }
 
-/** Says what would happen if the holder died. Empty if the holder is gone already, or the lock has no lease that can expire. */
+/**
+ * Returns the sentence that says what would happen if the lock's holder died. Empty if the holder is gone already, or the lock has no lease
+ * that can expire.
+ */
 function outlookSentences({
   ifHolderDies,
   holderProcess,
@@ -135,7 +145,10 @@ function outlookSentences({
   return ifHolderDies === null || isMoot ? [] : [describeFailoverForecast(ifHolderDies)];
 }
 
-/** These findings are not listed, because other sentences of the report already describe them. */
+/**
+ * The kinds of problem that `lockwarden explain` leaves out of its list of problems, because other sentences of the report already describe
+ * them.
+ */
 const toldFindings: readonly FindingCode[] = ['needs-policy', 'untimed', 'unreadable'];
 
 function findingSentences({ findings, leaseless }: LockExplanation): readonly string[] {
@@ -164,12 +177,12 @@ function policyLines({ neededPolicy }: LockExplanation): readonly string[] {
 }
 
 /**
- * LIMIT: at most this many rules are named.
- * A profile or a default enforcement changes most rules, which would fill the screen.
+ * LIMIT: `lockwarden explain` lists at most this many rules that one policy has changed in the same way, and else only counts them. One
+ * policy can change most rules at once, which would fill the screen.
  */
 const namedRulesMax = 3;
 
-/** One table of the settings and rules that differ from the built-in defaults. */
+/** Formats a table of the lock's settings and rules that differ from the built-in defaults. */
 function changedSettings({ values, rules }: LockExplanation): readonly string[] {
   const changed = rules.filter(({ from }) => from !== builtInDefaultsSourceLabel);
   const groups = Map.groupBy(changed, ({ enforcement, from }) => `${enforcement} ${from}`);
@@ -190,7 +203,10 @@ function allSettings({ values, rules }: LockExplanation, width: number): readonl
     : [new Table(valueColumns, { textMax: Infinity }).print(values), ruleTable(rules, width)];
 }
 
-/** The table of rules. If all rules come from one source, that source is named once, and in full. */
+/**
+ * Formats the table of all rules that apply to the lock. If all get their enforcement from the same policy or default, that source is named
+ * once above the table instead of in a column.
+ */
 function ruleTable(rules: readonly RuleEnforcementWithSource[], width: number): string {
   const [source, ...others] = new Set(rules.map(({ from }) => from));
   const options = { textMax: Infinity, fit: { width, shorten: ['FROM'] } };
@@ -208,8 +224,8 @@ function verdictSentence({ lock, protection, exists, failure, cause }: LockExpla
     return `The protection of ${lock} is not known${failure === undefined ? '' : `: ${failure}`}.${known}`;
   }
   const [, meaning] = protectionStates[protection];
-  // The lock's gaps in protection are listed later.
-  // They omit a bypass and a doubt about other API servers, so the cause is added here.
+  // The lock's own weaknesses are listed after this sentence. That list omits cluster-wide problems, such as writes that went past the
+  // webhook or an API server that may not call it, so those are mentioned here.
   const but = protection === 'Enforcing' && cause !== null ? ` But ${printable(cause.why)}.` : '';
   const verdict = verdicts[protection];
   const wouldBe = verdict === 'not protected' ? 'not be protected' : `be ${verdict}`;
@@ -227,7 +243,10 @@ const verdicts: Readonly<Record<ProtectionState, string>> = {
   Nothing: 'not protected',
 };
 
-/** Says what protects the lock while lockwarden is down. A cause that also lets thefts pass now is not repeated. */
+/**
+ * Returns the sentence that says what protects the lock while lockwarden is down. A weakness that also lets thefts pass while lockwarden
+ * runs is not repeated, because the report has already named it.
+ */
 function outageSentences({ whileDown, gapWhileDown: gap, gaps }: LockExplanation): readonly string[] {
   if (whileDown === 'Unknown') return [];
   const isReported = gaps.some(

@@ -1,4 +1,6 @@
-/** `lockwarden fence`: prints the admission policies that enforce fences. */
+/**
+ * `lockwarden fence`: turns LockFence manifests into the ValidatingAdmissionPolicies that reject a former leader's writes, and prints them.
+ */
 import { fstatSync } from 'node:fs';
 import { KubeError } from '../../../api-server/errors.ts';
 import {
@@ -17,19 +19,25 @@ import { processIo, type CommandIo } from '../io.ts';
 import { manifestFormatters } from '../shared/object-printers.ts';
 
 export interface FenceOptions extends KubeconfigFlags {
-  /** Files, folders, or `-` for standard input. */
+  /** The files or folders that contain the LockFence objects; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;
 }
 
-/** LIMIT: the command works without a cluster, so it does not wait long for one. */
+/**
+ * LIMIT: `lockwarden fence` waits only this long for the cluster's list of admission policies, because the command also works without a
+ * cluster.
+ */
 const timeoutMs = 3_000;
 
 const withoutClock =
   'once its lock has expired, a fence that is applied by hand still rejects deletions, scaling, evictions and the removal of finalizers, until a pod takes the lock or you run `lockwarden release`. With components/fences, a replica ends that within 30 s';
 const keepAnchor = `the output includes ${fenceCommandAnchorPolicyName}. Keep it when you delete the fence, or API servers may stop watching Leases until they restart`;
 
-/** Prints the objects. Resolves to the exit code. @throws LockwardenError `UsageInvalid` */
+/**
+ * Prints the ValidatingAdmissionPolicies and bindings that enforce the fences in the given files. Resolves to the exit code 0.
+ * @throws LockwardenError `UsageInvalid` if the files have no valid fence
+ */
 export async function runFenceCommand(
   options: FenceOptions,
   io: CommandIo = processIo(),
@@ -37,8 +45,9 @@ export async function runFenceCommand(
 ): Promise<number> {
   const print = manifestFormatters[parseFlagChoice('--output', options.output, ['yaml', 'json'])];
   const fences = await readFencesFromFiles(options.files, io.stdin);
-  // The anchor is omitted from a pipe if the cluster has one: the pipe may end in `kubectl delete`, and nothing can
-  // protect the anchor from that. A file may be for any cluster, so it always gets an anchor.
+  // The anchor is a no-op admission policy that keeps API servers watching Leases, and must never be deleted. Piped output omits it if the
+  // cluster already has one, because the pipe may end in `kubectl delete`. Output to a file always includes it, because the file may be
+  // applied to any cluster.
   const anchored = isPiped ? await serverWithAnchor(options) : null;
   const anchor = anchored === null ? leaseWatchAnchorObjects('Validating', fenceCommandAnchorPolicyName) : [];
   const aboutAnchor =
@@ -48,13 +57,19 @@ export async function runFenceCommand(
   return 0;
 }
 
-/** A socket counts as a pipe, because programs that start lockwarden often connect its output to one. */
+/**
+ * Whether an output stream is a pipe. A socket counts as a pipe, because programs that start lockwarden often connect its output to a
+ * socket.
+ */
 function isPipe(stream: object): boolean {
   const stats = 'fd' in stream && typeof stream.fd === 'number' ? fstatSync(stream.fd) : null;
   return stats !== null && (stats.isFIFO() || stats.isSocket());
 }
 
-/** The URL of the cluster, if it is known to have an anchor. */
+/**
+ * Returns the API server's URL if the cluster already has an anchor: the no-op admission policy that keeps API servers watching Leases.
+ * Null if it has none, or cannot be asked.
+ */
 async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> {
   try {
     return await withKubeClient(kubeconfigOf(flags), async (client) => {
@@ -64,7 +79,8 @@ async function serverWithAnchor(flags: KubeconfigFlags): Promise<string | null> 
         : null;
     });
   } catch (error) {
-    // A cluster that the user has named must be usable.
+    // Errors in reaching the default cluster are ignored, but not those of a cluster that the user has named with `--kubeconfig` or
+    // `--context`.
     const isNamed = (flags.kubeconfig ?? flags.context) !== undefined;
     if (!isNamed && (error instanceof KubeError || error instanceof LockwardenError)) return null;
     throw error;

@@ -1,4 +1,4 @@
-/** Files that hold fences. */
+/** Reads and validates the LockFence manifests in the files that are given to `lockwarden fence`. */
 import { usageError } from '../../../runtime/errors.ts';
 import { lockFenceKindDefinition, type LockFence } from '../../../enforcement/fence/api.ts';
 import { readFences } from '../../../enforcement/fence/parse.ts';
@@ -10,9 +10,9 @@ import { printable } from '../../../text/print/text.ts';
 import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 /**
- * Reads the fences in files and folders, in order. Other objects are skipped.
+ * Reads the LockFence objects in files and folders, in order, and skips objects of other kinds.
  *
- * @throws LockwardenError `UsageInvalid` with the location of the first error, or if there is no fence
+ * @throws LockwardenError `UsageInvalid` with the file and line of the first error, or if there is no fence
  */
 export async function readFencesFromFiles(
   names: readonly string[],
@@ -45,7 +45,10 @@ const ownKinds = [
   'LockTest',
 ];
 
-/** Rejects a misspelled `kind`. If such a fence were skipped silently, the writes that it should protect would stay open. */
+/**
+ * Throws if an object of lockwarden's API group has an unknown `kind`, such as a misspelled LockFence. Skipping it silently would leave a
+ * former leader's writes unblocked.
+ */
 function rejectUnknownKinds(file: SourceFile): void {
   const read = readManifests(file);
   for (const { value, placeOf } of 'manifests' in read ? read.manifests : []) {

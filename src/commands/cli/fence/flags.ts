@@ -1,4 +1,4 @@
-/** The arguments of `lockwarden fence`. */
+/** The arguments, flags and help of `lockwarden fence` and its subcommands. */
 import { collectRepeatedFlag, type CliCommand } from '../command.ts';
 
 export function addFenceCommands(program: CliCommand): void {

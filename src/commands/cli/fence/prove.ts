@@ -1,4 +1,6 @@
-/** `lockwarden fence prove`: checks fences with a dry-run write as each candidate at each API server. */
+/**
+ * `lockwarden fence prove`: checks that fences work, by impersonating each candidate pod and sending a dry-run write to each API server.
+ */
 import { createKubeClient } from '../../../api-server/client.ts';
 import { loadKubeconfig } from '../../../api-server/login/kubeconfig.ts';
 import { usageError } from '../../../runtime/errors.ts';
@@ -22,11 +24,14 @@ import { readFencesFromFiles } from './files.ts';
 
 export interface FenceProveOptions extends KubeconfigFlags {
   readonly files: readonly string[];
-  /** URLs of API servers. If empty, the server of the kubeconfig is used. */
+  /** The URLs of the API servers at which the fences are tested. If the list is empty, the server in the kubeconfig is used. */
   readonly server: readonly string[];
 }
 
-/** Prints each trial. Resolves to 0 if each fence was seen to reject the other candidates and to let the holder write, else to 3. */
+/**
+ * Tests fences with dry-run writes, and prints the result of each write. Resolves to the exit code: 0 if every fence let the holder write
+ * and rejected the other candidates, else 3.
+ */
 export async function runFenceProveCommand(
   options: FenceProveOptions,
   io: CommandIo = processIo(),
@@ -63,7 +68,7 @@ function linesOf({
   trials,
 }: FenceVerificationResult): readonly string[] {
   const failed = trials.filter(({ result }) => result === 'failed' || result === 'forbidden');
-  // Each reason is printed once, because all trial writes usually fail for the same one.
+  // Each error message is printed only once, because all dry-run writes of a fence usually fail for the same reason.
   const reasons = [...new Set([...notes, ...failed.map(({ why }) => why)])];
   const proven = isComplete && mayImpersonate === false ? 'proven' : 'only partly proven';
   const verdict = `${describeFence(fence)} is ${isProven ? proven : 'not proven'}${reasons.length === 0 ? '.' : ':'}`;
@@ -116,7 +121,7 @@ function beforeDeny({ fence: { namespace, candidates } }: FenceVerificationResul
     'Next: see whom it would reject. Go through a rollout and a failover, and search the logs for the warnings:',
     `  for pod in $(kubectl get pods -n ${namespace} -o name --field-selector spec.serviceAccountName=${candidates.serviceAccount}); do`,
     `    ${logs}`,
-    // An old leader exits, so its late writes are in the log of the previous container.
+    // A leader exits when it loses its lock, so the warnings about its last writes are in the log of the previous container.
     `    ${logs} --previous --ignore-errors`,
     '  done | grep NotTheHolder',
     'A log ends with its pod, and not every client logs warnings. The audit log and the API servers’ metrics have them all. If only old leaders were warned, set `enforcement: Deny`.',
@@ -135,7 +140,7 @@ function tableOf(hasFences: boolean, hasServers: boolean, width: number): Table<
     ['RESOURCE', ({ target }) => target.resource],
     ['POD', ({ pod }) => pod],
     ['LEADS', ({ holds }) => (holds ? 'yes' : 'no')],
-    // The table says "rejected", but the JSON output keeps the published value `refused`.
+    // The result `refused` is printed as "rejected", which is the word that all of lockwarden's output uses.
     ['WRITE', ({ result }) => (result === 'refused' ? 'rejected' : result)],
     ['CORRECT', (trial) => (isExpectedDryRunResult(trial) ? 'yes' : 'no')],
   ];

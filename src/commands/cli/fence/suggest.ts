@@ -1,4 +1,7 @@
-/** `lockwarden fence suggest`: prints a fence that fits the writes of a lock's holder, or its permissions. */
+/**
+ * `lockwarden fence suggest`: prints a LockFence for the resources that a lock's holder writes according to an audit log, or else may write
+ * according to its permissions.
+ */
 import { auditFilterForUser } from '../../history/audit-filters.ts';
 import { readAuditLogs, unusableLogError } from '../../history/audit-log.ts';
 import { describeDamagedAuditEvents } from '../../history/caveats.ts';
@@ -11,11 +14,14 @@ import { processIo, type CommandIo } from '../io.ts';
 import { auditLogSourceWithProgress } from '../shared/audit-logs.ts';
 
 export interface FenceSuggestOptions extends LockArgumentOptions {
-  /** A file, or `-` for standard input. */
+  /** The audit log that shows which resources the lock's holder writes: a file, or `-` for standard input. */
   readonly auditLog?: string;
 }
 
-/** Prints a fence that only warns. Resolves to the exit code. @throws LockwardenError if the lock cannot be fenced */
+/**
+ * Prints a suggested LockFence as YAML, set to warn instead of reject. Resolves to the exit code 0. @throws LockwardenError if no fence is
+ * possible for the lock
+ */
 export async function runFenceSuggestCommand(
   options: FenceSuggestOptions,
   io: CommandIo = processIo(),

@@ -15,21 +15,26 @@ import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 import { LocksPrinter, type LocksPrinterOptions } from '../shared/locks-table.ts';
 
 export interface LocksCommandOptions extends LocksPrinterOptions, KubeconfigFlags {
-  /** The namespace to list. By default that of the kubeconfig's context, or `default`. */
+  /** The namespace whose locks are listed. The default is the namespace of the kubeconfig's context, or else `default`. */
   readonly namespace?: string;
-  /** Names of findings, separated by commas, or `any`. */
+  /**
+   * `--fail-on`: the kinds of problem that make the command exit with code 3, separated by commas, such as `expired,pod-gone`; or `any`.
+   */
   readonly failOn?: string;
-  /** lockwarden's own namespace, whose locks are not checked. */
+  /** The namespace in which lockwarden is installed. The webhook does not check the locks in that namespace. */
   readonly lockwardenNamespace: string;
 }
 
-/** LIMIT: `--watch` looks for changed rows this often, which feels immediate. */
+/** LIMIT: `lockwarden locks --watch` looks for changed locks once per this interval, which is short enough to feel immediate. */
 const tickMs = 1_000;
-/** LIMIT: `--watch` reads lockwarden's own objects again as often as replicas prove that the API server calls them. */
+/**
+ * LIMIT: `lockwarden locks --watch` reads the objects that show lockwarden's own health again at this interval, which is the duration of
+ * lockwarden's heartbeat Lease.
+ */
 const objectsEveryMs = 10_000;
 
 /**
- * Prints the locks. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
+ * Prints the cluster's locks. Resolves to the exit code: 3 if a lock has a problem named in `--fail-on`, else 0.
  *
  * @throws KubeError if no kind of lock can be listed
  */
@@ -62,7 +67,10 @@ export async function runLocksCommand(
   });
 }
 
-/** Prints changes until the user interrupts it or `--fail-on` matches. Resolves to the exit code. */
+/**
+ * Implements `--watch`: prints each lock that changes, until Ctrl-C (exit code 0) or until a problem named in `--fail-on` appears (exit
+ * code 3).
+ */
 async function follow(
   cluster: WatchedCluster,
   printer: LocksPrinter,
@@ -89,8 +97,8 @@ async function follow(
 }
 
 /**
- * Whether a lock has a finding of `--fail-on`. A lock that nobody can take may not exist, and so has no row.
- * It counts as `expired`, the finding for a lock that nobody has taken.
+ * Whether any lock has one of the problems named in `--fail-on`. A lock that no candidate is able to take may have no object, and so no
+ * table row; it counts as the problem `expired`.
  */
 function hasFinding(
   { rows, lockedOut }: Pick<LockListing, 'rows' | 'lockedOut'>,

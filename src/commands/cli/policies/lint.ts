@@ -11,10 +11,10 @@ import { processIo, type CommandIo } from '../io.ts';
 import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 export interface LintOptions {
-  /** Files, folders, or `-` for standard input. */
+  /** The policy files or folders to check; `-` is standard input. */
   readonly files: readonly string[];
   readonly output: string;
-  /** lockwarden's own namespace, which no policy covers. */
+  /** The namespace in which lockwarden is installed. Policies never apply to the locks in that namespace. */
   readonly lockwardenNamespace: string;
 }
 

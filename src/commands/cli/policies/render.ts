@@ -1,4 +1,7 @@
-/** `lockwarden render`: prints the admission policies that stand in for lockwarden, for users who apply them with GitOps. */
+/**
+ * `lockwarden render`: prints the stand-in's ValidatingAdmissionPolicies, which reject thefts while lockwarden is down, for users who apply
+ * them with GitOps.
+ */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { throwUnlessEmptyPolicyList } from '../../../text/input/looks-like.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -15,16 +18,22 @@ import { manifestFormatters } from '../shared/object-printers.ts';
 import { readPolicyFilesAndFolders } from '../shared/policy-files.ts';
 
 export interface RenderCommandOptions extends KubeconfigFlags {
-  /** Files, folders, or `-` for standard input. If empty, the cluster's policies are used. */
+  /**
+   * The policy files or folders from which the stand-in is generated; `-` is standard input. If the list is empty, the policies are read
+   * from the cluster.
+   */
   readonly files: readonly string[];
-  /** lockwarden's own namespace. */
+  /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
-  /** The ServiceAccount with which lockwarden writes its heartbeat Lease. */
+  /** The name of lockwarden's ServiceAccount, which renews the Lease that tells the stand-in that lockwarden is up. */
   readonly serviceAccount: string;
   readonly output: string;
 }
 
-/** Prints the objects. Resolves to the exit code. @throws LockwardenError, KubeError */
+/**
+ * Prints the stand-in's ValidatingAdmissionPolicies and their bindings. Resolves to the exit code 0.
+ * @throws LockwardenError or KubeError if the lock policies are invalid or cannot be read
+ */
 export async function runRenderCommand(
   options: RenderCommandOptions,
   io: CommandIo = processIo(),
@@ -62,7 +71,7 @@ async function storeOfCluster(options: RenderCommandOptions): Promise<PolicyStor
   const { store, caveats } = await withKubeClient(kubeconfigOf(options), (client) =>
     readPolicies(client, null, options.namespace),
   );
-  // The output will be applied, so it must not be based on an incomplete set of policies.
+  // The command fails if some lock policies could not be read, because the user would apply a stand-in that ignores them.
   const [first] = caveats;
   if (first !== undefined) throw new LockwardenError('PermissionMissing', first);
   return store;

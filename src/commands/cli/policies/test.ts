@@ -28,7 +28,10 @@ const reports = { tree: treeReportOf, json: jsonReportOf, junit: junitReportOf }
 
 export interface TestCommandOptions extends KubeconfigFlags {
   readonly paths: readonly string[];
-  /** A regular expression that selects tests by `SUITE/NAME`. */
+  /**
+   * `--run`: a regular expression that selects the policy tests to run. It is matched against `SUITE/NAME`, the names of the suite and the
+   * test.
+   */
   readonly run?: string;
   readonly output: keyof typeof reports;
   readonly watch: boolean;
@@ -42,13 +45,16 @@ export interface TestCommandIo {
   readonly stderr: TextOutputStream;
   readonly env: NodeJS.ProcessEnv;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Aborting this signal gracefully ends `--watch`, or a run on a cluster. */
+  /** The signal that aborts at Ctrl-C, so that `lockwarden test --watch` or a test run on a cluster ends gracefully. */
   readonly signal: AbortSignal;
 }
 
 type Settings = Omit<TestCommandOptions, 'scale'> & { readonly scale: number; readonly pattern: RegExp };
 
-/** Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a suite is invalid. @throws LockwardenError */
+/**
+ * Runs the policy tests. Resolves to the exit code: 0 if all tests passed, 1 if some failed, 2 if a test suite is invalid. @throws
+ * LockwardenError for invalid flags
+ */
 export async function runTestCommand(
   options: TestCommandOptions,
   io: TestCommandIo = processIo(),
@@ -99,7 +105,7 @@ async function runOnChanges(settings: Settings, io: TestCommandIo): Promise<numb
   for (const path of settings.paths)
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) watch.followFolder(path);
   for (let isFirst = true; ; isFirst = false) {
-    // An error does not end the watch, because the next edit may fix it.
+    // With `--watch`, an error in a test run is only printed, because the user's next edit may fix it.
     const code = await runOnce(settings, io, watch).catch((error: unknown) => {
       if (!(error instanceof LockwardenError)) throw error;
       io.stderr.write(`lockwarden: ${printable(error.message)}\n`);
@@ -116,8 +122,8 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   const suites = valid
     .map((suite) => selectTests(suite, settings.pattern))
     .filter(({ tests }) => tests.length > 0);
-  // An invalid suite stops an offline run, which is quick to repeat.
-  // On a cluster the valid suites still run, because the cluster may have been created for this run alone.
+  // An invalid test suite stops an offline run, which is quick to repeat. With `--cluster` the valid suites still run, because the cluster
+  // may have been created for this run alone.
   if (invalid.length > 0 && (!settings.cluster || suites.length === 0)) return 2;
   if (suites.length === 0) throw misusedFlagError('--run', `\`${settings.run ?? ''}\` matches no test name`);
 
@@ -131,7 +137,7 @@ async function runOnce(settings: Settings, io: TestCommandIo, watch?: FileWatch)
   return countPassedAndFailedTests(results).failed === 0 ? 0 : 1;
 }
 
-/** Reads the suite files, and prints the errors of the invalid ones. */
+/** Reads the files with suites of policy tests, and prints the errors of the invalid files to standard error. */
 async function readSuites(
   { paths, cluster }: Settings,
   io: TestCommandIo,

@@ -1,4 +1,4 @@
-/** `lockwarden preflight -o policies`: the recommended policies as files, with tests that they pass. */
+/** `lockwarden preflight -o policies`: writes the recommended policies into a folder, together with a suite of policy tests for them. */
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,7 +9,8 @@ import { recommendedPolicyFileName, recommendedPolicies } from '../../inspect/pr
 const folder = 'lockwarden-policies';
 
 /**
- * Rejects an output folder that exists, because it may contain the user's edits. It is also called before a long watch.
+ * Throws if the output folder for the recommended policies exists, because it may contain the user's edits. `preflight` also calls this
+ * before it watches the cluster, so that it fails early.
  * @throws LockwardenError
  */
 export function throwIfOutputFolderExists(): void {
@@ -17,7 +18,10 @@ export function throwIfOutputFolderExists(): void {
   throw usageError(`the folder \`${folder}\` exists: delete or rename it, or go to another folder`);
 }
 
-/** Writes the files. Resolves to a message with the next steps. */
+/**
+ * Writes the recommended policies and their tests into a new folder. Resolves to a message that tells the user how to review and apply
+ * them.
+ */
 export async function writeRecommendedPolicyFiles(report: PreflightReport): Promise<string> {
   throwIfOutputFolderExists();
   const { policies, suite } = recommendedPolicies(report);

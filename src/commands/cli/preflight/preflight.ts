@@ -23,22 +23,22 @@ import { throwIfOutputFolderExists, writeRecommendedPolicyFiles } from './policy
 import { renderPreflightReport } from './table.ts';
 
 export interface PreflightOptions extends KubeconfigFlags {
-  /** All namespaces by default. */
+  /** The only namespace whose locks are checked. By default, all namespaces are checked. */
   readonly namespace?: string;
   readonly allNamespaces?: boolean;
-  /** How long to watch: a duration such as `1m`. */
+  /** `--for`: how long to watch the cluster's locks, as a duration such as `1m`. */
   readonly for: string;
-  /** Files, or `-` for standard input. If set, no cluster is contacted. */
+  /** The audit logs to check instead of watching a cluster; `-` is standard input. */
   readonly auditLog?: string | readonly string[];
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'policies';
-  /** lockwarden's own namespace, whose locks are not checked. */
+  /** The namespace in which lockwarden is or will be installed. The webhook does not check the locks in that namespace. */
   readonly lockwardenNamespace: string;
 }
 
 type Namespaces = Pick<PastWriteCheckerOptions, 'namespace' | 'ownNamespace'>;
 
 /**
- * Prints the report. Resolves to the exit code: 0 if no write would be rejected, else 3.
+ * Prints the preflight report. Resolves to the exit code: 0 if lockwarden would reject none of the observed writes, else 3.
  *
  * @throws LockwardenError for an audit log that cannot be used; KubeError if the cluster cannot be watched
  */
@@ -116,7 +116,10 @@ async function fromLogs(
   return report;
 }
 
-/** LIMIT: `--for` is at most three weeks, which fit into a Node timer. For longer periods, use `Audit` and the log. */
+/**
+ * LIMIT: `--for` is at most three weeks, because a Node.js timer cannot run much longer. To observe a longer period, install lockwarden
+ * with `enforcement: Audit` and read its log.
+ */
 const forMsMax = 21 * 24 * 3_600_000;
 
 function watchTimeOf(text: string): number {

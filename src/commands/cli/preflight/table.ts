@@ -1,4 +1,4 @@
-/** Prints a preflight report for people. Pure. */
+/** Formats the report of `lockwarden preflight` as human-readable text, without any I/O. */
 import { describeLock } from '../../../core/lock.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import {
@@ -27,7 +27,7 @@ import {
 } from '../shared/report-text.ts';
 
 export interface PreflightTableLayout {
-  /** A wide table also has the excluded locks, and more columns. */
+  /** `-o wide`: whether the table has more columns, and also lists the locks that lockwarden would not check. */
   readonly wide: boolean;
   readonly colour: boolean;
   readonly width: number;
@@ -148,7 +148,10 @@ function suggestion(title: string, yaml: string): string {
   return `${title}, to be read before they are applied:\n\n${yaml}`;
 }
 
-/** Exemptions for the rejected writers are printed only with `-o wide`, because a thief may be among those writers. */
+/**
+ * The policies that would exempt the rejected writers are printed only with `-o wide`, so that nobody applies them blindly: one of those
+ * writers may really be stealing locks.
+ */
 function exemptions(yaml: string, wide: boolean): string {
   if (wide) return suggestion('Policies that let every such writer pass, also a thief', yaml);
   return 'Look at one writer at a time, and let it pass only if its write was right (-o wide shows the policies).';

@@ -1,4 +1,4 @@
-/** `lockwarden release`: frees a lock by hand, once it has shown who holds it. */
+/** `lockwarden release`: lets an administrator clear the holder of a lock, and shows who held it. */
 import { readOwnUserInfo } from '../../../api-server/own-user.ts';
 import { describeLock } from '../../../core/lock.ts';
 import { quoteUntrustedText } from '../../../core/message.ts';
@@ -18,20 +18,20 @@ import type { ReleaseRequest } from '../../inspect/release/write.ts';
 
 export interface ReleaseOptions extends LockArgumentOptions {
   readonly reason: string;
-  /** Release the lock even if its holder may be alive. */
+  /** `--force`: whether to release the lock even if its holder may still be running. */
   readonly force: boolean;
   readonly dryRun: boolean;
   readonly output: 'text' | 'json' | 'yaml';
   readonly lockwardenNamespace: string;
 }
 
-/** LIMIT: a warning or a note is cut to this length. */
+/** LIMIT: each warning or note that is printed during a release is cut to this many characters. */
 const warningMax = 2_048;
 
 /**
- * Frees the lock. Resolves to the exit code: 0, or 3 if it is still held.
+ * Releases the lock that the user has named. Resolves to the exit code: 0, or 3 if the lock is still held.
  *
- * @throws KubeError, or LockwardenError if there is no such lock
+ * @throws KubeError if an API request fails; LockwardenError if there is no such lock
  */
 export async function runReleaseCommand(
   options: ReleaseOptions,
@@ -74,7 +74,10 @@ function isTakenBack({ was, nextHolder }: ReleaseOutcome): boolean {
   return was !== null && nextHolder === was.holder;
 }
 
-/** Advice on how to stop the holder. It competes for the lock again unless its process ends. */
+/**
+ * Returns advice on how to stop the holder of a released lock, such as deleting its pod. A holder that keeps running competes for the lock
+ * again.
+ */
 function howToStop(holding: HolderStatus | null): string {
   const pod = holding?.pod ?? null;
   if (pod === null) return 'stop its process';
@@ -98,7 +101,8 @@ function nextStep(result: ReleaseOutcome, { lock, force, dryRun }: ReleaseReques
     : '';
   if (outcome === 'Released' && dryRun)
     return `${risk}Next: nothing was stored, so run this again without --dry-run.`;
-  // `nextHolder` is null if a watch saw nobody take the lock, and undefined if the lock was not watched.
+  // `nextHolder` is null if the command watched the lock after the release and saw nobody take it, and undefined if the command did not
+  // watch.
   if (result.nextHolder === null)
     return `${risk}Next: nobody was seen to take it within three seconds, so check that a candidate runs. \`lockwarden locks -n ${lock.namespace} -w\` shows who takes it.`;
   return `${risk}Next: any candidate may take it. \`lockwarden locks -n ${lock.namespace} -w\` shows who does.`;

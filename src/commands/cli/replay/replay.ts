@@ -22,23 +22,27 @@ import type { RejectionOutputFormat } from '../shared/rejection-table.ts';
 import { supportsColour, terminalWidthOrDefault } from '../../../text/print/terminal.ts';
 
 export interface ReplayOptions {
-  /** Audit logs; `-` is standard input. */
+  /** The API server audit logs to replay; `-` is standard input. */
   readonly files: readonly string[];
-  /** Files and folders with policies; empty: the built-in defaults alone. */
+  /** The files and folders with the policies to try. If the list is empty, only the built-in defaults apply. */
   readonly policies: readonly string[];
-  /** All namespaces by default. */
+  /** The only namespace whose locks are checked. By default, all namespaces are checked. */
   readonly namespace?: string;
   readonly output: RejectionOutputFormat;
-  /** Prints the records as log lines instead of a report. */
+  /** `--records`: whether to print the rule violations as lines of lockwarden's JSON log instead of a report. */
   readonly records: boolean;
-  /** Enforcements, separated by commas, or `any`. */
+  /**
+   * `--fail-on`: the command exits with code 3 if a write breaks a rule at one of these levels: `Deny`, `Warn` or `Audit`, separated by
+   * commas, or `any`.
+   */
   readonly failOn?: string;
-  /** lockwarden's own namespace, whose locks are not checked. */
+  /** The namespace in which lockwarden is installed. The webhook does not check the locks in that namespace. */
   readonly lockwardenNamespace: string;
 }
 
 /**
- * Prints the report. Resolves to the exit code: 3 if `--fail-on` found something, 0 otherwise.
+ * Replays the audit logs against the policies, and prints the report. Resolves to the exit code: 3 if `--fail-on` found a violation, else
+ * 0.
  *
  * @throws LockwardenError for logs and policies that cannot be used, and if `--fail-on` had no write to check
  */
@@ -71,7 +75,8 @@ export async function runReplayCommand(options: ReplayOptions, io: CommandIo = p
       }),
     );
   const format = options.records ? 'records' : options.output;
-  // A table already names the skipped writes. On a terminal, the note on standard error would repeat that right below it.
+  // The note about unchecked writes is omitted if the report goes to a terminal as a table, because that report already has the same
+  // information.
   if (stdout.isTTY !== true || !['table', 'wide'].includes(format))
     printSkippedWrites(read, history, format, io);
   return failOn.some((enforcement) => history.records.writes[enforcement] > 0) ? exitCodeForFindings : 0;
@@ -90,13 +95,17 @@ async function loadPolicies(
     const advice = 'fix what `lockwarden lint` finds, or leave the file out';
     throw usageError(`the policies cannot be used: ${all.join('; ')}: ${advice}`);
   }
-  // Files with only Namespaces are accepted, because that is what a cluster without policies exports.
+  // Policy files that contain only Namespaces are accepted, because exporting policies and Namespaces from a cluster without policies gives
+  // just that.
   if (files.length > 0 && [...store.namespaces, ...store.policies].length === 0)
     throwUnlessEmptyPolicyList(files);
   return store;
 }
 
-/** Errors for which a cluster rejects a policy. Policies with other errors can exist in a cluster, so they are used as they are. */
+/**
+ * The lint errors for which the API server would reject a policy, and which therefore stop `replay`. Policies with other lint errors can
+ * exist in a cluster, so they are replayed as they are.
+ */
 const rejectedByCluster: readonly LintRule[] = [
   'InvalidYaml',
   'InvalidObject',

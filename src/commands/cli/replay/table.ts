@@ -1,4 +1,4 @@
-/** Prints a replay report as a table, JSON, YAML or CSV. Pure. */
+/** Formats the report of `lockwarden replay` as a table, JSON, YAML or CSV, without any I/O. */
 import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
 import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
@@ -28,7 +28,7 @@ import {
 
 type NotJudged = ReplayReport['notJudged'];
 
-/** Prints a report, with a final newline. */
+/** Formats the report of `lockwarden replay` in the requested output format, with a final newline. */
 export function renderReplayReport(
   report: ReplayReport,
   format: RejectionOutputFormat,
@@ -54,7 +54,7 @@ export function renderReplayReport(
   ]);
 }
 
-/** Formats a record as a line of lockwarden's log, which `lockwarden review` reads. */
+/** Formats a rule violation that the replay has found as a line of lockwarden's JSON log, so that `lockwarden review` can read it. */
 export function formatViolationAsLogLine(record: PastViolationRecord): string {
   const level = record.enforcement === 'Deny' ? 'warn' : 'info';
   const msg = violationLogMessageByEnforcement[record.enforcement];

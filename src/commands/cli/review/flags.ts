@@ -51,8 +51,8 @@ export function addReviewCommands(program: CliCommand): void {
 }
 
 /**
- * Removes the default of `-n`, which the command applies itself.
- * Only a `-n` that the user has given may conflict with the namespace in the lock's name.
+ * Removes the default value of `-n`, which `review timeline` applies itself later. Otherwise the default would conflict with the namespace
+ * in an argument such as `lease/team/orders`.
  */
 function withoutDefaultNamespace(command: Command): void {
   if (command.getOptionValueSource('namespace') === 'default') command.setOptionValue('namespace', undefined);

@@ -1,4 +1,4 @@
-/** Prints the result of `lockwarden review` for people. Pure. */
+/** Formats the list of rejected writes that `lockwarden review` prints as human-readable text, without any I/O. */
 import type { LoggedViolation } from '../../inspect/logs/entry.ts';
 import type { LogPeriodReadResult } from '../../inspect/review/read-period.ts';
 import { countViolatingWrites, violationOutcomeLabelOf } from '../../inspect/logs/rejections.ts';
@@ -8,17 +8,23 @@ import { rejectionTable, type TableLayout } from '../shared/rejection-table.ts';
 import { joinParagraphs } from '../shared/report-text.ts';
 
 export interface RejectionList {
-  /** All rejections that match the filters, oldest first. `shown` has the newest of them. */
+  /** All logged rejections that match the user's filters, oldest first. The field `shown` has the newest of them, up to `--limit`. */
   readonly matches: readonly LoggedViolation[];
   readonly shown: readonly LoggedViolation[];
-  /** The number of older matches that are not shown. */
+  /** The number of older rejections that match the filters but are not printed, because of `--limit`. */
   readonly leftOut: number;
   readonly reading: LogPeriodReadResult;
-  /** The flag that selected where rejections are read from; null for files. */
+  /**
+   * The flag that chose the source of the rejections: `--cluster` for the replicas' logs, `--live` for their HTTP API. Null if log files
+   * were read.
+   */
   readonly source: '--cluster' | '--live' | null;
-  /** The namespace that was asked about, if nothing matches and it is known not to exist. */
+  /** The namespace given with `-n`, if no rejection matches and that namespace does not exist. Otherwise null. */
   readonly missingNamespace: string | null;
-  /** True if no rejection matches, and the cluster has fences or does not show whether it has any. */
+  /**
+   * Whether the report must warn that it cannot show rejections by fences: true if no rejection matches, and the cluster has fences or may
+   * have some.
+   */
   readonly mayMissFences: boolean;
 }
 
@@ -33,7 +39,7 @@ export function rejectionListText(list: RejectionList, layout: TableLayout): str
   ]);
 }
 
-/** The first lines of the report: the verdict, and which part of the period the logs cover. */
+/** Returns the lines that sum up the report: how many writes broke a rule, and which part of the requested period the logs cover. */
 export function verdictAndLogCoverageLines(list: RejectionList): readonly string[] {
   return [headline(list), ...seenLines(list)];
 }
@@ -51,7 +57,10 @@ function headline(list: RejectionList): string {
   return verdict(list) + missing;
 }
 
-/** API servers enforce fences without asking lockwarden, so no log of a replica has their rejections and warnings. */
+/**
+ * The note that the report lacks the rejections and warnings of fences. API servers enforce fences without calling lockwarden, so they
+ * never appear in lockwarden's logs.
+ */
 export const fenceRejectionsNotShownNote =
   'Not included: the rejections and warnings of fences. `lockwarden fence prove` says where to find warnings.';
 

@@ -1,4 +1,7 @@
-/** Prints the answer to `lockwarden review --may-enforce` for people. Pure. */
+/**
+ * Formats the answer of `lockwarden review --may-enforce`: whether switching from auditing to rejecting would have blocked any client. It
+ * does no I/O.
+ */
 import { formatTimeSpan } from '../../../core/span.ts';
 import { formatPolicyAsYaml } from '../../history/exception.ts';
 import {
@@ -23,12 +26,15 @@ import { fenceRejectionsNotShownNote } from './list-text.ts';
 
 export interface EnforcementReadinessLayout {
   readonly colour: boolean;
-  /** The width of the terminal; null for the wide table. */
+  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
   readonly ownNamespace: string;
 }
 
-/** LIMIT: the answer prints a `review show` command for this many rejected writers, which is enough to begin with. */
+/**
+ * LIMIT: `--may-enforce` suggests a `lockwarden review show` command for at most this many writers that would be rejected, which is enough
+ * to start investigating.
+ */
 const writersMax = 3;
 
 const styles = { yes: 'green', no: 'red', 'not known': 'yellow' } as const;
@@ -73,7 +79,10 @@ export function renderEnforcementReadinessReport(
   ]);
 }
 
-/** The policy that enforces a namespace. Exemptions are printed only on request, because a thief may be among the writers. */
+/**
+ * Returns the YAML of a policy that turns enforcement on in the namespace, if that is safe; else an empty string. Policies that exempt
+ * rejected writers are printed only with `-o policies`, because such a writer may really be stealing locks.
+ */
 function policiesOf({ answer, namespace, heldBackBy }: EnforcementReadinessReport): string {
   const isDue =
     answer === 'yes' && namespace !== null && !isExcludedNamespace(namespace) && !isEnforcing(heldBackBy);
@@ -141,12 +150,14 @@ function writerByWriter(refused: readonly WritesThatWouldBeRejected[]): string {
 }
 
 function showCommand({ reviewUid }: WritesThatWouldBeRejected): string {
-  // Logs are untrusted, and the user pastes this line into a shell.
+  // The UID is validated, because it comes from an untrusted log and the user will paste this command into a shell.
   const uid = /^[\w-]+$/.test(reviewUid) ? reviewUid : 'UID';
   return `  lockwarden review show ${uid} --cluster`;
 }
 
-/** Formats a duration for `--since`, rounded down to its largest unit. */
+/**
+ * Formats milliseconds as a short duration, rounded down to its largest unit, such as `3h`, so that it can be used as a value of `--since`.
+ */
 function roughly(ms: number): string {
   return formatTimeSpan(Math.max(1_000, ms)).split(' ')[0] ?? '';
 }

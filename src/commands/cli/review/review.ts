@@ -1,4 +1,7 @@
-/** `lockwarden review`: lists the rejections in logs. It writes nothing to a cluster. */
+/**
+ * `lockwarden review`: lists the writes to locks that lockwarden has rejected, warned about or audited, from its logs. It writes nothing to
+ * a cluster.
+ */
 import { enforcementActions, violationReasonDescriptions } from '../../../core/reasons.ts';
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { didYouMean } from '../../../text/input/nearest.ts';
@@ -57,18 +60,27 @@ type ListOptions = ReviewCommandOptions & { readonly output: RejectionOutputForm
 
 type Filter = (rejection: LoggedViolation) => boolean;
 
-/** LIMIT: replicas log within milliseconds of each other. Lines that arrive within one batch are sorted. */
+/**
+ * LIMIT: `--follow` collects log lines for this long and sorts them by time before it prints them. That is enough, because the lines of
+ * different replicas arrive within milliseconds of each other.
+ */
 const batchMs = 500;
-/** LIMIT: this many lines are remembered to drop duplicates. A reconnection repeats only the most recent lines. */
+/**
+ * LIMIT: `--follow` remembers this many log lines in order to drop duplicates. That is enough, because a log stream that reconnects repeats
+ * only its most recent lines.
+ */
 const seenMax = 20_000;
 
 /**
- * LIMIT: `--may-enforce` looks at a week by default, as the manual advises.
- * A week has the rollouts and the maintenance of most teams.
+ * LIMIT: `--may-enforce` looks at the last week by default, as the manual advises, because most teams have a rollout and some maintenance
+ * within a week.
  */
 const evidenceDefault = '7d';
 
-/** Resolves to the exit code. Without `--fail-on` and `--may-enforce`, it is 0 whether there were rejections or not. */
+/**
+ * Runs `lockwarden review`, and resolves to the exit code. Without `--fail-on` and `--may-enforce`, the code is 0 whether there were
+ * rejections or not.
+ */
 export async function runReviewCommand(
   given: ReviewCommandOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -84,7 +96,7 @@ export async function runReviewCommand(
   return 0;
 }
 
-/** `--lock lease/team/orders` implies `-n team`. */
+/** Takes the namespace filter from `--lock` if that names one: `--lock lease/team/orders` implies `-n team`. */
 function withNamespaceOfLock(options: ReviewCommandOptions): ReviewCommandOptions {
   const namespace =
     options.lock === undefined ? null : parseLockArgument(options.lock, options.namespace).namespace;
@@ -104,12 +116,14 @@ async function list(
     enforcementActions,
   );
   const newest = new NewestLogEntries();
-  // What `--fail-on` looks for is noted separately, because a flood may push it out of the newest entries.
+  // The enforcement levels of all matching violations are collected separately for `--fail-on`, because only the newest log entries are
+  // kept, and a flood could push out the one that matters.
   const found = new Set<string>();
   const note = ({ record }: LoggedViolation): void => {
     if (!record.dryRun) found.add(record.enforcement);
   };
-  // `--fail-on` also reads the logs of previous containers, because a CI gate must see as much as it can.
+  // With `--fail-on`, the logs of the replicas' previous containers are read too, so that a CI check does not miss rejections from before a
+  // restart.
   const sources = { ...logSourcesFromFlags(options), previous: options.previous || failOn.length > 0 };
   const reading = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
     onEntry(entry) {
@@ -154,7 +168,7 @@ function printList(list: RejectionList, output: RejectionOutputFormat, io: Revie
     coverage: reportTimeCoverageAsJson(reading.coverage),
   };
   io.stdout.write(output === 'csv' ? rejectionsCsv(shown) : formatAsJsonOrYaml(data, output));
-  // CSV has no place to say which part of the period the logs cover, so that goes to standard error.
+  // Empty output and CSV cannot say which part of the requested period the logs cover, so that information goes to standard error.
   if (shown.length === 0 || (output === 'csv' && !isWholePeriodCovered(reading.coverage)))
     io.stderr.write(`lockwarden: ${verdictAndLogCoverageLines(list).join('\n')}\n`);
 }
@@ -226,7 +240,8 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
   const reason = nonEmpty('--reason', options.reason);
   const isReason = (name: string): boolean => name.toLowerCase() === reason?.toLowerCase();
   const known = [...Object.keys(violationReasonDescriptions), ...Object.keys(ruleSpecificationTextsById)];
-  // A newer lockwarden may have written the logs, so an unknown reason is not an error.
+  // An unknown value of `--reason` causes only a warning, because a newer version of lockwarden with more reasons may have written the
+  // logs.
   if (reason !== null && !known.some(isReason))
     io.stderr.write(
       `lockwarden: --reason: this version knows no reason \`${reason}\`${didYouMean(reason, known)}\n`,
@@ -243,14 +258,17 @@ function createFilter(options: ReviewCommandOptions, sources: LogSourceOptions, 
     (holder === null || record.holder === holder || record.wouldBeHolder === holder);
 }
 
-/** Rejects an empty flag value. It comes from a shell variable that is not set, and would match nothing. */
+/**
+ * Returns a flag's value, and throws if it is empty. An empty value usually comes from an unset shell variable, and would silently match
+ * nothing.
+ */
 function nonEmpty(flag: string, value: string | undefined): string | null {
   const text = value?.trim() ?? null;
   if (text !== '') return text;
   throw usageError(`${flag} is empty: give a value, or leave it out`);
 }
 
-/** LIMIT: `--limit` cannot exceed the number of entries that are kept in memory, and nobody reads more. */
+/** LIMIT: `--limit` cannot exceed the number of log entries that the command keeps in memory; nobody reads a longer list. */
 function parseLimit(text: string): number {
   const limit = /^\d{1,6}$/.test(text) ? Number(text) : 0;
   if (limit >= 1 && limit <= keptLogEntriesMax) return limit;

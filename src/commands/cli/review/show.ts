@@ -1,4 +1,4 @@
-/** `lockwarden review show`: explains one rejection. */
+/** `lockwarden review show`: explains one rejected write to a lock, which the user selects by the UID of its admission request. */
 import { LockwardenError, usageError } from '../../../runtime/errors.ts';
 import { findRejectionByUid, type RejectionWithRemedy } from '../../inspect/review/find-rejection.ts';
 import { explainRejection, type RejectionExplanation } from '../shared/story.ts';
@@ -19,11 +19,17 @@ export interface ReviewShowOptions extends ReviewCommandSourceFlags {
   readonly output: 'text' | 'json' | 'yaml' | 'policies';
 }
 
-/** LIMIT: the first 32 bits of a uid distinguish a night's rejections. Four characters are accepted to save typing. */
+/**
+ * LIMIT: the user must type at least this many characters of an admission request's UID. Eight characters tell a whole night's rejections
+ * apart, but four are accepted to save typing.
+ */
 const uidLengthMin = 4;
-/** LIMIT: the left margin has room for the longest title and two spaces. */
+/** LIMIT: the left column of the explanation is this many characters wide, which fits the longest section title and two spaces. */
 const margin = 11;
-/** LIMIT: text is wrapped within these widths, because shorter or longer lines are hard to read. */
+/**
+ * LIMIT: the explanation is wrapped to the terminal's width, but within this minimum and maximum, because shorter or longer lines are hard
+ * to read.
+ */
 const [lineMin, lineMax] = [30, 110];
 
 const withoutPolicy = {
@@ -32,7 +38,10 @@ const withoutPolicy = {
   none: 'no new policy can let this write pass; `lockwarden explain` names the policy to change',
 };
 
-/** @throws LockwardenError unless exactly one review's uid starts with `options.uid` */
+/**
+ * Prints the explanation of one rejected write. @throws LockwardenError unless exactly one logged admission request has a UID that starts
+ * with `options.uid`
+ */
 export async function runReviewShowCommand(
   options: ReviewShowOptions,
   io: ReviewCommandIo = processIoForReviewCommand(),
@@ -55,7 +64,10 @@ export async function runReviewShowCommand(
   return 0;
 }
 
-/** The exemption is printed only on request, because the writer may be a thief. */
+/**
+ * Returns the closing sentence, which says whether a policy could let the rejected write pass. The policy itself is printed only with `-o
+ * policies`, because the writer may really be stealing the lock.
+ */
 function wayOutText({ wayOut }: Pick<RejectionWithRemedy, 'wayOut'>): string {
   if (wayOut !== 'policy') return `${capitalised(withoutPolicy[wayOut])}.\n`;
   return 'Only if the write was right: `-o policies` prints a policy that lets this writer pass. Read it before you apply it.\n';

@@ -1,4 +1,4 @@
-/** `lockwarden review timeline`: draws who held a lock when, with gaps and rejections. */
+/** `lockwarden review timeline`: draws who held a lock when, the periods without a holder, and the rejected writes. */
 import { formatTimeSpan } from '../../../core/span.ts';
 import { LockwardenError } from '../../../runtime/errors.ts';
 import { formatAsJsonOrYaml } from '../../../text/print/data.ts';
@@ -31,7 +31,7 @@ export interface TimelineOptions extends ReviewCommandSourceFlags {
 
 const renderers = { text: renderTimelineForTerminal, html: renderTimelineHtmlPage, json: printJson };
 
-/** @throws LockwardenError if the logs do not mention the lock */
+/** Prints the timeline of one lock's holders from lockwarden's logs. @throws LockwardenError if the logs do not mention the lock */
 export async function runReviewTimelineCommand(
   options: TimelineOptions,
   io = processIoForReviewCommand(),
@@ -42,7 +42,8 @@ export async function runReviewTimelineCommand(
   const newest = new NewestLogEntries();
   const observed: LockLossWithFacts[] = [];
   const { coverage, rejections } = await readLogEntriesOfPeriod(sources, ioForReadingLogSources(io), {
-    // The timeline needs the logs, because the replicas' stored summary only counts the changes of holder.
+    // The timeline is built from logs only. The statistics that replicas store in the cluster count the changes of holder, but do not say
+    // who held the lock when.
     logsOnly: true,
     onEntry(entry) {
       if (loggedLockKey(entry.record) === loggedLockKey(lock)) newest.add(entry);
@@ -65,7 +66,7 @@ export async function runReviewTimelineCommand(
   return 0;
 }
 
-/** Formats times as RFC 3339, like the records. */
+/** Formats the timeline as JSON. Times are in RFC 3339, as in lockwarden's log. */
 function printJson(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
   const time = (ms: number): string => new Date(ms).toISOString();
   const spans = timeline.spans.map(({ fromMs, toMs, ...rest }) => ({

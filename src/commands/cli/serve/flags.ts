@@ -1,4 +1,4 @@
-/** The flags of `serve` and `start`. */
+/** The flags and help of `lockwarden serve` and `lockwarden start`. */
 import type { Option } from 'commander';
 import { enforcementActions } from '../../../core/reasons.ts';
 import { logLevels } from '../../../reports/records/log-level.ts';
@@ -10,7 +10,10 @@ import {
   type CliCommand,
 } from '../command.ts';
 
-/** Defaults that are only mentioned in a description are applied in src/replica/config.ts. */
+/**
+ * Adds the flags that `serve` and `start` share. Where only a flag's help text mentions a default, src/replica/config.ts applies that
+ * default.
+ */
 function withServeFlags(command: CliCommand): CliCommand {
   command.clusterFlags();
   command.addOption(
@@ -98,7 +101,10 @@ function certificateFlags(): Option[] {
   ].map((option) => option.helpGroup('Certificates (durations such as 720h):'));
 }
 
-/** The server listens on IPv6 too only if the address is the default. A user who gives 0.0.0.0 may have no firewall for IPv6. */
+/**
+ * Makes the server listen on IPv6 too, unless the user has set `--bind-address`. A user who explicitly gives 0.0.0.0 may have no firewall
+ * for IPv6.
+ */
 function addIPv6(command: CliCommand): void {
   if (command.getOptionValueSource('bindAddress') === 'default')
     command.setOptionValueWithSource('bindAddress', '::', 'implied');

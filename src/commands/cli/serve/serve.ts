@@ -1,4 +1,4 @@
-/** `lockwarden serve`: runs the server until the process is stopped. */
+/** `lockwarden serve`: runs one replica of the admission webhook until the process is stopped. */
 import { systemClock } from '../../../runtime/clock.ts';
 import { parseServeConfig, type RawServeFlags } from '../../../replica/config.ts';
 import { Server } from '../../../replica/serve/server.ts';
@@ -7,10 +7,16 @@ import { createMetrics } from '../../../replica/metrics/metrics.ts';
 import { listenForShutdownSignals } from '../signals.ts';
 
 const standardOutput = 1;
-/** LIMIT: the process waits this long before it exits, so that standard error can drain. The log is already flushed. */
+/**
+ * LIMIT: after shutdown, the process waits at most this long before it forces its exit, so that standard error can drain. The log is
+ * already flushed by then.
+ */
 const lingerMs = 250;
 
-/** Serves until SIGTERM or SIGINT; a second signal stops it immediately. Resolves to the exit code. */
+/**
+ * Runs the webhook server until SIGTERM or SIGINT, and then shuts it down gracefully; a second signal stops it immediately. Resolves to the
+ * exit code.
+ */
 export async function runServeCommand(options: RawServeFlags): Promise<number> {
   const config = parseServeConfig(options);
   const clock = systemClock();
@@ -37,7 +43,8 @@ export async function runServeCommand(options: RawServeFlags): Promise<number> {
     return 0;
   } finally {
     await logging.close();
-    // Anything still pending is waiting for an unresponsive API server, and must not keep the process alive.
+    // The exit is forced, because any request that is still pending after shutdown waits for an unresponsive API server, and must not keep
+    // the process alive.
     setTimeout(() => process.exit(), lingerMs).unref();
   }
 }

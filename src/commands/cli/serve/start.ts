@@ -1,6 +1,6 @@
 /**
- * `lockwarden start`: protects the given cluster, or else an embedded one.
- * `KUBECONFIG` and the home directory are ignored, so that no cluster is changed by accident.
+ * `lockwarden start`: runs the webhook for the cluster of `--kubeconfig`, or else runs a demo on an embedded API server. `$KUBECONFIG` and
+ * ~/.kube/config are ignored, so that no cluster is changed by accident.
  */
 import { untilAborted } from '../../../runtime/ports.ts';
 import { systemClock } from '../../../runtime/clock.ts';
@@ -21,7 +21,7 @@ export interface StartCommandOptions extends RawServeFlags {
   readonly once: boolean;
 }
 
-/** Resolves to the exit code, after Ctrl-C or, with `--once`, after the demonstration. */
+/** Runs `lockwarden start`. Resolves to the exit code after Ctrl-C or, with `--once`, at the end of the demo. */
 export async function runStartCommand(options: StartCommandOptions): Promise<number> {
   if (options.kubeconfig === undefined) return startEmbedded(options);
   if (options.once)

@@ -1,4 +1,4 @@
-/** Shows progress and notes on standard error while audit logs are read. */
+/** Prints progress and warnings to standard error while a command reads audit logs. */
 import type { AuditLogSource } from '../../history/audit-log.ts';
 import type { AuditLogReadStatistics } from '../../history/audit-reader.ts';
 import {
@@ -19,8 +19,8 @@ export function auditLogSourceWithProgress(
 }
 
 /**
- * An audit source that warns early if the log lacks the written objects, for commands that need them.
- * The report says the same at the end, so only a user who waits at a terminal gets the warning.
+ * Prepares audit log files for reading, with an early warning if the log records Leases only at the audit level Metadata, which is too
+ * little to check their writes. Only a user at a terminal gets the warning, because the final report says the same.
  */
 export function auditLogSourceWithLevelWarning(files: readonly string[], io: CommandIo): AuditLogSource {
   const note = `so far, the log has Leases without their objects, which cannot be checked. ${managedClusterAuditLogAdvice}`;
@@ -31,8 +31,8 @@ export function auditLogSourceWithLevelWarning(files: readonly string[], io: Com
 }
 
 /**
- * Says on standard error which writes of the log were skipped.
- * It adds the other caveats unless the output is a table, which contains them.
+ * Prints to standard error how many writes in the audit log could not be checked, and why. The other caveats about the log are added unless
+ * the output is a table, which already contains them.
  */
 export function printSkippedWrites(
   read: AuditLogReadStatistics,

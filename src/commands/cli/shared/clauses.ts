@@ -1,4 +1,7 @@
-/** The clauses of docs/semantics.md that a rejection can name, in the words of that page; a test compares them. */
+/**
+ * The text of each rule in docs/semantics.md, by the rule's ID, for quoting when a rejection is explained. A test checks that the texts
+ * match that document.
+ */
 import type { SpecClauseId } from '../../../core/decision.ts';
 
 export const ruleSpecificationTextsById: Readonly<Record<SpecClauseId, string>> = {

@@ -1,4 +1,4 @@
-/** Prints a diagnosis for people. Pure. */
+/** Formats the report of `lockwarden diagnose`, which says why leaders lost their locks, as human-readable text. It does no I/O. */
 import type {
   LockLossIncident,
   FailedRequestsOutsideIncidents,
@@ -19,14 +19,16 @@ import { formatFirstFindingsPerCode } from './finding-text.ts';
 import { formatLockLossesByCause, describeLockLossCounts, formatTimeOfLockLoss } from './incident-text.ts';
 import { concurrentPodWorkParagraphs, concurrentPodWorkHeadline } from './work-text.ts';
 
-/** LIMIT: a list shows this many lines, enough to see a pattern. `-o json` has all entries. */
+/**
+ * LIMIT: each list in the diagnosis report shows at most this many lines, which is enough to see a pattern. `-o json` has the full lists.
+ */
 const linesMax = 10;
 
-/** What the user has asked about. A null name or namespace means all of them. */
+/** The lock name and the namespace that the user has asked `lockwarden diagnose` about. Null means all locks, or all namespaces. */
 interface Asked {
   readonly name: string | null;
   readonly namespace: string | null;
-  /** Also print the sources, and the remedy of every lock. */
+  /** `-o wide`: whether the report also lists the logs that were read, and the steps to fix every affected lock instead of only one. */
   readonly isWide?: boolean;
 }
 
@@ -39,7 +41,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
   const stepped = isWide ? remedied : remedied.slice(-1);
   const hasTwoLeaders = work?.concurrent.some(({ isTwoLeaders }) => isTwoLeaders) === true;
   const ofWork = concurrentPodWorkParagraphs(work, colour);
-  // Incidents with two leaders are printed first, because the long remedies of other incidents would bury them.
+  // Cases in which two pods led under one shared identity are printed first, because the long advice for other lost leaders would bury
+  // them.
   const { shared = [], lost = [] } = Object.groupBy(incidents, ({ cause }) =>
     cause === 'SharedIdentity' ? 'shared' : 'lost',
   );
@@ -49,7 +52,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ...(hasTwoLeaders ? [...ofWork, ...ofIncidents] : [...ofIncidents, ...ofWork]),
     formatFirstFindingsPerCode(findings, createTextStyler(colour)).join('\n'),
     listOf(
-      // The heading is more careful if some logs were not read, because they may show a candidate that fails to take the lock.
+      // If some logs could not be read, the heading does not promise that unused locks may be deleted, because those logs might show a
+      // candidate that fails to take such a lock.
       caveats.length === 0
         ? 'Abandoned locks, which are no outage and may be deleted:'
         : 'Abandoned locks, which may be deleted unless a pod fails to take them:',
@@ -68,7 +72,7 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
     ),
     [
       isWide ? listOf('Read:', sources.map(sourceText), Infinity) : '',
-      // A result without incidents means little without the time that it covers.
+      // If no lost leader was found, the report says which period the evidence covers, because the result means little without that.
       ...(coverage === null || (isAnswered && !isWide) ? [] : seenLines(coverage)),
     ].join('\n'),
     listOf('Not known:', caveats, Infinity),
@@ -81,8 +85,8 @@ export function renderDiagnosisReport(report: DiagnosisReport, asked: Asked, col
 }
 
 /**
- * Whether the report on concurrent work already shows this incident of a shared identity.
- * That report names the renewals of both pods too.
+ * Whether the report's section on pods that worked at the same time already covers this case of two pods with one holder identity. That
+ * section also names the renewals of both pods, so the case is not printed twice.
  */
 function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: DiagnosisReport): boolean {
   return (work?.concurrent ?? []).some(
@@ -90,7 +94,10 @@ function isShownAsWork({ cause, lock, pod }: LockLossIncident, { work }: Diagnos
   );
 }
 
-/** Picks one incident per lock: the one whose remedy has the longest renew deadline, and of those the last. */
+/**
+ * Picks, for each lock, the one loss of leadership whose advice is printed: the loss that calls for the longest `RenewDeadline`, and among
+ * equals the latest.
+ */
 function lastRemedies(incidents: readonly LockLossIncident[]): readonly LockLossIncident[] {
   const rank = ({ remedy }: LockLossIncident): number => remedy?.durations?.renewDeadlineMs ?? 0;
   const ranked = incidents.filter(({ remedy }) => remedy !== null).sort((a, b) => rank(a) - rank(b));
@@ -109,8 +116,11 @@ function hasFault(incidents: readonly LockLossIncident[]): boolean {
   return incidents.some(({ cause }) => cause !== 'Released');
 }
 
-/** Counts the locks that have problems. This sentence comes first, so that nobody stops reading at "No incident". */
-/** Findings leave out what incidents say, so beside an incident they are not all problems. */
+/**
+ * Adds the number of locks with current problems to the report's first line. If no leader was lost, that number comes first, so that nobody
+ * stops reading at "No incident". Otherwise they are called "other problems", because the problems that the lost leaders explain are not
+ * counted.
+ */
 function withProblems(line: string, findings: DiagnosisReport['findings'], isAnswered: boolean): string {
   const { size } = new Set(findings.map(({ lock }) => lock));
   if (size === 0) return line;
@@ -145,7 +155,10 @@ function firstLine(
   return `${describeLockLossCounts(incidents)}${scope}${isPartly ? ', as far as that time was seen' : doubt}${but}.${incidents.length === 0 ? '' : ' Times are UTC.'}`;
 }
 
-/** Says which period was seen. A cluster without lockwarden shows single incidents, but cannot prove that a period had none. */
+/**
+ * Returns the lines that say which period the evidence covers. A cluster without lockwarden keeps only traces of single leader losses, so
+ * it cannot prove that a period had none.
+ */
 function seenLines(coverage: ReportTimeCoverage): readonly string[] {
   const { seen, fromMs, toMs } = coverage;
   return seen.length > 0 || fromMs >= toMs

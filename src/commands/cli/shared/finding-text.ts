@@ -1,4 +1,7 @@
-/** Prints the findings of locks for people. Locks with the same evidence share a line, and each remedy is given once. Pure. */
+/**
+ * Formats the problems that were found with locks as human-readable text, without any I/O. Locks with the same message share a line, and
+ * the advice for each kind of problem is given once.
+ */
 import { findingCodes, findingNeedsAttention, type FindingCode } from '../../history/finding-codes.ts';
 import type { LockFinding } from '../../history/lock-findings.ts';
 import { parseLockRef } from '../../../core/lock.ts';
@@ -8,10 +11,13 @@ import type { LockProblem } from '../../inspect/cluster/rows/lock-rows.ts';
 import type { TextStyler, TerminalTextStyle } from '../../../text/print/terminal.ts';
 import { countWithNoun } from '../../../text/print/words.ts';
 
-/** LIMIT: a line names at most three locks, because three names of 60 characters fit on a screen. The table has the others. */
+/**
+ * LIMIT: a line about a problem names at most three locks, because three names of 60 characters still fit on a screen. For more locks it
+ * gives only their number, and the table shows which they are.
+ */
 const namedMax = 3;
 
-/** With these findings, a pod may work without holding the lock although nobody has stolen it. */
+/** The kinds of problem with which a pod may act as leader without holding the lock, although nobody has stolen the lock. */
 const splitBrainCodes: readonly string[] = [
   'no-election',
   'shared-identity',
@@ -19,7 +25,7 @@ const splitBrainCodes: readonly string[] = [
   'flapping',
 ] satisfies FindingCode[];
 
-/** The remark about fences, if a finding means that a pod may work without holding its lock. */
+/** Returns a line that recommends a fence, if one of the given problems means that a pod may act as leader without holding its lock. */
 export function fenceAdviceForSplitBrain(findings: readonly { readonly code: string }[]): readonly string[] {
   return findings.some(({ code }) => splitBrainCodes.includes(code))
     ? [
@@ -33,7 +39,7 @@ export interface LockNameWithFindings {
   readonly findings: readonly LockFinding[];
 }
 
-/** The lines that describe the findings of locks, the most severe first. */
+/** Returns the lines that describe the problems of the given locks and how to fix them, the most severe problem first. */
 export function formatLockFindings(
   locks: readonly LockNameWithFindings[],
   paint: TextStyler,
@@ -51,7 +57,7 @@ export function formatLockFindings(
   });
 }
 
-/** A few findings of each code, for a report without a table. */
+/** Describes the first few locks with each kind of problem and counts the rest, for reports that have no table of locks. */
 export function formatFirstFindingsPerCode(
   problems: readonly LockProblem[],
   paint: TextStyler,
@@ -78,13 +84,13 @@ export function formatFindingRemedy(finding: LockFinding | undefined): readonly 
   return finding?.remedy === undefined ? [] : [`  To change: ${finding.remedy}`];
 }
 
-/** The policies that findings recommend, as YAML. It is not indented, so that it can be copied. */
+/** Returns the YAML of the policies that would fix the given problems of locks. The YAML is not indented, so that users can copy it. */
 export function recommendedPolicyYamlLines(findings: readonly LockFinding[]): readonly string[] {
   const policies = findings.flatMap(({ policy }) => policy ?? []);
   return policies.length === 0 ? [] : ['', policies.join('---\n')];
 }
 
-/** The colour of a finding. Red means that nobody leads, or that several pods do. */
+/** Returns the terminal colour for a kind of lock problem: red if nobody leads or several pods do, grey if it is harmless, else yellow. */
 export function colourOfFinding(code: FindingCode): TerminalTextStyle {
   if (!findingNeedsAttention(code)) return 'gray';
   return ['expired', 'no-election', 'no-candidate', 'shared-identity', 'two-locks', 'pod-gone'].includes(code)
@@ -92,7 +98,10 @@ export function colourOfFinding(code: FindingCode): TerminalTextStyle {
     : 'yellow';
 }
 
-/** One line for all locks that are excluded on purpose; empty if there are none. */
+/**
+ * Returns one line that counts, by namespace, the locks that lockwarden deliberately does not protect, such as node Leases. Empty if there
+ * are none.
+ */
 export function excludedLocksSummaryLine(locks: readonly { readonly namespace: string }[]): string {
   if (locks.length === 0) return '';
   const groups = [...Map.groupBy(locks, ({ namespace }) => namespace)];

@@ -1,4 +1,7 @@
-/** Prints incidents for people. Those with a common cause are shown together. Pure. */
+/**
+ * Formats incidents, the occasions on which a leader lost its lock, as human-readable text. Incidents with a common cause share a
+ * paragraph. It does no I/O.
+ */
 import { describeLeaderlessTime, type LockLossIncident } from '../../../reports/diagnosis/incident.ts';
 import { describePartlyNamedLock } from '../../../reports/diagnosis/lock-names.ts';
 import { slowFailoverWarning } from '../../../reports/diagnosis/remedy/durations.ts';
@@ -7,14 +10,17 @@ import { createTextStyler, type TerminalTextStyle } from '../../../text/print/te
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
-/** LIMIT: a paragraph lists this many incidents, enough to see a pattern. `-o json` has all of them. */
+/** LIMIT: a paragraph lists at most this many losses of leadership, which is enough to see a pattern. `-o json` has all of them. */
 const linesMax = 8;
-/** LIMIT: nobody reads more paragraphs. With more groups than this, all incidents of one cause share a paragraph. */
+/**
+ * LIMIT: nobody reads more than this many paragraphs about lost leaders. If there would be more, all losses with the same kind of cause are
+ * merged into one paragraph.
+ */
 const paragraphsMax = 25;
 
 /**
- * One paragraph for each group of incidents: faults in the order of their latest incident, then the orderly handovers.
- * The incidents in `stepped` are printed with the steps of their remedy.
+ * Formats losses of leadership as one paragraph for each common cause: first the failures, ordered by their latest occurrence, then the
+ * voluntary handovers. The losses listed in `stepped` are printed with step-by-step advice.
  */
 export function formatLockLossesByCause(
   incidents: readonly LockLossIncident[],
@@ -26,7 +32,8 @@ export function formatLockLossesByCause(
   ];
   const orderOf = (group: readonly LockLossIncident[]): string => {
     const { cause, time = '', ledAgain } = group.at(-1) ?? {};
-    // `ledAgain` breaks ties, because a theft and the end of the thief's term may begin in the same second.
+    // The time at which the lock had a leader again breaks ties in the sort order, because a theft and the thief's own loss of the lock may
+    // fall into the same second.
     return `${Number(cause === 'Released')} ${time.slice(0, 'YYYY-MM-DDThh:mm:ss'.length)} ${ledAgain ?? 'later'}`;
   };
   const all = grouped(({ group }) => group);
@@ -36,14 +43,14 @@ export function formatLockLossesByCause(
     .map((group) => paragraphOf(group, colour, new Set(stepped)));
 }
 
-/** Formats the time of an incident; null if its log has no times. */
+/** Formats the time at which a leader lost its lock. Null if that loss comes from a log without timestamps. */
 export function formatTimeOfLockLoss(time: string): string | null {
   const ms = Date.parse(time);
   return isPlaceholderLogTimestamp(ms) ? null : formatRfc3339Seconds(ms);
 }
 
 function adviceLine({ cause, advice, remedy }: LockLossIncident): string {
-  // The advice ends with the summary of the remedy, which gets a line of its own.
+  // The advice text ends with a short description of the fix. That description is cut off here, because it is printed on a line of its own.
   const ofCause = advice.slice(0, advice.length - (remedy?.summary?.length ?? 0)).trimEnd();
   return `${cause === 'Unknown' ? 'To find out' : 'To change'}: ${ofCause}`;
 }
@@ -55,7 +62,10 @@ function summaryLines(remedy: LockLossIncident['remedy'], price = ''): readonly 
   ];
 }
 
-/** The whole remedy of each incident in `stepped`, or else only the recommended durations for the group's last incident. */
+/**
+ * Returns the advice for a group of leader losses: step-by-step instructions for the losses listed in `stepped`. If the group has none of
+ * those, it returns only the one-line advice for the latest loss, such as longer lease durations.
+ */
 function remedyLines(
   group: readonly LockLossIncident[],
   stepped: ReadonlySet<LockLossIncident>,
@@ -66,7 +76,7 @@ function remedyLines(
   return shown.flatMap(({ lock, remedy }) => [
     ...(hasOneLock ? [] : [`For ${describePartlyNamedLock(lock)}:`]),
     ...summaryLines(remedy),
-    // A command stands on lines of its own, so that it can be copied.
+    // A shell command in the advice is printed on lines of its own, so that users can copy it.
     ...(remedy?.steps ?? []).flatMap(({ text, command }, index) => [
       `${index + 1}. ${text}`,
       ...(command?.split('\n') ?? []).map((line) => `     ${line}`),
@@ -122,7 +132,7 @@ function paragraphOf(
   return [title, ...lines.map((line) => `  ${printable(line)}`)].join('\n');
 }
 
-/** The incidents as paragraphs for the report of another command than `diagnose`; empty if no leader was lost. */
+/** Returns the section about lost leaders and the causes, for the reports of `preflight` and `replay`. Empty if no leader was lost. */
 export function lostLeadersReportSection(
   incidents: readonly LockLossIncident[] = [],
   colour = false,

@@ -1,8 +1,10 @@
-/** The flags that `review` and `ui` share. */
+/**
+ * The flags that `lockwarden review` and `lockwarden ui` share, mainly those for reading rejections from the replicas' HTTP API (`--live`).
+ */
 import { Option } from 'commander';
 import type { CliCommand } from '../command.ts';
 
-/** Accepts `-A` for users who type it out of habit from kubectl. `review` and `ui` show all namespaces anyway. */
+/** Creates a `-A` flag without effect, for commands that show all namespaces anyway. It exists because kubectl users tend to type it. */
 export function allNamespacesFlag(): Option {
   return new Option('-A, --all-namespaces', 'all namespaces, which is the default').conflicts('namespace');
 }

@@ -1,4 +1,4 @@
-/** The columns of `lockwarden locks`. */
+/** The columns of the table that `lockwarden locks` prints. */
 import type { LockRef } from '../../../core/lock.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import { isPodGuessedAcrossNamespaces } from '../../inspect/cluster/pods/pod-index.ts';
@@ -12,7 +12,7 @@ import { clockOffsetCell, durationCell, emptyCell } from '../../../text/print/ce
 import type { Column } from '../../../text/print/table.ts';
 import { colourOfFinding } from './finding-text.ts';
 
-/** A change that a watch has seen: a lock as it is now, or which one was deleted. */
+/** One update that `lockwarden locks --watch` prints: a lock's current table row, or the name of a lock that was deleted. */
 export type ChangedOrDeletedLockRow = LockRow | (LockRef & { readonly deleted: true });
 
 const renewed: Column<LockRow> = ['RENEWED', ageCell];
@@ -23,11 +23,14 @@ const findings: Column<LockRow> = [
     findingsToPrintForLock(row)
       .map(({ code }) => code)
       .join(',') || emptyCell,
-  // The cell takes the colour of the first finding, which is the most severe.
+  // The FINDINGS cell takes the colour of the lock's first problem, which is its most severe.
   (row) => problemsOfLockRow(row).map(({ code }) => colourOfFinding(code))[0] ?? null,
 ];
 
-/** The narrow table shows the holder's pod name, which says more than its identity and is half as long. */
+/**
+ * The columns of the default table, without `-o wide`. HOLDER shows the name of the holder's pod if it is known, which says more than the
+ * holder identity and is half as long.
+ */
 const narrow: readonly Column<LockRow>[] = [['HOLDER', holderCell], renewed, protection, findings];
 
 const wide: readonly Column<LockRow>[] = [

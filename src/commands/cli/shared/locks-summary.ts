@@ -1,4 +1,7 @@
-/** The sentences around the table of `lockwarden locks`: the verdict, the causes of missing protection, and the next step. Pure. */
+/**
+ * Builds the sentences around the table of `lockwarden locks`: the headline, the reasons why locks are not protected, and what to do next.
+ * It does no I/O.
+ */
 import { describeLock } from '../../../core/lock.ts';
 import { describeProtectionGap, protectionGapGroupingKey } from '../../../enforcement/claims/gaps.ts';
 import {
@@ -12,14 +15,16 @@ import { rejectedCandidatesProblem } from '../../inspect/cluster/causes.ts';
 import { isAbandonedLock, problemsOfLockRow, type LockRow } from '../../inspect/cluster/rows/lock-rows.ts';
 import { isAddOnLockWithoutPolicy, type LockListing } from '../../inspect/locks/lock-listing.ts';
 
-/** Whether a lock is excluded by design, such as the Leases of nodes, of the control plane and of lockwarden itself. */
+/**
+ * Whether lockwarden leaves a lock unchecked by design, as it does with the Leases of nodes, of the control plane and of lockwarden itself.
+ */
 export function isLockExcludedByDesign(row: LockRow): boolean {
   return row.arePoliciesKnown && row.enforcement === null && row.hasLease && !isAddOnLockWithoutPolicy(row);
 }
 
 /**
- * Says that locks of add-ons are not protected. The policy for them is long, so only a list of `kube-system` prints it.
- * It is not indented, so that it can be copied.
+ * Returns the lines which say that the locks of add-ons in `kube-system` are not protected. The policy that would protect them is long, so
+ * it is printed only if the user lists that namespace. Its YAML is not indented, so that users can copy it.
  */
 export function excludedAddOnLocksAdvice(
   rows: readonly LockRow[],
@@ -68,14 +73,17 @@ function canBeStolen(row: LockRow): boolean {
   return isOpen && row.hasLease && !isLockExcludedByDesign(row);
 }
 
-/** Explains why the table says "protected" although the first line doubts it. Empty if the two agree. */
+/**
+ * Returns a note for the case that the table calls locks protected, while the headline reports a cluster-wide problem that may break the
+ * protection. Otherwise empty.
+ */
 export function uncertainProtectionNote({ rows, cause }: LockListing): string {
   return cause !== null && rows.some(({ protection }) => protection === 'Enforcing')
     ? 'PROTECTION shows what the settings would give. The first line says why that may not hold.'
     : '';
 }
 
-/** One line for the locks whose record has no lease duration; empty if there are none. */
+/** Returns a line which says that locks without a lease duration cannot be protected. Empty if no listed lock is of that kind. */
 export function durationlessLocksNote(rows: readonly LockRow[]): string {
   const leaseless = rows.filter(({ hasLease }) => !hasLease);
   if (leaseless.length === 0) return '';
@@ -84,30 +92,34 @@ export function durationlessLocksNote(rows: readonly LockRow[]): string {
   return `A lock without a lease${named} promises no time, so no setting can protect it.`;
 }
 
-/** One sentence per state. The rules that are not enforced differ with the kind of lock, but the cause is the same. */
+/**
+ * The explanations for locks whose rules only audit or only warn. The sentences name no rule, so that locks of different kinds can share
+ * one line.
+ */
 const mildStates: Readonly<Partial<Record<ProtectionState, string>>> = {
   AuditOnly: 'the rules are audit only, so a theft is recorded and not rejected',
   WarningOnly: 'the rules only warn, so a theft is not rejected',
 };
 
 /**
- * The sentence for a lock whose rules are not enforced.
- * A lock may also be warning only because of an exemption, or because it has no stamps, so the cause is checked.
+ * Returns the sentence for a lock that can be stolen because its rules only warn or audit. Undefined if thefts pass for another reason,
+ * such as an exempt user or missing managedFields timestamps.
  */
 function mildRulesOf({ protection, gaps }: LockRow): string | undefined {
   return protection !== null && gaps?.[0]?.cause === 'MildRule' ? mildStates[protection] : undefined;
 }
 
-/** One line for each cause for which a theft passes although lockwarden runs. */
+/** Returns one line for each reason why some of the listed locks can be stolen although lockwarden is running. */
 export function whyLocksCanBeStolenLines(
   rows: readonly LockRow[],
   nameOf: (row: LockRow) => string,
 ): readonly string[] {
   const gaps = rows.flatMap((row) =>
     (row.gaps ?? [])
-      // Only a lock's first gap is shown, which is the easiest theft. `explain` has the others.
+      // Only the easiest way to steal each lock is shown, which is the first in its list. `lockwarden explain` shows all ways.
       .slice(0, 1)
-      // Excluded locks and locks without a lease have lines of their own.
+      // Locks that lockwarden does not check, and locks without a lease duration, are skipped here because other lines of the report cover
+      // them.
       .filter(({ cause }) => cause !== 'NotGuarded' && cause !== 'Untimed')
       .map((gap) => {
         const mild = mildRulesOf(row);
@@ -134,7 +146,7 @@ export function nextStepAdviceForLocks({
 }: Pick<LockListing, 'rows' | 'state' | 'cause' | 'lockedOut' | 'namespace'>): string {
   const noLeader = rejectedCandidatesProblem({ lockedOut });
   if (noLeader !== null) return uncapitalised(noLeader.remedy);
-  // `untimed` needs no next step, because nothing that the reader can do gives such a lock a lease.
+  // The problem `untimed`, a lock without a lease duration or renew time, gets no advice, because no setting can protect such a lock.
   const problems = rows.flatMap(problemsOfLockRow).filter(({ code }) => code !== 'untimed');
   const isBroken = state === 'Down' || state === 'Elsewhere';
   if (!isBroken && problems.some(({ code }) => ['expired', 'restarts', 'flapping'].includes(code)))
@@ -157,12 +169,15 @@ export function nextStepAdviceForLocks({
 function stepWithoutProblem(rows: readonly LockRow[], namespace: string | null): string {
   if (rows.some(isAbandonedLock))
     return `${diagnoseCommand(namespace)} shows whether a pod fails to take an abandoned lock.`;
-  // Excluded locks do not count, because every cluster has those of its nodes and of its control plane.
+  // A cluster with only the Leases of nodes and of the control plane is treated as having no locks, because every cluster has those.
   const hasNoLock = namespace === null && rows.every(isLockExcludedByDesign);
   return hasNoLock ? adviceWhenNoLockFound(namespace) : 'nothing needs to be done.';
 }
 
-/** The next step if no lock was found. A program that lacks the permission to create its lock shows that only in its own log. */
+/**
+ * Returns the advice for a user who sees no locks: run `lockwarden diagnose`. A program that lacks the permission to create its lock
+ * reports that only in its own log.
+ */
 export function adviceWhenNoLockFound(namespace: string | null): string {
   return `if you miss a lock, ${diagnoseCommand(namespace)} finds the pods that fail to create one.`;
 }

@@ -1,4 +1,4 @@
-/** Prints the locks of `lockwarden locks`. */
+/** Prints the output of `lockwarden locks` as a table, JSON, YAML or a list of names. */
 import { describeLock } from '../../../core/lock.ts';
 import { releaseCommandLine } from '../../../core/message.ts';
 import { addOnNamespace, kubeSystemWebhookWarning } from '../../../policy/add-ons.ts';
@@ -44,14 +44,17 @@ import {
 } from './locks-summary.ts';
 
 export interface LocksPrinterOptions {
-  /** `wide` has more columns, `name` prints `lease/NAME`. */
+  /** The output format of `-o`. `wide` is a table with more columns, and `name` prints only `lease/NAME` for each lock. */
   readonly output: 'table' | 'wide' | 'json' | 'yaml' | 'name';
   readonly sortBy: 'name' | 'age' | 'lease' | 'changes' | 'findings';
   readonly allNamespaces: boolean;
   readonly watch: boolean;
 }
 
-/** The sort keys of `--sort-by`. The lowest rank comes first, and rows with the same rank stay in the order of their names. */
+/**
+ * For each value of `--sort-by`, a function that ranks a lock. The lowest rank is printed first, and locks of the same rank stay sorted by
+ * name.
+ */
 const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => number>> = {
   name: () => 0,
   age: ({ renewedAgoMs }) => -(renewedAgoMs?.min ?? -1),
@@ -60,7 +63,7 @@ const ranks: Readonly<Record<LocksPrinterOptions['sortBy'], (row: LockRow) => nu
   findings: (row) => -problemsOfLockRow(row).length,
 };
 
-/** Prints all locks, and then the changes in the same columns. */
+/** Prints the list of locks and then, with `--watch`, each changed lock in the same columns. */
 export class LocksPrinter {
   readonly #options: LocksPrinterOptions;
   readonly #io: CommandIo;
@@ -112,21 +115,23 @@ export class LocksPrinter {
     if (isText) stdout.write(this.#report(shown));
     else this.printChanges(locks);
     this.#printedRows = byLock(locks);
-    // A lock that nobody can take may have no row, because it was deleted or could never be created.
+    // The table can be empty although there is a problem to report: a lock that no candidate is able to take has no row if its object was
+    // deleted or could never be created.
     const hasOnlyLockouts = isTable && !isText && lockedOut.length > 0;
     if (hasOnlyLockouts) stdout.write(`${printable(locksTableHeadline(listing))}\n`);
     else if (locks.length === 0)
       stderr.write(namespace === null ? 'No locks found\n' : `No locks found in ${namespace} namespace.\n`);
     if (isTable && !isText) for (const line of unmatchedLines(listing)) stdout.write(`${line}\n`);
     this.printLimits(limits);
-    // The next step is printed last, so that on a terminal it follows the limits.
+    // The advice on what to do next is printed last, so that on a terminal it follows the warnings about data that could not be read.
     if ((isText || hasOnlyLockouts) && !watch)
       stdout.write(`Next: ${printable(nextStepAdviceForLocks(shown))}\n`);
-    // Standard error is used because scripts take an empty standard output for an empty list, as with kubectl.
+    // If there are no locks, the advice goes to standard error, because scripts take an empty standard output for an empty list, as with
+    // kubectl.
     else if (isTable && !watch) stderr.write(`Next: ${adviceWhenNoLockFound(namespace)}\n`);
   }
 
-  /** Prints the rows that changed since they were last printed. */
+  /** Prints the locks that have changed or were deleted since the last output, for `--watch`. */
   printChanges(rows: readonly LockRow[]): void {
     const current = byLock(rows);
     const changed = rows.filter((row) => hasChanged(row, this.#printedRows.get(describeLock(row))));
@@ -142,7 +147,10 @@ export class LocksPrinter {
     this.#printedRows = current;
   }
 
-  /** Prints what could not be seen or checked, each limit only once. */
+  /**
+   * Warns on standard error about data that could not be read from the cluster, for example for lack of permission. Each warning is printed
+   * only once.
+   */
   printLimits(limits: readonly UnreadData[]): void {
     const unprinted = limits.filter((each) => !this.#printedLimits.has(describeUnreadData(each)));
     for (const line of unreadDataWarningLines(unprinted))
@@ -155,7 +163,7 @@ export class LocksPrinter {
     return rows.toSorted((a, b) => rank(a) - rank(b));
   }
 
-  /** Formats a change. In a table, the row is followed by a sentence about each new finding. */
+  /** Formats one changed or deleted lock for `--watch`. In a table, the lock's row is followed by a sentence about each new problem. */
   #format(change: ChangedOrDeletedLockRow): string {
     const { output } = this.#options;
     if (output === 'json' || output === 'yaml') return formatJsonOrYamlStreamItem(change, output);
@@ -177,13 +185,13 @@ export class LocksPrinter {
     const nameOf = allNamespaces ? describeLock : lockKindSlashName;
     const isQuiet = (row: LockRow): boolean =>
       isLockExcludedByDesign(row) && findingsToPrintForLock(row).length === 0;
-    // Excluded locks are not folded into one line in kube-system, because a user who asks for that namespace wants to
-    // see them.
+    // Locks that lockwarden does not check are normally collapsed into one line. They stay in the table if the user lists kube-system,
+    // because such a user wants to see them.
     const isFolded =
       output !== 'wide' && namespace !== addOnNamespace && (allNamespaces || !rows.every(isQuiet));
     const named = rows.map((row) => ({ name: nameOf(row), findings: findingsToPrintForLock(row) }));
-    // `release` is suggested if the holder's pod is gone: a candidate has to wait until the lease expires, but a person
-    // need not.
+    // The report suggests `lockwarden release` if a holder's pod is gone, because an administrator can free the lock at once, while
+    // candidates must wait until the lease expires.
     const releasable = rows
       .filter((row) => row.lease !== 'expired' && row.leaseless === null && codesOf(row).includes('pod-gone'))
       .map((row) => `${nameOf(row)}: if its holder is dead, ${releaseCommandLine(row)}`);
@@ -223,7 +231,10 @@ function byLock(rows: readonly LockRow[]): ReadonlyMap<string, LockRow> {
   return new Map(rows.map((row) => [describeLock(row), row]));
 }
 
-/** Whether a row needs to be printed again. Renewals do not count, nor does an expiry that is too recent to be a finding. */
+/**
+ * Whether `--watch` must print a lock again: its holder, pod, lease duration, policies, protection or problems have changed. A renewal is
+ * no change, nor is an expiry that is too recent to count as a problem.
+ */
 function hasChanged(row: LockRow, before: LockRow | undefined): boolean {
   const keys = [
     'holder',

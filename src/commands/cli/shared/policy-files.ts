@@ -7,14 +7,14 @@ import { readManifests, type SourceFile } from '../../../text/input/manifests.ts
 import { textAt } from '../../../core/locks/json.ts';
 
 /**
- * Recognises policy files in a folder by `apiVersion` or `kind`. Either is enough, because the other may be misspelled. A
- * CustomResourceDefinition also contains the kind, but indented further.
+ * Recognises a lockwarden policy in a file's text by its `apiVersion` or its `kind`. Either is enough, because the other may be misspelled.
+ * A deeply indented `kind` does not match, because the policies' CustomResourceDefinition has one too.
  */
 const policyPattern =
   /\bapiVersion["']?\s*:\s*["']?lockwarden\.dev\/|(?:^(?:- | {2})?|["'])kind["']?\s*:\s*["']?(?:Cluster)?LockPolicy\b/m;
 
 /**
- * Reads the given paths without duplicates. A folder yields its policy files, and `-` is standard input.
+ * Reads the policy files at the given paths, each file once. A folder is searched for policy files, and `-` is standard input.
  *
  * @throws LockwardenError `UsageInvalid` for a file that cannot be read
  */
@@ -24,7 +24,7 @@ export async function readPolicyFilesAndFolders(
 ): Promise<SourceFile[]> {
   const files: SourceFile[] = [];
   for (const path of paths) {
-    // If `stat` fails, `readText` reports why.
+    // An error of `stat` is ignored here, because reading the file then fails with a better message.
     const stats = path === '-' ? null : await stat(path).catch(() => null);
     if (stats?.isDirectory() === true) files.push(...(await filesIn(path, stdin)));
     else files.push({ name: path === '-' ? '<standard input>' : path, text: await readText(path, stdin) });
@@ -32,12 +32,12 @@ export async function readPolicyFilesAndFolders(
   return [...new Map(files.map((file) => [file.name, file])).values()];
 }
 
-/** Matches the kinds that commands read, in upper or lower case. */
+/** Matches the kinds of object that commands read from policy folders: policies, fences and Namespaces, in upper or lower case. */
 const kindPattern = /^(?:Namespace|(?:Cluster)?Lock(?:Policy|Fence))$/i;
 
 /**
- * Whether a file in a folder has policies, fences or Namespaces.
- * Other files may be anything, so a file with errors counts only if it is plainly meant as one of these.
+ * Whether a file in a policy folder contains policies, fences or Namespaces. The folder may hold unrelated files, so a file with syntax
+ * errors counts only if its text plainly names one of those kinds.
  */
 function isOfInterest(file: SourceFile): boolean {
   if (policyPattern.test(file.text)) return true;
@@ -47,7 +47,10 @@ function isOfInterest(file: SourceFile): boolean {
   return read.manifests.some(({ value }) => kindPattern.test(textAt(value, 'kind')));
 }
 
-/** The files of a folder that hold policies, fences or Namespaces; not its policy tests, which `lockwarden test` reads. */
+/**
+ * Reads the files below a folder that contain policies, fences or Namespaces. Files with policy tests are skipped, because only `lockwarden
+ * test` reads them.
+ */
 async function filesIn(folder: string, stdin: StandardInput): Promise<readonly SourceFile[]> {
   const exclude = (name: string): boolean => name === 'node_modules';
   const files: SourceFile[] = [];

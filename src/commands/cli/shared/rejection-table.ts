@@ -1,4 +1,4 @@
-/** Prints rejections as a table, JSON, YAML or CSV. Pure. */
+/** Formats logged rejections of writes to locks as a table, JSON, YAML or CSV, without any I/O. */
 import { lockNameInLogRecord } from '../../../reports/diagnosis/judged-writes.ts';
 import { formatJsonOrYamlStreamItem } from '../../../text/print/data.ts';
 import { formatRfc3339Seconds } from '../../../text/print/words.ts';
@@ -17,13 +17,13 @@ export type RejectionOutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'csv';
 
 export interface TableLayout {
   readonly colour: boolean;
-  /** The width of the terminal; null for the wide table. */
+  /** The number of terminal columns that the table must fit into. Null for `-o wide`, which prints all columns in full. */
   readonly width: number | null;
 }
 
 type SizedColumn = readonly [title: string, cell: (rejection: LoggedViolation) => string, width: number];
 
-/** The columns of the table. Each number is the column's fixed width with `--follow`. */
+/** The default columns of the table of rejections. The number in each entry is the column's fixed width in `--follow` mode. */
 const table: readonly SizedColumn[] = [
   ['TIME', ({ atMs }) => formatRfc3339Seconds(atMs), 20],
   ['LOCK', ({ record }) => lockNameInLogRecord(record), 22],
@@ -47,14 +47,17 @@ const wide: readonly SizedColumn[] = [
   ['UID', ({ record }) => record.reviewUid || emptyCell, 36],
 ];
 
-/** A narrow terminal omits the columns of the holders, because the pod that wrote matters most. */
+/**
+ * The columns of the table of rejections on a narrow terminal. The current and the would-be holder are omitted, because the pod that sent
+ * the write matters most.
+ */
 const narrow = table.filter(([title]) => !title.endsWith('HOLDER'));
 
 export function rejectionsCsv(rejections: readonly LoggedViolation[]): string {
   return csvHeader + rejections.map(csvRow).join('');
 }
 
-/** The table alone, without a final newline. */
+/** Formats rejections as a table that fits the terminal, without the text around it and without a final newline. */
 export function rejectionTable(rows: readonly LoggedViolation[], { colour, width }: TableLayout): string {
   const print = (columns: readonly SizedColumn[], options: TableOptions): string => {
     const styled = columns.map(([title, cell]): Column<LoggedViolation> =>
@@ -71,7 +74,10 @@ export function rejectionTable(rows: readonly LoggedViolation[], { colour, width
   return print(columns, { colour, fit: { width, shorten: ['LOCK', 'WHO'] } });
 }
 
-/** Shorter columns, which leave room for the lock and the writer. The period above the table has the whole date. */
+/**
+ * Returns the most compact columns for the table of rejections: times without the full date, which the report states elsewhere, and no
+ * COUNT if every count is 1. That leaves room for the lock and the writer.
+ */
 function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   const days = new Set(rows.map(({ atMs }) => formatRfc3339Seconds(atMs).slice(0, 'YYYY-MM-DD'.length)));
   const from = (days.size === 1 ? 'YYYY-MM-DDT' : 'YYYY-').length;
@@ -80,7 +86,10 @@ function tight(rows: readonly LoggedViolation[]): readonly SizedColumn[] {
   return [time, ...narrow.filter(([title]) => title !== 'TIME' && (hasRepeats || title !== 'COUNT'))];
 }
 
-/** The printer for `--follow`. Its columns have fixed widths, because the header is printed before any row is known. */
+/**
+ * Returns the header and a row formatter for streaming rejections with `--follow`. The columns have fixed widths, because the header is
+ * printed before any row is known.
+ */
 export function rejectionPrinterForFollow(
   format: RejectionOutputFormat,
   colour: boolean,
@@ -105,7 +114,7 @@ export function colourOfRejectionOutcome({ record }: Pick<LoggedViolation, 'reco
   return outcomeColorByEnforcement[record.enforcement];
 }
 
-/** Formats a range of durations, such as `1s..2s` or `>=1s`. */
+/** Formats the lower and upper bound of a duration for a table cell, such as `1s..2s`, or `>=1s` if there is no upper bound. */
 export function durationRangeCell(min: number | null, max: number | null): string {
   if (min === null) return emptyCell;
   const [from, to] = [durationCell(min), durationCell(max)];
@@ -124,7 +133,8 @@ function csvRow({ record }: Pick<LoggedViolation, 'record'>): string {
 }
 
 /**
- * Spreadsheets treat cells that start with certain characters as formulas, so these get an apostrophe. Only text is quoted.
+ * Formats one CSV cell, and quotes it if it is text. Text that a spreadsheet would run as a formula, such as `=…`, gets a leading
+ * apostrophe.
  * SOURCE: https://owasp.org/www-community/attacks/CSV_Injection
  */
 function csvCell(value: unknown): string {

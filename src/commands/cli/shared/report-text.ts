@@ -1,7 +1,7 @@
-/** The parts that the tables of `replay` and `preflight` have in common. */
+/** Helpers for formatting text that the reports of `lockwarden replay`, `lockwarden preflight` and other commands share. */
 import { countWithNoun, formatRfc3339Seconds } from '../../../text/print/words.ts';
 
-/** Joins the paragraphs that are not empty, with a final newline. */
+/** Joins the paragraphs of a report with blank lines and a final newline, and skips empty paragraphs. */
 export function joinParagraphs(texts: readonly string[]): string {
   return texts.flatMap((text) => (text === '' ? [] : `${text.trimEnd()}\n`)).join('\n');
 }

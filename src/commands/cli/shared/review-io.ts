@@ -7,13 +7,16 @@ import { parseDurationToMs } from '../../../policy/duration.ts';
 import { printable } from '../../../text/print/text.ts';
 import { processIo, type CommandIo } from '../io.ts';
 
-/** Selects the logs or replicas to read. flags.ts describes each option. */
+/**
+ * The flags that choose where `lockwarden review` reads rejections: log files, pod logs, or the replicas' HTTP API. The help texts in
+ * review/flags.ts describe each flag.
+ */
 export interface ReviewCommandSourceFlags extends Omit<LogSourceOptions, 'sinceMs'> {
   readonly since?: string;
 }
 
 export interface ReviewCommandIo extends Omit<CommandIo, 'stdin'> {
-  /** Ends early when `signal` aborts. */
+  /** Streams standard input, and ends the stream early when `signal` aborts. */
   readonly stdin: (signal: AbortSignal) => AsyncIterable<Buffer>;
   readonly stdinIsTerminal: boolean;
 }
@@ -30,10 +33,13 @@ async function* readStdin(signal: AbortSignal): AsyncGenerator<Buffer, void, voi
   }
 }
 
-/** LIMIT: `--since` is at most a year. No log is kept for longer, and the API server takes whole seconds in 64 bits. */
+/**
+ * LIMIT: `--since` is at most a year, because no log is kept for longer, and because the value must fit the 64-bit `sinceSeconds` of a pod
+ * log request.
+ */
 const sinceMsMax = 366 * 24 * 3_600_000;
 
-/** `--since` in milliseconds, or null if it was not given. */
+/** Parses the duration of `--since` into milliseconds. Null if the flag was not given. */
 export function parseSince(text: string | undefined): number | null {
   if (text === undefined) return null;
   const days = /^(\d{1,3})d$/.exec(text)?.[1];
@@ -42,14 +48,20 @@ export function parseSince(text: string | undefined): number | null {
   throw usageError(`--since does not take \`${text}\`: give a duration such as 30m, 12h or 7d`);
 }
 
-/** @throws LockwardenError for an invalid namespace or duration */
+/**
+ * Validates the flags that choose which of lockwarden's logs to read. @throws LockwardenError for an invalid namespace or `--since`
+ * duration
+ */
 export function logSourcesFromFlags({ since, ...options }: ReviewCommandSourceFlags): LogSourceOptions {
   const namespace = options.namespace === undefined ? undefined : parseNamespace(options.namespace);
   const lockwardenNamespace = parseNamespace(options.lockwardenNamespace);
   return { ...options, namespace, lockwardenNamespace, sinceMs: parseSince(since) };
 }
 
-/** Caveats go to standard error, so that they are seen with every output format. */
+/**
+ * Returns the I/O functions for reading lockwarden's logs. Warnings about incomplete logs go to standard error, so that users see them with
+ * every output format.
+ */
 export function ioForReadingLogSources(io: ReviewCommandIo): LogReaderIo {
   return { ...io, onCaveat: (sentence) => io.stderr.write(`lockwarden: ${printable(sentence)}\n`) };
 }

@@ -1,4 +1,4 @@
-/** Explains one rejection to an on-call engineer, from its record and the other log entries about the lock. Pure. */
+/** Explains one rejected write to an on-call engineer, from its log entry and the other log entries about the same lock. It does no I/O. */
 import { sharedIdentityRemedy } from '../../../reports/records/shared-identity.ts';
 import { textAt } from '../../../core/locks/json.ts';
 import { quoteUntrustedText, formatDurationInSeconds } from '../../../core/message.ts';
@@ -25,7 +25,10 @@ import {
 import { withoutFailedLockCreations } from '../../inspect/logs/sightings.ts';
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 
-/** The output of `review show -o json`. */
+/**
+ * The explanation of one rejected write: a headline, titled sections, and the log entry itself. `lockwarden review show -o json` prints
+ * this object.
+ */
 export interface RejectionExplanation {
   readonly headline: string;
   readonly chapters: readonly Chapter[];
@@ -35,11 +38,11 @@ export interface RejectionExplanation {
 interface Chapter {
   readonly title: string;
   readonly sentences: readonly string[];
-  /** Commands to copy. */
+  /** Shell commands for the user to copy, which are printed below the section's text. */
   readonly lines?: readonly string[];
 }
 
-/** Builds the explanation of a rejection. All `entries` must be about the lock of that rejection. */
+/** Builds the explanation of a rejected write. `entries` are the surrounding log entries, which must all be about the same lock. */
 export function explainRejection(
   rejection: LoggedViolation,
   entries: readonly LockLogEntry[],
@@ -193,7 +196,7 @@ function* frequency(rejection: LoggedViolation, { rejections }: LockTimeline): I
     yield `This lock had ${countWithNoun(countViolatingWrites(others), 'other violation')}: ${otherReasons.join(', ')}.`;
 }
 
-/** Advice for reasons that depend on a field of the policy. */
+/** Advice for each rejection reason that a specific policy field causes, such as `leaseDuration` or `conditions`. */
 const fieldAdvice = {
   LeaseDurationOutOfBounds:
     '`leaseDuration` of the policy bounds the lease: widen it, or have the client keep to it.',
@@ -205,7 +208,10 @@ const fieldAdvice = {
     'lockwarden could not check the write in time, or an expression failed: look at its log and its load first.',
 };
 
-/** Rejections after which somebody may want to free the lock. */
+/**
+ * The rejection reasons for which the explanation suggests `lockwarden release`, because the writer may have tried to replace a dead
+ * holder.
+ */
 const releasable = ['PrematureTakeover', 'ForeignRelease'];
 const thefts = ['PrematureTakeover', 'PrematureRecreation'];
 

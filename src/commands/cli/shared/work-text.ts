@@ -1,14 +1,20 @@
-/** Prints for people whether two pods worked at once. Pure. */
+/**
+ * Formats the part of the `lockwarden diagnose` report that says whether two pods acted as leader at the same time, judged by their API
+ * writes. It does no I/O.
+ */
 import type { ConcurrentPodWritesReport } from '../../../reports/diagnosis/work/concurrent-work.ts';
 import type { SplitBrainWritesReport } from '../../inspect/diagnose/work.ts';
 import { createTextStyler } from '../../../text/print/terminal.ts';
 import { printable } from '../../../text/print/text.ts';
 import { countWithNoun, formatRfc3339Seconds, joinAsEnglishList } from '../../../text/print/words.ts';
 
-/** LIMIT: a few paragraphs and resources are enough to see a pattern. `-o json` has all of them. */
+/**
+ * LIMIT: the report shows at most this many cases of pods that worked at the same time, and names at most this many resource types. That is
+ * enough to see a pattern, and `-o json` has all of them.
+ */
 const [paragraphsMax, resourcesMax] = [10, 5];
 
-/** The sentence that reports pods which worked at once; empty if none did. */
+/** Returns the headline that counts the cases in which two candidate pods wrote to the API at the same time. Empty if there were none. */
 export function concurrentPodWorkHeadline(
   cases: readonly ConcurrentPodWritesReport[],
   scope: string,
@@ -27,8 +33,8 @@ export function concurrentPodWorkHeadline(
 }
 
 /**
- * A paragraph for each case of concurrent work, those with two leaders first.
- * Without cases, it says which writes were compared.
+ * Returns a paragraph for each case in which two candidate pods worked at the same time, certain split brains first. If there is no case,
+ * the paragraph says which writes of the audit log were compared.
  */
 export function concurrentPodWorkParagraphs(
   work: SplitBrainWritesReport | null,

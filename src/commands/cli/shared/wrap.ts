@@ -1,4 +1,6 @@
-/** Breaks a text into lines at its spaces. A word or a `quoted command` stays whole, so that it can be copied. */
+/**
+ * Wraps a text at its spaces into lines of `width` characters. A word or a command in backticks is never split, so that users can copy it.
+ */
 export function wrapText(text: string, width: number): readonly string[] {
   const lines: string[] = [];
   let [line, word] = ['', ''];

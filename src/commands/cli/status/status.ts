@@ -1,4 +1,4 @@
-/** `lockwarden status`: whether a cluster is protected, and what is wrong. It stores nothing. */
+/** `lockwarden status`: reports whether a cluster's locks are protected, and what is wrong. It changes nothing in the cluster. */
 import { contextNamespace } from '../../../api-server/login/kubeconfig.ts';
 import { parseNamespace } from '../../../replica/config.ts';
 import { formatAsJsonOrYaml, type DataFormat } from '../../../text/print/data.ts';
@@ -13,17 +13,20 @@ import { statusTable } from './table.ts';
 import { detectTeamNamespaceScope, printTeamNamespaceStatus } from './team.ts';
 
 export interface StatusOptions extends KubeconfigFlags {
-  /** lockwarden's own namespace, or that of a team. */
+  /**
+   * `-n`: the namespace in which lockwarden is installed. If it names another namespace, the command shows the locks of that namespace
+   * instead.
+   */
   readonly namespace: string;
   readonly output: 'table' | DataFormat;
-  /** Wait until an API server calls lockwarden and, with `enforcing`, until thefts are rejected. */
+  /** `--wait`: whether to wait until an API server calls the webhook and, with `--enforcing`, until thefts are rejected. */
   readonly wait: boolean;
-  /** Fail unless thefts are rejected. */
+  /** `--enforcing`: whether the command fails if lockwarden only audits thefts or warns about them, instead of rejecting them. */
   readonly enforcing?: boolean;
   readonly timeout: string;
 }
 
-/** Prints the status. Resolves to the exit code: 0 if lockwarden works as it is configured, else 1. */
+/** Prints whether the cluster's locks are protected. Resolves to the exit code: 0 if lockwarden works as it is configured, else 1. */
 export async function runStatusCommand(options: StatusOptions, io: CommandIo = processIo()): Promise<number> {
   const { output, enforcing = false } = options;
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
@@ -38,7 +41,8 @@ export async function runStatusCommand(options: StatusOptions, io: CommandIo = p
       );
     }
     const report = await readStatusReport(scope, contextNamespace(config));
-    // Scripts check an installation with these flags, so with them `-n` always names lockwarden's namespace, not a team's.
+    // Scripts check an installation with `--wait`, `--enforcing` or JSON or YAML output. So with those flags, `-n` always means
+    // lockwarden's own namespace, and never switches to listing a team's locks.
     const isForScript = output !== 'table' || options.wait || enforcing;
     const team = isForScript ? null : await detectTeamNamespaceScope(report, scope, io);
     if (team !== null) return printTeamNamespaceStatus(team, io);

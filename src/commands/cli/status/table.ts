@@ -1,4 +1,4 @@
-/** Prints the status of a cluster: the verdict, one topic after another, and the next step. Pure. */
+/** Formats the report of `lockwarden status` as text: a headline, a section for each topic, and what to do next. It does no I/O. */
 import { parseLockRef } from '../../../core/lock.ts';
 import { formatTimeSpan } from '../../../core/span.ts';
 import { describeFailure } from '../../../enforcement/claims/failures.ts';
@@ -19,12 +19,18 @@ import type { ClusterStatus, StatusReport } from '../../inspect/status/report.ts
 import { fenceAdviceForSplitBrain } from '../shared/finding-text.ts';
 import { wrapText } from '../shared/wrap.ts';
 
-/** A title, its paragraphs and their colour. A topic without paragraphs is left out. */
+/** One section of the status report: its title, its paragraphs and their colour. A section without paragraphs is not printed. */
 type Topic = readonly [title: string, texts: readonly string[], style?: TerminalTextStyle | undefined];
 
-/** LIMIT: messages are cut to this length, because they include the holder's identity, which can be arbitrarily long. */
+/**
+ * LIMIT: messages in the status report are cut to this many characters, because they may include a holder identity, which can be
+ * arbitrarily long.
+ */
 const textMax = 900;
-/** LIMIT: a longer list would push the verdict off the screen. `-o json` has all entries. */
+/**
+ * LIMIT: each list in the status report shows at most this many items, because a longer list would push the headline off the screen. `-o
+ * json` has all items.
+ */
 const listedMax = 5;
 const titleWidth = 'Certificates  '.length;
 
@@ -55,7 +61,10 @@ export function statusTable(status: StatusReport, colour: boolean, width: number
   return [paint(styles[tone], printable(headline)), '', ...lines, '', printable(next), ''].join('\n');
 }
 
-/** The topics of the report. If one cause explains everything else, it is reported alone. */
+/**
+ * Returns the sections of the status report. If one cause explains everything else, for example that lockwarden is not installed, most
+ * sections are left out.
+ */
 function topicsOf(status: StatusReport): readonly Topic[] {
   const { state, protection, lockedOut, certificates, summary } = status;
   const cause: Topic = ['Cause', state === 'Running' || state === 'Unread' ? [] : [protection.sentence]];
@@ -111,7 +120,10 @@ function problemLines({ locks, namespace }: ClusterStatus): readonly string[] {
     .map(({ lock, message }) => `${lock}: ${message}`);
 }
 
-/** Lists the failures of replicas. They usually fail alike, because they share their permissions and their namespace. */
+/**
+ * Lists the tasks that fail in lockwarden's replicas, with one line for all replicas that have the same failure. Replicas usually fail
+ * alike, because they share their permissions and their namespace.
+ */
 function failureLines({ failures }: ClusterStatus): readonly string[] {
   return [...Map.groupBy(failures, describeFailure)].map(
     ([text, all]) => `${all.map(({ replica }) => replica).join(', ')} ${text}`,
@@ -140,9 +152,11 @@ function webhookLines({
   switch: standIn,
   apiServers,
 }: ClusterStatus): readonly string[] {
-  // In states other than `Suspended`, the first line already says that no replica answers.
+  // That no replica answers is mentioned here only while lockwarden is suspended. In all other states, the report's headline already says
+  // so.
   if (!called) return state === 'Suspended' ? ['no replica answers'] : [];
-  // If a fault of an API server lets thefts pass, the heartbeat's age means nothing: it is released, or follows another clock.
+  // The age of lockwarden's heartbeat Lease normally tells when an API server last called the webhook. It is omitted if a faulty API server
+  // lets thefts pass, because that Lease is then released, or dated by another clock.
   if (faultLetsTheftsPass(apiServers?.gap ?? null)) return [];
   const age = lastProof === null ? 'just now' : `${formatTimeSpan(Math.max(0, lastProof.ageMs))} ago`;
   return standIn === 'Awake'
@@ -178,7 +192,7 @@ function addOnLine(locks: readonly string[]): string {
 }
 
 function exposureLines({ protection: { exposed, remedy, isCertain } }: ClusterStatus): readonly string[] {
-  // Locks that only audit or warn are omitted if the headline has already said that the default does not enforce.
+  // Locks whose rules only audit or warn are not listed if the report's headline has already said that enforcement is off by default.
   const shown = exposed.filter(({ cause }) => isCertain && (remedy === null || cause !== 'MildRule'));
   return shown.map(({ locks: [first = '', ...others], thief, why, cause }) => {
     const because = cause === 'ReplicaFails' ? 'of that failure' : why;

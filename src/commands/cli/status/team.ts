@@ -1,4 +1,4 @@
-/** `lockwarden status -n TEAM`, for a namespace that is not lockwarden's: a team wants to know whether its own locks are protected. */
+/** `lockwarden status -n TEAM` for a namespace other than lockwarden's: shows a team whether the locks in its namespace are protected. */
 import { parseNamespace } from '../../../replica/config.ts';
 import { printable } from '../../../text/print/text.ts';
 import { findOwnNamespace } from '../../inspect/cluster/own-namespace.ts';
@@ -13,8 +13,8 @@ import { LocksPrinter } from '../shared/locks-table.ts';
 type TeamScope = ClientAndNamespaces & { readonly namespace: string };
 
 /**
- * The scope of a team, if `-n` names an ordinary namespace in which `report` has looked for lockwarden.
- * Null if the user may have meant an installation: a second one, or one whose name is mistyped.
+ * Decides whether `status -n` names a team's namespace instead of lockwarden's, and returns the settings for reading that team's locks.
+ * Null if the user may have meant an installation of lockwarden: a second one, or one whose namespace is mistyped.
  */
 export async function detectTeamNamespaceScope(
   report: StatusReport,
@@ -23,14 +23,18 @@ export async function detectTeamNamespaceScope(
 ): Promise<TeamScope | null> {
   const { state, installations, namespace } = report;
   if (state !== 'Elsewhere' || installations !== undefined) return null;
-  // The variable and the default are needed because a tenant may lack the permission to find lockwarden's namespace.
+  // `LOCKWARDEN_NAMESPACE` and the default namespace are used besides the lookup, because a tenant may lack the permission to find out
+  // where lockwarden is installed.
   const found = io.env['LOCKWARDEN_NAMESPACE'] ?? (await findOwnNamespace(scope.client));
   const ownNamespace = parseNamespace(found ?? defaultLockwardenNamespace);
   if (ownNamespace === namespace || (await isNamespaceMissing(scope.client, namespace))) return null;
   return { ...scope, namespace, ownNamespace };
 }
 
-/** Prints the team's locks as `lockwarden locks` does. Resolves to the exit code of `status`, without the faults of other teams. */
+/**
+ * Prints the locks of a team's namespace as `lockwarden locks` does. Resolves to the exit code: 1 if lockwarden does not work or nobody can
+ * take one of those locks, else 0. Problems in other teams' namespaces do not count.
+ */
 export async function printTeamNamespaceStatus(scope: TeamScope, io: CommandIo): Promise<number> {
   const { namespace, ownNamespace } = scope;
   const listing = lockListingOf((await readClusterSnapshot(scope)).snapshot, namespace);

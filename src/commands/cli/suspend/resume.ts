@@ -1,4 +1,4 @@
-/** `lockwarden resume`: deletes the suspension, and waits until protection is proven again. */
+/** `lockwarden resume`: undoes `lockwarden suspend`, and waits until dry-run writes show that locks are protected again. */
 import { parseNamespace } from '../../../replica/config.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
 import { readStatusReport } from '../../inspect/status/read-status.ts';
@@ -9,14 +9,17 @@ import { processIo, type CommandIo } from '../io.ts';
 import { parseTimeoutFlagMs, waitUntil } from '../wait.ts';
 
 export interface ResumeOptions extends KubeconfigFlags {
-  /** lockwarden's own namespace. */
+  /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
   readonly timeout: string;
 }
 
 const lineMax = 1_024;
 
-/** Resolves to the exit code: 0 once protection is proven, 1 if that takes longer than the timeout. */
+/**
+ * Turns lockwarden's rejections back on. Resolves to the exit code: 0 once dry-run writes show that locks are protected, 1 if that takes
+ * longer than `--timeout` or lockwarden is not installed.
+ */
 export async function runResumeCommand(options: ResumeOptions, io: CommandIo = processIo()): Promise<number> {
   const timeoutMs = parseTimeoutFlagMs(options.timeout);
   const namespace = parseNamespace(options.namespace);

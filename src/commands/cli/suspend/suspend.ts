@@ -1,4 +1,7 @@
-/** `lockwarden suspend`: stores a suspension, and checks that nothing rejects any more. */
+/**
+ * `lockwarden suspend`: turns off all of lockwarden's rejections in an emergency, and checks with dry-run writes that nothing is rejected
+ * any more.
+ */
 import { parseNamespace } from '../../../replica/config.ts';
 import { usageError } from '../../../runtime/errors.ts';
 import { kubeconfigOf, withKubeClient, type KubeconfigFlags } from '../../inspect/cluster/connect.ts';
@@ -14,17 +17,19 @@ import { countWithNoun } from '../../../text/print/words.ts';
 import { exitCodeForFindings, processIo, type CommandIo } from '../io.ts';
 
 export interface SuspendOptions extends KubeconfigFlags {
-  /** lockwarden's own namespace. */
+  /** The namespace in which lockwarden is installed. */
   readonly namespace: string;
   readonly reason: string;
   readonly for?: string;
 }
 
-/** LIMIT: a suspension with a duration lasts at most a year. A longer one is in effect one without an end. */
+/**
+ * LIMIT: `lockwarden suspend --for` accepts at most a year. A longer suspension is in effect endless, which users get by omitting the flag.
+ */
 const durationMaxMs = 365 * 86_400_000;
 const lineMax = 1_024;
 
-/** Resolves to the exit code: 0, or 3 if something still rejects or could not be checked. */
+/** Turns off lockwarden's rejections. Resolves to the exit code: 0, or 3 if a dry-run write is still rejected or could not be tried. */
 export async function runSuspendCommand(
   options: SuspendOptions,
   io: CommandIo = processIo(),

@@ -1,4 +1,4 @@
-/** The style and the script of the pages. */
+/** The CSS and the browser script of the web pages that `lockwarden ui` serves. */
 import { timelineCss } from '../shared/drawing/html.ts';
 
 export const pageStyle = `${timelineCss}
@@ -53,8 +53,8 @@ code, pre { font: 13px/1.5 ui-monospace, monospace; background: var(--stripe); b
 `;
 
 /**
- * Fetches the page every two seconds and replaces the content if it changed. Updates pause while text is selected, so that it can be
- * copied. Without the script, the page works but does not update.
+ * The browser script, which fetches the current page every two seconds and replaces the content if it has changed. Updates pause while text
+ * is selected, so that users can copy it. Without the script, the page works but does not update.
  */
 export const pageScript = `
 const [live, status, protection, form] = ['#live', '#status', '#protection', 'form'].map((each) => document.querySelector(each));

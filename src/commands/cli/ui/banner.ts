@@ -1,4 +1,7 @@
-/** The state of protection, at the top of each page, in the words of `lockwarden status`. Pure. */
+/**
+ * Renders the banner at the top of each page of `lockwarden ui`, which says whether the cluster is protected, in the same words as
+ * `lockwarden status`. It does no I/O.
+ */
 import {
   describeProtectionCounts,
   emptyProtectionCounts,
@@ -15,7 +18,10 @@ const styles: Readonly<Record<IsProtectedAnswer, string>> = {
   no: 'bad',
 };
 
-/** LIMIT: the banner lists this many locks that nobody can take. More would push the other locks off the screen. */
+/**
+ * LIMIT: the banner lists at most this many locks that no candidate is able to take, because more would push the list of all locks off the
+ * screen.
+ */
 const lockoutsMax = 5;
 
 export function renderProtectionBanner({
@@ -36,8 +42,8 @@ export function renderProtectionBanner({
 }
 
 /**
- * Counts the locks by protection. Excluded locks are counted apart: every cluster has some, and to call them "not
- * protected" would contradict the headline.
+ * Returns the banner's counts of locks by how well they are protected. Locks that are excluded by design, such as node Leases, are counted
+ * separately: every cluster has some, and calling them "not protected" would contradict the headline.
  */
 function countsOf({
   locks,
@@ -53,7 +59,7 @@ function countsOf({
     .join(', ');
 }
 
-/** Escapes a sentence, and shows its quoted words as code. */
+/** Escapes a sentence for HTML, and turns text in backticks into `<code>` elements. */
 export function backticksToHtmlCode(sentence: string): string {
   return escapeHtml(sentence).replace(/`([^`]+)`/g, '<code>$1</code>');
 }

@@ -1,7 +1,7 @@
 /**
- * The pages of `lockwarden ui`: all locks, and one of them. Pure.
+ * Renders the HTML pages of `lockwarden ui`: the list of all locks, and the page of a single lock. It does no I/O.
  *
- * INVARIANT: every text goes through `escapeHtml`: names and identities are untrusted.
+ * INVARIANT: every text goes through `escapeHtml`, because lock names and holder identities are untrusted.
  */
 import { formatTimeSpan } from '../../../core/span.ts';
 import { findingCodes, findingNeedsAttention } from '../../history/finding-codes.ts';
@@ -36,15 +36,18 @@ import {
   selectableTimeWindows,
 } from './period.ts';
 
-/** LIMIT: a page lists this many locks, which fill a few screens. */
+/** LIMIT: the list of locks is split into pages of this many locks, which fill a few screens. */
 const pageLength = 50;
-/** LIMIT: a lock's page lists this many rejections. `lockwarden review` shows the others. */
+/** LIMIT: the web page of a lock lists at most this many of its newest rejections. `lockwarden review` shows the older ones. */
 const rejectionsMax = 100;
 
-/** LIMIT: the end of a name is never cut off, because the pods of one application differ in the last 5 characters. */
+/**
+ * LIMIT: this many characters at the end of a holder's name always stay visible when the name is shortened, because the pods of one
+ * application differ only in the last 5 characters.
+ */
 const tailLength = 8;
 
-/** The filters in the page's address. Unknown values are ignored. */
+/** The filters and the page number from the query string of a page's URL. Unknown values are ignored. */
 interface Query {
   readonly lock: string;
   readonly holder: string;
@@ -76,7 +79,10 @@ function pathOf({ lockKind, namespace, name }: LoggedLockName): string {
   return `/${[lockKind.toLowerCase(), namespace, name].map(encodeURIComponent).join('/')}`;
 }
 
-/** The names of a lock's problems: the outcomes of violations in the time window, and the finding codes. */
+/**
+ * Returns the labels that are shown beside a lock in the list: whether writes to it were rejected, warned about or audited in the chosen
+ * time window, and its current problems, such as `expired`.
+ */
 function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, query: Query): readonly string[] {
   const sinceMs = nowMs - timeWindowLengthMs(query.window);
   const found = entries.map(
@@ -89,7 +95,10 @@ function chipsOf({ row, entries }: LockShownInUi, { nowMs }: UiPageContent, quer
   return [...violations, ...(row?.findings.map(({ code }) => code) ?? [])];
 }
 
-/** The number of problems, as `lockwarden status` counts them. A rejection is no problem: it shows that protection works. */
+/**
+ * Counts a lock's problems in the same way as `lockwarden status`. A rejected write is not a problem, because it shows that the protection
+ * works.
+ */
 const countProblems = ({ lock: { row } }: LockWithProblems): number =>
   row === null ? 0 : problemsOfLockRow(row).length;
 
@@ -98,7 +107,7 @@ interface LockWithProblems {
   readonly problems: readonly string[];
 }
 
-/** The page of all locks that match the filters, those with problems first. */
+/** Renders the HTML page that lists the locks which match the user's filters, those with problems first. */
 export function renderLockListPage(content: UiPageContent, params: URLSearchParams): string {
   const query = parseQuery(params);
   const searched = content.locks
@@ -141,7 +150,10 @@ ${pager(matching.length, page, pages, query)}
   );
 }
 
-/** The page's title. It says that all is well only if the banner does. */
+/**
+ * Returns the title of the list of locks, which counts the locks and their problems. It says "no problems" only if the banner above it also
+ * reports full protection.
+ */
 function titleOf(found: readonly LockWithProblems[], { protection, isOutdated }: UiPageContent): string {
   const locks = found.filter(({ lock }) => lock.row !== null).length;
   const problems = found.reduce((sum, each) => sum + countProblems(each), 0);
@@ -182,7 +194,7 @@ ${input('Holder', 'holder', holder, 'orders-0')}
 </form>`;
 }
 
-/** A filter link for each problem, with the number of affected locks. */
+/** Renders a link for each kind of problem that filters the list of locks by it, and shows the number of affected locks. */
 function problemLinks(found: readonly LockWithProblems[], query: Query): string {
   const links = ['', 'any', ...Object.values(outcomeLabelByEnforcement), ...findingCodes].map((problem) => {
     const name = problem === 'any' ? 'any problem' : problem || 'all';
@@ -195,7 +207,7 @@ function problemLinks(found: readonly LockWithProblems[], query: Query): string 
   return `<nav class="problems" aria-label="Problems">${links.join('')}</nav>`;
 }
 
-/** The part of the chosen time window for which rejections are known. */
+/** Renders the note that says for which part of the chosen time window lockwarden's logs are available, and so its rejections are known. */
 function seenIn({ seen, nowMs }: UiPageContent, { window }: Query): string {
   const toMs = nowMs - (nowMs % redrawEveryMs);
   return renderLogCoverageHtml(
@@ -231,7 +243,10 @@ function pager(count: number, page: number, pages: number, query: Query): string
   return `<nav class="pages">${link(page - 1, 'Previous', 'prev')}<span>${first} to ${last} of ${count}</span>${link(page + 1, 'Next', 'next')}</nav>`;
 }
 
-/** The page of one lock, with its history and the selected rejection (by default the newest). Null if there is no such lock. */
+/**
+ * Renders the HTML page of one lock, with the timeline of its holders and an explanation of the selected rejection (by default the newest).
+ * Null if there is no such lock.
+ */
 export function renderLockDetailPage(
   content: UiPageContent,
   path: string,
@@ -264,7 +279,10 @@ ${renderHolderHistoryTable(history)}
   );
 }
 
-/** The drawing for a phone: each lane has its label above it, so nothing scrolls out of view. */
+/**
+ * Renders a lock's timeline for a phone's screen: each holder's name stands above its row instead of beside it, so that nothing scrolls out
+ * of view.
+ */
 function narrowFigure(history: LockTimeline): string {
   const lanes = timelineLanesByHolder(history).map(
     ({ label, spans }) => [label, { ...history, spans, rejections: [] }] as const,
@@ -315,8 +333,8 @@ function rejectionSection(
   });
   const { chapters } = explainRejection(selected, entries);
   const definitions = chapters.map(({ title, sentences, lines = [] }) => {
-    // The page shows only the first sentence about the rule.
-    // The other sentences quote the specification, and repeat earlier chapters.
+    // The web page shows only the first sentence about the violated rule. The other sentences quote docs/semantics.md, and repeat earlier
+    // sections of the explanation.
     const text =
       title === 'Rule'
         ? `${backticksToHtmlCode(sentences[0] ?? '')} (${escapeHtml(selected.record.rule)})`
@@ -327,7 +345,7 @@ function rejectionSection(
 <article id="story"><h2>${escapeHtml(selected.record.reason)} <small>${violationOutcomeLabelOf(selected)}, ${formatRfc3339Seconds(selected.atMs)}</small></h2><dl>${definitions.join('')}</dl></article></section>`;
 }
 
-/** The logo is a padlock. */
+/** lockwarden's logo, a padlock, as an inline SVG for the page header and the favicon. */
 const logo =
   '<svg xmlns="http://www.w3.org/2000/svg" class="logo" viewBox="0 0 24 24" aria-hidden="true"><path d="M7 11V8a5 5 0 0 1 10 0v3" fill="none" stroke="#2f7d5b" stroke-width="2.6"/><rect x="4" y="10.5" width="16" height="11" rx="2.5" fill="#2f7d5b"/></svg>';
 

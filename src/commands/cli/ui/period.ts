@@ -1,9 +1,12 @@
-/** The time range that a page draws. Pure. */
+/** Computes the time range that the timelines of `lockwarden ui` show, without any I/O. */
 import { lockTimelineOf, type LockTimeline } from '../../inspect/logs/timeline.ts';
 import type { TimePeriod } from '../../../reports/records/coverage.ts';
 import { historyWindowMs, type LockShownInUi } from '../../inspect/ui/live-locks.ts';
 
-/** The time windows, by their name in the URL. `auto` is at most an hour, and begins with the oldest event in that hour. */
+/**
+ * The time windows that a user can choose for the timelines, keyed by their value in the URL. `auto` covers at most the last hour, and
+ * begins with the oldest event in that hour.
+ */
 export const selectableTimeWindows: Readonly<Record<string, readonly [ms: number, name: string]>> = {
   auto: [3_600_000, 'Fit to events'],
   '5m': [300_000, 'Last 5 minutes'],
@@ -17,13 +20,16 @@ export const defaultTimeWindow = 'auto';
 export const timeWindowLengthMs = (window: string): number =>
   selectableTimeWindows[window]?.[0] ?? historyWindowMs;
 
-/** LIMIT: a drawing that moves more often is distracting. */
+/** LIMIT: the timelines on the page advance once per this interval, because a drawing that moves more often is distracting. */
 export const redrawEveryMs = 5_000;
-/** LIMIT: the `auto` window grows in steps of this size, so that the scale of the drawing is steady. */
+/**
+ * LIMIT: the automatically sized time window grows in steps of this length, so that the scale of the timeline does not change with every
+ * refresh.
+ */
 const stepMs = 30_000;
 /**
- * LIMIT: a lock's log entries may precede its creation time by this much.
- * The API server cuts that time to seconds, and the log has the time of the admission review before it.
+ * LIMIT: a log entry about a lock may be this much older than the lock's `creationTimestamp`, and still belong to the same object. The API
+ * server truncates that timestamp to seconds, and the log has the time of the earlier admission request.
  */
 const creationSlackMs = 3_000;
 
@@ -46,7 +52,10 @@ export function periodToDraw(locks: readonly LockShownInUi[], window: string, no
   return { fromMs: Math.max(fromMs, toMs - steps * stepMs), toMs };
 }
 
-/** Nothing is drawn before a lock was created, unless the logs show an earlier object of that name. */
+/**
+ * Builds the timeline of a lock's holders for the given period. Nothing is drawn before the lock's creation, unless the logs show an
+ * earlier object of the same name.
+ */
 export function lockTimelineForPeriod(
   { entries, now, observed, createdMs = null, ...lock }: LockShownInUi,
   period: TimePeriod,

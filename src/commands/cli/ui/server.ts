@@ -1,4 +1,7 @@
-/** Serves the live page of `ui` and `start`, with the permissions of the user's kubeconfig. */
+/**
+ * The local HTTP server for the web page of `lockwarden ui` and `lockwarden start`. It reads the cluster with the permissions of the user's
+ * kubeconfig.
+ */
 import { createServer, type IncomingMessage } from 'node:http';
 import { parsePort } from '../../../replica/config.ts';
 import { messageOf } from '../../../runtime/errors.ts';
@@ -20,12 +23,15 @@ export interface UiOptions extends Omit<ReviewCommandSourceFlags, 'cluster' | 'p
 
 export interface RunningUiServer {
   readonly url: string;
-  /** This promise rejects when no locks can be watched any more. */
+  /** A promise that is pending while the server watches the cluster's locks, and rejects when no locks can be watched any more. */
   readonly watching: Promise<unknown>;
   stop(): Promise<void>;
 }
 
-/** Rejections are read from the logs of the cluster, unless files or `live` name another source. */
+/**
+ * Starts the HTTP server of the web page on 127.0.0.1. The page shows the rejections from the logs of lockwarden's pods, unless the options
+ * name log files or the replicas' HTTP API (`--live`).
+ */
 export async function serveUi(
   { port, ...options }: UiOptions,
   io: ReviewCommandIo,
@@ -62,7 +68,10 @@ export async function serveUi(
 
 const loopback = '127.0.0.1';
 
-/** Prevents DNS rebinding: another site cannot send one of these Host headers. Any port is accepted, to allow tunnels. */
+/**
+ * The only Host headers that the server accepts: loopback names, which another website cannot use for DNS rebinding. Any port is accepted,
+ * to allow tunnels.
+ */
 const ownHosts = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
 
 const headers = {

@@ -1,8 +1,8 @@
 /**
- * Draws a timeline as one HTML file with an inline SVG. Pure.
+ * Draws the timeline of a lock's holders as one HTML file with an inline SVG, without any I/O.
  *
- * INVARIANT: no scripts and no external resources (the Content-Security-Policy forbids both). All text goes through `escapeHtml`, because names
- * and identities are untrusted.
+ * INVARIANT: the page has no scripts and no external resources (its Content-Security-Policy forbids both). All text goes through
+ * `escapeHtml`, because lock names and holder identities are untrusted.
  */
 import { formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import { printable } from '../../../../text/print/text.ts';
@@ -33,11 +33,14 @@ const barHeight = 20;
 const top = 14;
 const markHeight = 36;
 const axisHeight = 34;
-/** LIMIT: the label of a lane is cut to this many characters. Two characters take about 15 SVG units. */
+/**
+ * LIMIT: the holder's name beside a row of the timeline is cut to this many characters, so that it fits the left margin. Two characters
+ * take about 15 SVG units.
+ */
 const labelMax = 28;
-/** LIMIT: a narrower bar would be invisible. */
+/** LIMIT: a bar in the timeline is at least this many SVG units wide, because a narrower bar would be invisible. */
 const barMin = 2;
-/** LIMIT: only this many of the latest rows and rejections are shown, so that the page opens instantly. */
+/** LIMIT: the HTML timeline shows at most this many of the latest table rows and rejection markers, so that the page opens instantly. */
 const listMax = 2_000;
 
 export function renderTimelineHtmlPage(timeline: LockTimeline, coverage: ReportTimeCoverage): string {
@@ -71,7 +74,7 @@ export function renderLogCoverageHtml(coverage: ReportTimeCoverage): string {
   return `<p class="seen">${describeReportTimeCoverage(coverage).map(escapeHtml).join('<br>')}</p>`;
 }
 
-/** The CSS that this page shares with `lockwarden ui`. */
+/** The CSS for timelines, shared by the HTML file of `lockwarden review timeline` and the pages of `lockwarden ui`. */
 export const timelineCss = `
 :root { color-scheme: light dark; --ink: #1d2433; --soft: #5b6475; --line: #d8dce5; --paper: #fff; --stripe: #f5f7fa;
   --held: #2f7d5b; --free: #aab2c0; --unknown: #c9962c; --deny: #c8323c; --warn: #b87400; --audit: #6b7589; }
@@ -108,10 +111,13 @@ export function renderTimelineLegend(kinds = Object.keys(legend) as (keyof typeo
   return `<p class="key">${items.join('')}</p>`;
 }
 
-/** Maps a time to an x coordinate. */
+/** A function that maps a time in Unix milliseconds to an x coordinate in the timeline's SVG. */
 type Scale = (ms: number) => number;
 
-/** The drawing with its legend. If `linkTo` is given, each rejection is a link. */
+/**
+ * Returns the HTML for the SVG timeline of a lock's holders, with its legend. If `linkTo` is given, the marker of each rejected write links
+ * to the URL that it returns.
+ */
 export function renderTimelineSvgFigure(
   timeline: LockTimeline,
   linkTo?: (reviewUid: string) => string,
@@ -140,7 +146,7 @@ export function renderTimelineSvgFigure(
   ].join('\n');
 }
 
-/** Draws all holders in one thin row of flexible width, for a list of locks. */
+/** Draws a compact timeline with all holders of a lock in one thin row of flexible width, for use in a list of locks. */
 export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
   const x: Scale = (ms) => round(positionOnTimeAxis(timeline, ms) * width);
   const shapes = timeline.spans.map((span) => bar(span, timeline, holderLabelOfTimelineSpan(span), x, 0));
@@ -155,7 +161,7 @@ export function renderOneRowTimelineSvg(timeline: LockTimeline): string {
 function laneBackground(label: string, index: number): string {
   const y = top + index * laneHeight;
   const stripe = `<rect class="stripe" x="0" y="${y}" width="${width}" height="${laneHeight}"/>`;
-  // Pods of one application have names that differ only at the end, so the middle is cut.
+  // A long holder name is shortened in the middle, because the names of one application's pods differ only at the end.
   const name = printable(label);
   const short = name.length <= labelMax ? name : `${name.slice(0, labelMax - 11)}…${name.slice(-10)}`;
   return `${index % 2 === 0 ? stripe : ''}<text x="8" y="${y + 22}">${escapeHtml(short)}<title>${escapeHtml(label)}</title></text>`;
@@ -176,7 +182,10 @@ function bar(span: TimelineSpan, timeline: LockTimeline, lane: string, x: Scale,
   return `<rect class="${span.kind}${open}" ${position} ${size}><title>${escapeHtml(title)}</title></rect>`;
 }
 
-/** Draws a diamond, with a tail until the last repeat. A rejection also gets a thin line through the lanes. */
+/**
+ * Draws the timeline marker for a write that broke a rule: a diamond, with a tail up to the write's last repetition. A rejected write also
+ * gets a thin vertical line through the holders' rows.
+ */
 function mark(rejection: LoggedViolation, x: Scale, y: number): string {
   const { enforcement } = rejection.record;
   const [at, end] = [x(rejection.atMs), x(rejection.lastMs)];
@@ -192,7 +201,7 @@ function tooltip({ record, atMs }: LoggedViolation): string {
   return `<title>${escapeHtml(`${what}\n${who}\n${record.reviewUid}`)}</title>`;
 }
 
-/** The holders, and below them the incidents if there are any. */
+/** Returns an HTML table of who held the lock when. If leaders lost the lock, a second table gives the causes. */
 export function renderHolderHistoryTable(timeline: LockTimeline): string {
   const holders = table(timeline.spans, {
     From: (span) => cell(formatTimelineSpanTimes(span, timeline).from, 'time'),

@@ -1,4 +1,6 @@
-/** The layout of both the text and the HTML timeline: lanes for holders, ticks at round times, and captions. */
+/**
+ * Layout code that the terminal and HTML timelines of a lock share: a row (lane) for each holder, the ticks of the time axis, and captions.
+ */
 import { formatTimeSpan as duration } from '../../../../core/span.ts';
 import { countWithNoun, formatRfc3339Seconds } from '../../../../text/print/words.ts';
 import type { LoggedViolation } from '../../../inspect/logs/entry.ts';
@@ -12,10 +14,16 @@ interface Lane {
   readonly spans: readonly TimelineSpan[];
 }
 
-/** LIMIT: more lanes are unreadable. Further holders still appear in the list. */
+/**
+ * LIMIT: at most this many holders get their own row in a timeline, because more rows are unreadable. Further holders share one row, and
+ * still appear in the table below it.
+ */
 const lanesMax = 12;
 
-/** One lane for each of the longest holders, by first appearance. Then one each for the other holders, free spans and unknown spans. */
+/**
+ * Groups a timeline into rows (lanes): one for each of the holders that held the lock longest, in order of first appearance. Three more
+ * rows show all other holders, the times without a holder, and the times with an unknown holder.
+ */
 export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   const { held = [], free = [], unknown = [] } = Object.groupBy(timeline.spans, ({ kind }) => kind);
   const holders = [...Map.groupBy(held, holderLabelOfTimelineSpan)].map(([label, spans]): Lane => ({
@@ -36,7 +44,7 @@ export function timelineLanesByHolder(timeline: LockTimeline): readonly Lane[] {
   return lanes.filter(({ spans }) => spans.length > 0);
 }
 
-/** The position of a time in the drawn period, from 0 to 1. */
+/** Returns the position of a time on the timeline's axis, from 0 at the start of the drawn period to 1 at its end. */
 export function positionOnTimeAxis({ fromMs, toMs }: TimePeriod, atMs: number): number {
   return Math.max(0, Math.min(1, (atMs - fromMs) / (toMs - fromMs)));
 }
@@ -57,7 +65,10 @@ const tickSteps = [
   ...[1, 2, 7, 14, 30, 90].map((each) => each * day),
 ];
 
-/** The ticks of the time axis: round times (UTC) within the period, about `countMax` at most. */
+/**
+ * Yields the ticks of a timeline's time axis with their labels: round times in UTC within the drawn period, at most about `countMax` of
+ * them.
+ */
 export function* timeAxisTicks(
   { fromMs, toMs }: TimePeriod,
   countMax: number,
@@ -71,8 +82,8 @@ export function* timeAxisTicks(
 }
 
 /**
- * The start, end and length of a span as text.
- * `-` means that the span reaches the border of the drawing, so the time is unknown.
+ * Formats the start, end and length of one period in a lock's timeline, such as a holder's term. `-` stands for a value that is unknown,
+ * because the period reaches the edge of the timeline.
  */
 export function formatTimelineSpanTimes(
   span: TimelineSpan,

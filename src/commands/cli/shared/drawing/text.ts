@@ -1,4 +1,4 @@
-/** Draws a timeline for a terminal. */
+/** Draws the timeline of a lock's holders and rejected writes as text for a terminal. */
 import { enforcementActions } from '../../../../core/reasons.ts';
 import { lockNameInLogRecord } from '../../../../reports/diagnosis/judged-writes.ts';
 import { shortenHolderIdentity } from '../../../../text/print/cells.ts';
@@ -45,10 +45,15 @@ const unicode = {
 const ascii = { held: '#', free: '-', unknown: '?', line: '-', tick: '+', Deny: 'x', Warn: '!', Audit: '.' };
 const laneStyles = { held: 'green', free: 'gray', unknown: 'yellow' } as const;
 
-/** LIMIT: a narrower drawing is unreadable, and a wider one is no clearer. */
+/**
+ * LIMIT: the text timeline is between these numbers of columns wide, because a narrower one is unreadable and a wider one is no clearer.
+ */
 const [widthMin, widthMax] = [50, 200];
 const [labelMin, labelMax] = [10, 28];
-/** LIMIT: a list fills at most a screen or two. `-o json` has all entries. */
+/**
+ * LIMIT: the tables of holders and rejections below the timeline have at most this many rows, which fill a screen or two. `-o json` has all
+ * rows.
+ */
 const listMax = 40;
 
 export function renderTimelineForTerminal(
@@ -58,7 +63,7 @@ export function renderTimelineForTerminal(
 ): string {
   const width = Math.max(widthMin, Math.min(widthMax, stdout.columns ?? 100));
   const paint = createTextStyler(supportsColour(stdout, env));
-  // SOURCE: POSIX. Of the locale's variables, the first that is set and not empty counts.
+  // SOURCE: POSIX says that the first of LC_ALL, LC_CTYPE and LANG that is set and not empty determines the character encoding.
   const isUtf8 = /utf-?8/i.test([env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(Boolean) ?? '');
   const text = [
     paint('bold', `${lockDisplayName(timeline.lock)}: ${timelineSummaryOf(timeline)}`),
@@ -74,11 +79,14 @@ export function renderTimelineForTerminal(
 interface Canvas {
   readonly width: number;
   readonly isUtf8: boolean;
-  /** Whether the output is a pipe, in which long names may make the drawing wider. */
+  /** Whether the output goes to a pipe or a file. Long holder names are then not shortened, even if they make the timeline wider. */
   readonly isPiped: boolean;
 }
 
-/** Yields a line for each lane, one for each outcome of rejections, and two for the time axis. */
+/**
+ * Yields the lines of the text timeline: a row for each holder, a row each for rejected, warned-about and audited writes, and two lines for
+ * the time axis.
+ */
 function* chart(
   timeline: LockTimeline,
   { width, isUtf8, isPiped }: Canvas,
@@ -97,7 +105,7 @@ function* chart(
 
   for (const { label, kind, spans } of lanes) {
     const row = Array<string>(cells).fill(' ');
-    // Every span fills at least one cell.
+    // Every period fills at least one character of the row, so that even a very short term is visible.
     for (const { fromMs, toMs } of spans)
       row.fill(glyphs[kind], cellAt(fromMs), cellAt(Math.max(fromMs, toMs - 1)) + 1);
     yield line(isUtf8 ? label : label.replaceAll(/[^ -~]/g, '?'), paint(laneStyles[kind], row.join('')));
